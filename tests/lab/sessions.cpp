@@ -33,10 +33,11 @@ class Odd_Sessions {
   Odd_Sessions() : lab("--no-repmgrd --no-haproxy --state-file") {
     for (const std::string& node : lab.nodes()) {
       REQUIRE(lab.answers(node, node == "n1" ? 200 : 202));
+      // With exit_on_error, a setting that this version does not know would end the session.
       admins_[node] = open_connection(
           "host=" + lab.conf(node, "socket") +
           " user=postgres dbname=postgres options='-c default_transaction_read_only=off -c"
-          " statement_timeout=0 -c lock_timeout=0 -c idle_session_timeout=0 -c"
+          " statement_timeout=0 -c lock_timeout=0 -c idle_session_timeout=0 -c exit_on_error=off -c"
           " default_transaction_deferrable=off -c default_transaction_isolation=read\\\\ "
           "committed'");
       REQUIRE(admins_[node]);
@@ -116,14 +117,17 @@ class Odd_Sessions {
   const Lab lab;
 
  private:
-  // Waits until standbys know what is set.
+  // Waits until each server has what is set. pg_reload_conf() only sends a signal.
   void follow() const {
-    for (const auto& [node, admin] : admins_) run(node, "SELECT pg_reload_conf()");
-    const std::string end = value("n1", "SELECT pg_current_wal_insert_lsn()");
-    for (const char* node : {"n2", "n3"}) {
-      CHECK(eventually(30, [&] {
-        return value(node, "SELECT pg_last_wal_replay_lsn() >= '" + end + "'") == "t";
-      }));
+    const std::string end = value("n1", "SELECT pg_current_wal_flush_lsn()");
+    for (const std::string& node : lab.nodes()) {
+      CAPTURE(node);
+      const std::string loaded = "extract(epoch FROM pg_conf_load_time())::numeric";
+      const std::string done = "SELECT " + loaded + " > " + value(node, "SELECT " + loaded) +
+                               " AND (NOT pg_is_in_recovery() OR pg_last_wal_replay_lsn() >= '" +
+                               end + "')";
+      REQUIRE(run(node, "SELECT pg_reload_conf()"));
+      REQUIRE(eventually(30, [&] { return value(node, done) == "t"; }));
     }
   }
 
@@ -150,7 +154,8 @@ const Settings words = {{"search_path", "nowhere"},
                         {"standard_conforming_strings", "off"},
                         {"client_min_messages", "debug5"},
                         {"row_security", "off"},
-                        {"exit_on_error", "on"}};
+                        {"exit_on_error", "on"},
+                        {"known_to_no_version", "on"}};
 
 const Settings work = {{"jit", "on"},
                        {"jit_above_cost", "0"},
