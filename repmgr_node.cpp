@@ -138,9 +138,7 @@ Time Repmgr_Node::refresh() {
   refreshed_at_ = environment_.clock();
   notice_stop();
   if (in_turn(Turn{Phase::own_vote, random_token()}).busy) pass(Turn{Phase::own_vote, "", true});
-  Voter_List voters = read([](const Core& core, Now) {
-    return core.candidate() ? core.voters_in(core.scope) : Voter_List();
-  });
+  Voter_List voters = read([](const Core& core, Now) { return core.asked_for_votes(); });
   const std::size_t all = voters.size();
   const std::string candidate = name();
   std::erase_if(voters, [&](const Node& node) { return node.name == candidate; });

@@ -202,13 +202,14 @@ void Core_Step::operator()(const Turn& event) {
 
 void Core_Step::ask_states() {
   const Time interval = core_.settings.refresh_interval;
-  std::vector<Node> asked = core_.others();
-  if (const Node* self = who_asks_itself(core_)) asked.push_back(*self);
-  for (const Node& peer : asked) ask(State_Question{core_.scope.system}, peer, interval);
+  const Voter_List others = core_.others();
+  const State_Question question{core_.scope.system};
+  for (const Node& peer : others) ask(question, peer, interval);
+  if (const Node* self = who_asks_itself(core_)) ask(question, *self, interval);
   if (const Node* source = core_.sync_source(now_.time)) {
     ask(Standby_Question{core_.settings.node_name}, *source, interval);
   }
-  for (const Node& peer : core_.others()) {
+  for (const Node& peer : others) {
     const std::vector<lists::Scope>& wanted = core_.members[peer.id].to_fetch;
     if (!wanted.empty()) ask(Lists_Question{wanted.front()}, peer, fetch_interval);
   }
@@ -261,9 +262,8 @@ const Node* Core::sync_source(Time now) const {
 bool Core::all_answered(Question_Kind kind) const {
   const bool votes = kind == Question_Kind::vote;
   if (votes && !candidate()) return true;
-  const std::vector<Node> asked = votes ? voters_in(scope) : nodes;
-  return std::ranges::all_of(asked, [&](const Node& node) {
-    return node.id == id || members[node.id].poll(kind).answered;
+  return std::ranges::all_of(votes ? voters_in(scope) : members_of(nodes), [&](int peer) {
+    return peer == id || members[peer].poll(kind).answered;
   });
 }
 
@@ -297,13 +297,15 @@ Voter_List Core::nodes_of(const lists::Members& node_ids) const {
 }
 
 Voter_List Core::others() const {
-  Voter_List asked = voters_in(scope);
-  for (const Site& site : sites) asked.insert(asked.end(), site.voters.begin(), site.voters.end());
-  for (const Lost_Voter& voter : lost.voters) asked.push_back(voter.node);
   Voter_List all = nodes;
-  for (const Node& node : asked) {
-    if (!find_node(all, node.id)) all.push_back(node);
+  for (const int voter : voters_in(scope)) {
+    if (!find_node(all, voter)) all.push_back(node_of(voter));
   }
+  const auto add = [&](const Node& node) {
+    if (!find_node(all, node.id)) all.push_back(node);
+  };
+  for (const Site& site : sites) std::ranges::for_each(site.voters, add);
+  for (const Lost_Voter& voter : lost.voters) add(voter.node);
   std::erase_if(all, [&](const Node& node) { return node.id == id; });
   return all;
 }
@@ -363,8 +365,7 @@ Time Core::turn_due(Time now) const {
   if (members[id].has_to_hand_back(now)) due = std::min(due, now + undecided_interval);
   if (const auto over_at = votes_over_at(*this, now)) due = std::min(due, *over_at);
   if (bound_until && *bound_until > now) due = std::min(due, *bound_until);
-  Voter_List asked = candidate() ? voters_in(scope) : Voter_List();  // for their votes
-  for (const Site& site : sites) asked.insert(asked.end(), site.voters.begin(), site.voters.end());
+  const lists::Members voters = candidate() ? voters_in(scope) : lists::Members();
   const Time interval = vote_interval(*this, now);
   for (const Node& node : others()) {
     const Known_Node& member = members[node.id];
@@ -373,7 +374,8 @@ Time Core::turn_due(Time now) const {
     if (member.has_to_hand_back(now)) {
       consider(Question_Kind::hand_back, node.id, undecided_interval);
     }
-    if (!find_node(asked, node.id)) continue;
+    const auto votes_there = [&](const Site& site) { return find_node(site.voters, node.id); };
+    if (!lists::has(voters, node.id) && std::ranges::none_of(sites, votes_there)) continue;
     consider(Question_Kind::vote, node.id, interval);
     const Known_Node::Poll& poll = member.poll(Question_Kind::vote);
     if (poll.under_way && poll.asked_at && *poll.asked_at + straggler_timeout() > now) {

@@ -241,7 +241,9 @@ struct Core {
   // The voters of each list of which this node needs a majority.
   std::vector<Voter_List> required() const;
   // The nodes that it asks for votes in that scope; empty: none.
-  Voter_List voters_in(const lists::Scope& of) const;
+  lists::Members voters_in(const lists::Scope& of) const;
+  // Those of its own scope, as nodes; none if it is no candidate.
+  Voter_List asked_for_votes() const;
   // State_Report::list.
   std::string list_digest() const;
   // The lists of that scope that this node serves.

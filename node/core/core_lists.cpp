@@ -72,23 +72,27 @@ std::vector<Voter_List> Core::required() const {
   return found;
 }
 
-Voter_List Core::voters_in(const lists::Scope& of) const {
+lists::Members Core::voters_in(const lists::Scope& of) const {
   if (of != scope) {
     const auto site = std::ranges::find(sites, of, &Site::scope);
-    return site == sites.end() ? Voter_List() : site->voters;
+    return site == sites.end() ? lists::Members() : members_of(site->voters);
   }
   const lists::Participant* own = part();
-  if (!settings.asks_for_votes || !own) return registered_voters();
+  if (!settings.asks_for_votes || !own) return members_of(nodes, scope.site);
   // Without a list, the other nodes of the cluster matter, too (node/rules/lists.hpp, 11 and 12).
-  lists::Members asked = members_of(list_number() ? registered_voters() : nodes);
+  lists::Members asked = list_number() ? members_of(nodes, scope.site) : members_of(nodes);
   for (const auto& [site, voters] : listed_elsewhere(*this)) {
     asked.insert(asked.end(), voters.begin(), voters.end());
   }
-  return nodes_of(lists::to_ask(*own, asked));
+  return lists::to_ask(*own, std::move(asked));
+}
+
+Voter_List Core::asked_for_votes() const {
+  return candidate() ? nodes_of(voters_in(scope)) : Voter_List();
 }
 
 std::string Core::list_digest() const {
-  if (!list_number()) return digest(members_of(registered_voters()));
+  if (!list_number()) return digest(members_of(nodes, scope.site));
   const lists::Held& held = part()->held;
   std::string text = digest(held.current.members);
   if (held.pending.number) text += "." + digest(held.pending.members);
@@ -203,7 +207,7 @@ void Core_Step::have_own_part() {
 // Forgets the nodes that are neither asked nor voters.
 void Core_Step::forget_others() {
   lists::Members kept = members_of(core_.others());
-  for (const lists::Participant& part : core_.parts) kept = lists::to_ask(part, kept);
+  for (const lists::Participant& part : core_.parts) kept = lists::to_ask(part, std::move(kept));
   std::erase_if(core_.members.all, [&](const auto& known) {
     return known.first != core_.id && !lists::has(kept, known.first);
   });
@@ -236,7 +240,7 @@ void Core_Step::want(int from, const lists::Scope& scope) {
   std::vector<lists::Scope>& wanted = core_.members.all[from].to_fetch;
   const lists::Scope held = core_.as_held(scope);
   const auto is_known = [&](const lists::Scope& of) {
-    const bool has_nodes = !electorate(core_.nodes, of.site).empty();
+    const bool has_nodes = !members_of(core_.nodes, of.site).empty();
     return (has_nodes && of.system == core_.scope.system) || find_part(core_.parts, of);
   };
   if (!std::ranges::count(wanted, held)) {
@@ -252,7 +256,7 @@ void Core_Step::count(const Core::Voter_Statement& said) {
   const auto& [scope, from, says, votes] = said;
   if (core_.storing) return core_.storing->late.push_back(said);
   lists::Participant* part = find_part(core_.parts, scope);
-  if (!part || !find_node(core_.voters_in(scope), from)) return;
+  if (!part || !lists::has(core_.voters_in(scope), from)) return;
   lists::Heard taken = lists::heard(*part, from, says, votes);
   *part = std::move(taken.node);
   if (taken.fetch && from != part->id) want(from, scope);

@@ -51,7 +51,7 @@ void Core_Step::watch_sites() {
   }
   for (const lists::Participant& part : core_.parts) {
     const lists::Scope& scope = part.held.scope;
-    const bool has_nodes = !electorate(core_.nodes, scope.site).empty();
+    const bool has_nodes = !members_of(core_.nodes, scope.site).empty();
     if (!makes_lists || has_nodes || !is_voter_elsewhere(core_, part)) continue;
     sites.push_back({scope, wished_voters(), {}});
   }
@@ -78,12 +78,12 @@ void Core_Step::watch_sites() {
 
 void Core_Step::ask_sites() {
   // These, with the node itself, are asked by scope_to_ask().
-  const Voter_List own = core_.voters_in(core_.scope);
+  const lists::Members own = core_.voters_in(core_.scope);
   for (const Core::Site& site : core_.sites) {
     if (site.voters.empty()) continue;
     part_of(core_.parts, site.scope);
     Voter_List others = site.voters;
-    std::erase_if(others, [&](const Node& node) { return find_node(own, node.id); });
+    std::erase_if(others, [&](const Node& node) { return lists::has(own, node.id); });
     ask_votes(others, candidacy(site.scope));
   }
 }
@@ -115,9 +115,9 @@ void Core_Step::vote_in(const Core::Site& site, lists::Participant& part) const 
 
 // Its votes are handed back in this turn.
 void Core_Step::end_site(Core::Site& site) {
-  const Voter_List own = core_.voters_in(core_.scope);
+  const lists::Members own = core_.voters_in(core_.scope);
   for (const Node& voter : site.voters) {
-    if (!find_node(own, voter.id)) core_.members.all[voter.id].give_up_vote();
+    if (!lists::has(own, voter.id)) core_.members.all[voter.id].give_up_vote();
   }
   site.voters.clear();
   if (core_.part(site.scope)) part_of(core_.parts, site.scope).campaign = {};

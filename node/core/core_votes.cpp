@@ -237,7 +237,7 @@ Votes Core::votes() const {
 }
 
 lists::Members Core_Step::supporters(const lists::Scope& of) const {
-  lists::Members found = members_of(core_.candidate() ? core_.voters_in(of) : Voter_List());
+  lists::Members found = core_.candidate() ? core_.voters_in(of) : lists::Members();
   std::erase_if(found, [&](int voter) {
     const auto& vote = core_.members[voter].vote;
     return !vote || !is_counted(*vote, core_.id, core_.lease(), now_.of_votes());

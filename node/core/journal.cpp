@@ -221,9 +221,9 @@ void Journal::settled_lists(const Core& core, Now now) {
 std::vector<std::string> Journal::other_primaries(const Core& core, Now now) const {
   std::vector<std::string> found;
   if (state_ != State::primary || core.state_at(now) != State::primary) return found;
-  const Voter_List voters = core.voters_in(core.scope);
+  const lists::Members voters = core.voters_in(core.scope);
   for (const Node& node : core.others()) {
-    const bool of_other_site = find_node(core.nodes, node.id) && !find_node(voters, node.id);
+    const bool of_other_site = find_node(core.nodes, node.id) && !lists::has(voters, node.id);
     const Known_Node& member = core.members[node.id];
     if (of_other_site || member.state() != State::primary) continue;
     if (member.reported->second > *state_since_) found.push_back(node.name);

@@ -214,8 +214,8 @@ Heard heard(Participant node, int from, const Statement& says, Members votes) {
   return {settled(std::move(node), votes), fetch};
 }
 
-Members to_ask(const Participant& node, const Members& wished) {
-  Members all = wished;
+Members to_ask(const Participant& node, Members wished) {
+  Members all = std::move(wished);
   for (const List* list : {&node.held.current, &node.held.pending, &node.campaign.found}) {
     all.insert(all.end(), list->members.begin(), list->members.end());
   }

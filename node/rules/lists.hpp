@@ -265,7 +265,7 @@ bool is_elected(const Participant& node);
 bool is_majority(const Members& members, const Members& have);
 
 // The nodes to ask: the members of the current, pending and found lists, and of the wished one.
-Members to_ask(const Participant& node, const Members& wished);
+Members to_ask(const Participant& node, Members wished);
 
 // Makes a pending list, if it may. If a list was found, it makes that one again. Otherwise it makes
 // `wished`, if a majority of `wished` is among `answering`. These are the nodes that answer,

@@ -72,9 +72,12 @@ const Node* find_node(const std::vector<Node>& nodes, int id) {
 
 // ---- voters -------------------------------------------------------------------------------------
 
-lists::Members members_of(const Voter_List& voters) {
+lists::Members members_of(const Voter_List& voters, const std::optional<std::string>& site) {
   lists::Members members;
-  for (const Node& voter : voters) members.push_back(voter.id);
+  members.reserve(voters.size());
+  for (const Node& voter : voters) {
+    if (!site || voter.site == *site) members.push_back(voter.id);
+  }
   std::ranges::sort(members);
   members.erase(std::unique(members.begin(), members.end()), members.end());
   return members;

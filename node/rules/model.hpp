@@ -242,8 +242,8 @@ struct Voter_Lists {
   bool operator==(const Voter_Lists&) const = default;
 };
 
-// Their node_ids.
-lists::Members members_of(const Voter_List& voters);
+// Their node_ids. With `site`: of those that are in it.
+lists::Members members_of(const Voter_List& voters, const std::optional<std::string>& site = {});
 
 // A hash of the list, as 8 hexadecimal digits; collisions are negligible.
 std::string digest(const lists::Members& members);

@@ -219,8 +219,7 @@ void Host::begin_turn(const std::string& fresh, Store store) {
     core.promise = remembered(core.settings, Grant{}, has_file, now);
   }
   if (in_turn(Turn{Phase::own_vote, fresh}, store).busy) run(Turn{Phase::own_vote, "", true});
-  voters.clear();
-  if (core.candidate()) voters = core.voters_in(core.scope);
+  voters = core.asked_for_votes();
   std::erase_if(voters, [&](const Node& node) { return node.id == core.id; });
   run(Turn{Phase::votes, "", false, voters});
 }

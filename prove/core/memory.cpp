@@ -79,7 +79,8 @@ std::string Core_Memory::new_token() {
 }
 
 std::uint32_t Core_Memory::text(const std::string& text) {
-  const auto [found, is_new] = text_ids_.emplace(text, static_cast<std::uint32_t>(texts_.size()));
+  const auto [found, is_new] =
+      text_ids_.try_emplace(text, static_cast<std::uint32_t>(texts_.size()));
   if (is_new) texts_.push_back(text);
   return found->second;
 }
@@ -92,7 +93,7 @@ Http_Reply Core_Memory::reply_in(const std::string& text) {
 std::uint32_t Core_Memory::remember(Host host) {
   Encoded encoded = encode(host);
   const auto [found, is_new] =
-      by_bytes_.emplace(std::move(encoded.bytes), static_cast<std::uint32_t>(known_.size()));
+      by_bytes_.try_emplace(std::move(encoded.bytes), static_cast<std::uint32_t>(known_.size()));
   if (is_new) {
     Known known{std::move(host), std::move(encoded.tokens)};
     known.primary = known.host.is_primary();
@@ -177,7 +178,7 @@ bool Core_Memory::go_on_alike(const Host& a, const Host& b) {
 
 const Result& Core_Memory::run(std::uint32_t of, const Operation& o,
                                const std::vector<Origin>& text_tokens) {
-  const auto [found, is_new] = results_.emplace(key_of(of, o, text_tokens), Result{});
+  const auto [found, is_new] = results_.try_emplace(key_of(of, o, text_tokens));
   Result& result = found->second;
   if (!is_new) return result;
   ++steps_;

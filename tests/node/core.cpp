@@ -39,7 +39,7 @@ Effects look(Core& core, const Facts& facts, Time now) {
 // All events of a turn, in order; returns the questions.
 std::vector<Question> turn(Core& core, Time now) {
   std::vector<Question> asked;
-  std::vector<Node> voters = core.candidate() ? core.voters_in(core.scope) : Voter_List();
+  std::vector<Node> voters = core.asked_for_votes();
   std::erase_if(voters, [&](const Node& node) { return node.id == core.id; });
   for (const Phase phase : turn_phases) {
     Effects effects = step(core, Turn{phase, "own", false, voters}, {now});
