@@ -78,8 +78,9 @@ remove_groups() {
   done
 }
 
-# pids_on HOST NAME: of the processes there that have this name, the oldest first.
-pids_on() { pgrep --ns "$(first_pid "$1")" --nslist pid -x "$2"; }
+# pids_on HOST NAME [--oldest]: of the processes there that have this name. The lowest need not be the oldest: pids begin
+# anew several times in a run of the tests.
+pids_on() { pgrep --ns "$(first_pid "$1")" --nslist pid -x "${@:2}"; }
 
 # ---- repmgr's quickstart --------------------------------------------------------------------------
 

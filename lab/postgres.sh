@@ -16,13 +16,13 @@ find_bindir() {
 # Every process of a node's PostgreSQL has the data directory as its working directory.
 postgres_pids() {
   if is_hosts; then pids_on "$1" postgres; return 0; fi
-  find /proc -maxdepth 2 -name cwd \( -lname "$DIR/$1/data" -o -lname "$DIR/$1/data *" \) -printf '%h\n' 2>/dev/null |
+  find /proc/[0-9]*/cwd -maxdepth 0 \( -lname "$DIR/$1/data" -o -lname "$DIR/$1/data *" \) -printf '%h\n' 2>/dev/null |
     cut -d / -f 3 || true
 }
 
 postmaster_pid() {
   local pid
-  if is_hosts; then pids_on "$1" postgres | head -n 1 | grep .; return; fi
+  if is_hosts; then pids_on "$1" postgres --oldest; return; fi
   { read -r pid <"$DIR/$1/data/postmaster.pid"; } 2>/dev/null || return 1
   [[ $(readlink "/proc/$pid/cwd" 2>/dev/null) == "$DIR/$1/data" ]] && say "$pid"
 }

@@ -70,7 +70,7 @@ live_pid() {
   local pid start now
   if is_hosts; then
     [[ $1 == */* ]] || set -- "lb/$1"
-    pids_on "${1%/*}" "${1#*/}" | head -n 1 | grep .
+    pids_on "${1%/*}" "${1#*/}" --oldest
     return
   fi
   { read -r pid start <"$DIR/$1.pid"; } 2>/dev/null || return 1
@@ -232,14 +232,15 @@ kill_all() {
 
 # With their children: HAProxy's workers outlive a master that is killed.
 daemon_pids() {
-  local file pid
+  local file pid all=''
   ! is_hosts || return 0  # they are in the networks of their hosts
   for file in "$DIR"/*.pid "$DIR"/*/*.pid; do
     file=${file#"$DIR/"}
     pid=$(live_pid "${file%.pid}") || continue
     say "$pid"
-    pgrep -P "$pid" || true
+    all+=${all:+,}$pid
   done
+  [[ -z $all ]] || pgrep -P "$all" || true
 }
 
 # What runs in the lab's namespaces; where it has none, its daemons and its servers.

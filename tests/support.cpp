@@ -34,14 +34,16 @@ bool lab_possible(const char* test) {
 }
 
 bool eventually(double seconds, const std::function<bool()>& condition) {
-  const auto deadline = Steady::now() + std::chrono::duration<double>(seconds);
+  const auto begun = Steady::now();
   while (true) {
     const auto start = Steady::now();
     if (condition()) return true;
-    if (Steady::now() >= deadline) return false;
-    // Many a condition starts programs. Those would take the processors from what is waited for.
-    std::this_thread::sleep_for(
-        std::clamp<Steady::duration>(3 * (Steady::now() - start), 10ms, 300ms));
+    const double waited = seconds_since(begun);
+    if (waited >= seconds) return false;
+    // Many a condition starts programs. Those would take the processors from what is waited for,
+    // and the longer that takes, the less a late look matters.
+    const double pause = std::clamp((3 + waited) * seconds_since(start), 0.01, 0.3 + waited / 20);
+    std::this_thread::sleep_for(std::chrono::duration<double>(pause));
   }
 }
 

@@ -6,7 +6,6 @@
 #include <unistd.h>
 
 #include <atomic>
-#include <filesystem>
 #include <fstream>
 #include <nlohmann/json.hpp>
 #include <set>
@@ -36,7 +35,7 @@ class Harm {
  public:
   explicit Harm(const std::string& options = "")
       : lab("--no-repmgrd --no-haproxy --state-file " + options),
-        data_(lab.conf("n1", "data")),
+        postmaster_(lab.conf("n1", "postgres_pid")),
         socket_(lab.conf("n1", "socket")) {
     for (const char* node : {"n2", "n3"}) REQUIRE(lab.answers(node, 202));
     REQUIRE(lab.answers("n1", 200));
@@ -92,13 +91,10 @@ class Harm {
   // Backends that serve primgr, by their process titles: a server that is stopped cannot be asked.
   std::size_t backends() const {
     std::size_t n = 0;
-    std::error_code gone;
-    for (const auto& entry : std::filesystem::directory_iterator("/proc", gone)) {
-      const std::string path = entry.path();
-      if (path.find_first_of("0123456789") == std::string::npos) continue;
-      if (std::filesystem::read_symlink(path + "/cwd", gone) != data_) continue;
+    std::ifstream children("/proc/" + postmaster_ + "/task/" + postmaster_ + "/children");
+    for (std::string pid; children >> pid;) {
       std::string title;
-      std::getline(std::ifstream(path + "/cmdline"), title, '\0');
+      std::getline(std::ifstream("/proc/" + pid + "/cmdline"), title, '\0');
       n += title.find(" primgr ") != std::string::npos;
     }
     return n;
@@ -136,8 +132,7 @@ class Harm {
   const Lab lab;
 
  private:
-  const std::filesystem::path data_;
-  const std::string socket_;
+  const std::string postmaster_, socket_;
   std::atomic<std::size_t> most_{0};
   std::atomic<bool> ending_{false};
   std::thread counter_;

@@ -188,8 +188,10 @@ std::vector<std::string> Lab::nodes() const {
 
 Watcher::Watcher(const Lab& lab, const std::string& node)
     : address_(lab.address(node)), thread_([this, &lab] {
+        const In_Namespace there(lab.hub());
+        Client client(address_, 5999);
         while (!ending_) {
-          const int status = lab.ask_at(address_, "/state").status;
+          const int status = client.get("/state").status;
           {
             const std::lock_guard lock(mutex_);
             if (changes_.empty() || changes_.back().second != status) {

@@ -64,7 +64,7 @@ struct Read {
 // The longest time without an answer from `from` to `to`. `reads`: in the order of their answers.
 double longest_gap(const std::vector<Read>& reads, double from, double to);
 
-// A client that reads through HAProxy's read port while this object exists, every 20 ms on a new
+// A client that reads through HAProxy's read port while this object exists, each time on a new
 // connection.
 class Reader {
  public:

@@ -144,18 +144,12 @@ const Settings times = {{"statement_timeout", "1s"},
                         {"idle_in_transaction_session_timeout", "1ms"},
                         {"transaction_timeout", "300ms"}};
 
-const Settings words = {{"search_path", "nowhere"},
-                        {"DateStyle", "SQL, DMY"},
-                        {"IntervalStyle", "sql_standard"},
-                        {"TimeZone", "Asia/Kolkata"},
-                        {"client_encoding", "LATIN1"},
-                        {"extra_float_digits", "-15"},
-                        {"bytea_output", "escape"},
-                        {"standard_conforming_strings", "off"},
-                        {"client_min_messages", "debug5"},
-                        {"row_security", "off"},
-                        {"exit_on_error", "on"},
-                        {"known_to_no_version", "on"}};
+const Settings words = {{"search_path", "nowhere"},        {"DateStyle", "SQL, DMY"},
+                        {"IntervalStyle", "sql_standard"}, {"TimeZone", "Asia/Kolkata"},
+                        {"client_encoding", "LATIN1"},     {"extra_float_digits", "-15"},
+                        {"bytea_output", "escape"},        {"standard_conforming_strings", "off"},
+                        {"client_min_messages", "debug5"}, {"row_security", "off"},
+                        {"exit_on_error", "on"},           {"known_to_no_version", "on"}};
 
 const Settings work = {{"jit", "on"},
                        {"jit_above_cost", "0"},

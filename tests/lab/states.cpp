@@ -429,30 +429,21 @@ void rename_node(const Disturbed& n1) {
 TEST_CASE("what can be wrong with a database: the right state, one log line, recovery") {
   if (!lab_possible("faults of the database")) return;
   const Disturbed n1;
-  REQUIRE(n1.lab.answers("n1", 200));
-  SUBCASE("pg_terminate_backend on the pooled connection") {
-    terminate_backends(n1);
-  }
-  SUBCASE("a restart of the server") {
-    restart_server(n1);
-  }
-  SUBCASE("a server that is still starting up") {
-    start_without_hot_standby(n1);
-  }
-  SUBCASE("too many connections") {
-    limit_connections(n1);
-  }
-  SUBCASE("a wrong password") {
-    ask_for_password(n1);
-  }
-  SUBCASE("no repmgr schema") {
-    rename_schema(n1);
-  }
-  SUBCASE("no right to read repmgr.nodes") {
-    revoke_select(n1);
-  }
-  SUBCASE("no row for this node") {
-    rename_node(n1);
+  // Each leaves the cluster as it was, but the last.
+  const std::pair<std::string, void (*)(const Disturbed&)> faults[] = {
+      {"pg_terminate_backend on the pooled connection", terminate_backends},
+      {"a restart of the server", restart_server},
+      {"a server that is still starting up", start_without_hot_standby},
+      {"too many connections", limit_connections},
+      {"a wrong password", ask_for_password},
+      {"no repmgr schema", rename_schema},
+      {"no right to read repmgr.nodes", revoke_select},
+      {"no row for this node", rename_node}};
+  for (const auto& fault : faults) {
+    CAPTURE(fault.first);
+    REQUIRE(eventually(20, [&] { return n1.lab.metric("n1", "primgr_votes") == 3; }));
+    REQUIRE(n1.lab.answers("n1", 200));
+    fault.second(n1);
   }
 }
 
