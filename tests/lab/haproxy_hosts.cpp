@@ -237,8 +237,6 @@ TEST_CASE(
     "doc/loadbalancer.md: PostgreSQL has an HAProxy beside the one that serves other things") {
   if (!hosts_possible("an HAProxy beside another")) return;
   const std::string page = read_file("doc/loadbalancer.md");
-  const auto from = page.find("\n## Beside your own HAProxy\n");
-  REQUIRE(from != page.npos);
   const Lab lab("--hosts debian");
   const Hosts hosts(lab);
   CHECK(shell("cp deploy/examples/haproxy-postgres.service deploy/examples/haproxy-reload " +
@@ -249,7 +247,7 @@ TEST_CASE(
              "timeout client 5s\\nfrontend web\\n bind *:8080\\n"
              " http-request return status 200 content-type text/plain string mine\\n'"
              " >/etc/haproxy/haproxy.cfg && systemctl restart haproxy");
-  for (const Command& command : commands_of(page.substr(from, page.find("\n## ", from + 1) - from)))
+  for (const Command& command : commands_of(text_below(page, "## Beside your own HAProxy")))
     hosts.follow(command);
   const auto both_serve = [&] {
     CHECK(eventually(20, [&] {

@@ -6,17 +6,13 @@
 #include <sstream>
 
 #include "base/file.hpp"
+#include "base/text.hpp"
+
+using primgr::split;
 
 // ---- the page -----------------------------------------------------------------------------------
 
 namespace {
-
-std::vector<std::string> split(const std::string& text, char at) {
-  std::vector<std::string> parts;
-  std::istringstream rest(text);
-  for (std::string part; std::getline(rest, part, at);) parts.push_back(part);
-  return parts;
-}
 
 std::string squeezed(const std::string& text) {
   std::istringstream words(text);
@@ -41,6 +37,13 @@ bool fits(const std::string& answer, const std::string& output) {
 
 }  // namespace
 
+std::string text_below(const std::string& page, const std::string& heading) {
+  const auto begin = page.find("\n" + heading + "\n");
+  REQUIRE(begin != page.npos);
+  const std::string rest = page.substr(begin + heading.size() + 2);
+  return rest.substr(0, rest.find("\n#"));
+}
+
 std::vector<Command> commands_of(const std::string& page) {
   static const std::regex prompt(" {4,}(root|postgres)@([a-z0-9,]+)([#$]) (.+)");
   std::vector<Command> commands;
@@ -56,7 +59,7 @@ std::vector<Command> commands_of(const std::string& page) {
       of_file = true;
     } else if (std::regex_match(line, found, prompt)) {
       REQUIRE((found[1] == "root") == (found[3] == "#"));
-      commands.push_back({found[1], split(found[2], ','), found[4], ""});
+      commands.push_back({found[1], split(found.str(2), ','), found[4], ""});
       inside = true;
     } else {
       REQUIRE(inside);
@@ -81,6 +84,14 @@ bool hosts_possible(const char* test) {
       " mount -t overlay -o lowerdir=/etc,upperdir=/run/upper,workdir=/run/work overlay /etc'");
   if (ran.status != 0) skipped.push_back(std::string(test) + ": no hosts here: " + ran.output);
   return ran.status == 0;
+}
+
+void make_package(const std::string& folder) {
+  const Ran made =
+      shell("DPKG_DEB_COMPRESSOR_LEVEL=1 VERSION=" PRIMGR_VERSION " OUT=" + folder +
+            " tools/make-package deb " + program() + " $(dpkg --print-architecture) 2>&1");
+  INFO(made.output);
+  REQUIRE(made.status == 0);
 }
 
 Ran Hosts::run(const std::string& host, const std::string& user, const std::string& command) const {

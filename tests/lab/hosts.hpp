@@ -16,6 +16,9 @@ struct Command {
   std::string answer;
 };
 
+// The text below a heading of a page, up to the next one.
+std::string text_below(const std::string& page, const std::string& heading);
+
 // The commands of a page, or of a part of it: each line of a block of code is a command with its
 // prompt, `root@n1,n2# …`, or belongs to the answer of the command before it. Blocks that show a
 // file begin with `# /etc/`, and are left out.
@@ -23,6 +26,9 @@ std::vector<Command> commands_of(const std::string& page);
 
 // Whether this machine can make hosts. If not, the test counts as skipped.
 bool hosts_possible(const char* test);
+
+// Makes the Debian package of the program under test in that folder.
+void make_package(const std::string& folder);
 
 // The hosts of a lab, which lasts longer: each node by its name, and the hub, which is `lb`.
 class Hosts {
@@ -34,9 +40,9 @@ class Hosts {
   void must(const std::string& host, const std::string& user, const std::string& command) const;
   // Runs a command of a page on each of its hosts, until it gives the answer of the page.
   void follow(const Command& command) const;
-
- private:
+  // The same on that host, whichever the page names.
   void follow(const Command& command, const std::string& host) const;
 
+ private:
   const Lab& lab_;
 };

@@ -1,5 +1,5 @@
 // What the pages for operators show, tried: pieces of configuration files by the programs that read
-// them, and commands on a cluster, by user and host. doc/setup.md is in lab_setup.cpp.
+// them, and commands on a cluster, by user and host. doc/setup.md is in setup.cpp.
 
 #include <doctest/doctest.h>
 
@@ -127,18 +127,6 @@ TEST_CASE("each piece of a configuration file in a page is accepted by its progr
 
 // ---- commands -----------------------------------------------------------------------------------
 
-namespace {
-
-// The text below a heading, up to the next one.
-std::string section(const std::string& page, const std::string& heading) {
-  const auto begin = page.find("\n" + heading + "\n");
-  REQUIRE(begin != page.npos);
-  const std::string rest = page.substr(begin + heading.size() + 2);
-  return rest.substr(0, rest.find("\n#"));
-}
-
-}  // namespace
-
 TEST_CASE("the commands of doc/operations.md and doc/runbook.md work as they stand") {
   if (!hosts_possible("doc/runbook.md")) return;
   const std::string operations = read_file("doc/operations.md"),
@@ -146,7 +134,7 @@ TEST_CASE("the commands of doc/operations.md and doc/runbook.md work as they sta
   const Lab lab("--hosts debian --ssh --no-repmgrd");
   const Hosts hosts(lab);
   const auto follow = [&](const std::string& page, const std::string& heading) {
-    for (const Command& command : commands_of(section(page, heading))) hosts.follow(command);
+    for (const Command& command : commands_of(text_below(page, heading))) hosts.follow(command);
   };
   follow(operations, "## Take a standby out of reads");
   follow(operations, "## Rename or move a node");
@@ -182,7 +170,7 @@ TEST_CASE("a site is lost and comes back, by the commands of doc/multisite.md") 
     return lab.sql("w1", "SELECT pg_last_wal_receive_lsn() >= '" + written + "'") == "t";
   }));
   lab.run("partition e1,e2,e3 / w1,w2 --hub second");
-  for (const Command& command : commands_of(section(page, "### East is lost"))) {
+  for (const Command& command : commands_of(text_below(page, "### East is lost"))) {
     hosts.follow(command);
   }
   CHECK(eventually(20, [&] { return lab.server("write") == "w1"; }));
@@ -190,7 +178,7 @@ TEST_CASE("a site is lost and comes back, by the commands of doc/multisite.md") 
   // Both are Primary, and HAProxy lets nobody write.
   CHECK(lab.answers("e1", 200));
   CHECK(eventually(20, [&] { return lab.attempt("write 'SELECT 1'").status != 0; }));
-  for (const Command& command : commands_of(section(page, "### East is back"))) {
+  for (const Command& command : commands_of(text_below(page, "### East is back"))) {
     hosts.follow(command);
   }
   CHECK(eventually(20, [&] { return lab.server("write") == "w1"; }));

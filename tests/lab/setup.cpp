@@ -11,20 +11,6 @@
 
 TEST_SUITE_BEGIN("lab");
 
-namespace {
-
-// The package of the program under test.
-std::string make_package(const std::string& folder) {
-  const std::string arch = shell("dpkg --print-architecture").output;
-  const Ran made = shell("VERSION=" PRIMGR_VERSION " OUT=" + folder + " tools/make-package deb " +
-                         program() + " " + arch + " 2>&1");
-  INFO(made.output);
-  REQUIRE(made.status == 0);
-  return folder + "/primgr_" PRIMGR_VERSION "_" + arch + ".deb";
-}
-
-}  // namespace
-
 TEST_CASE(
     "the binary alone answers where repmgr runs, without a file, a role or a right of its own") {
   if (!hosts_possible("the binary alone")) return;
@@ -110,10 +96,7 @@ class Bare_Hosts {
 };
 
 std::vector<Command> readme_commands() {
-  const std::string readme = primgr::read_file("README.md");
-  const auto from = readme.find("\n## Install\n");
-  REQUIRE(from != readme.npos);
-  return commands_of(readme.substr(from, readme.find("\n## ", from + 1) - from));
+  return commands_of(text_below(primgr::read_file("README.md"), "## Install"));
 }
 
 // After repmgr's quickstart and README's commands: a switchover, a crash, and the way back.
@@ -232,12 +215,10 @@ TEST_CASE("every command of doc/setup.md works as it stands, in order, on hosts 
   if (!hosts_possible("doc/setup.md")) return;
   const std::vector<Command> commands = commands_of(primgr::read_file("doc/setup.md"));
   const Lab lab("--hosts debian --bare --nodes 2 --names n1,n2,w --witness");
-  const std::string folder = lab.run("env | sed -n 's/^LAB_DIR=//p'") + "/packages";
-  shell("mkdir " + folder);
-  make_package(folder);
+  make_package(lab_folder());
   const Hosts hosts(lab);
   for (const std::string& host : {"n1", "n2", "w", "lb"})
-    hosts.must(host, "root", "cp /run/lab/packages/* .");
+    hosts.must(host, "root", "cp /run/lab/*.deb .");
   for (const Command& command : commands) hosts.follow(command);
 }
 

@@ -1,15 +1,14 @@
-// An upgrade from an older version and back, one node after the other as in doc/upgrade.md, while
-// clients write and read through HAProxy. OLD_PRIMGR is a checkout of the older version, with the
-// program built in it.
+// doc/upgrade.md on Debian's hosts: from the package of a release to this version and back, while
+// clients write and read through HAProxy. OLD_PRIMGR is a checkout of that release, in which
+// `make deb` was run.
 
 #include <doctest/doctest.h>
 
 #include <cstdlib>
-#include <fstream>
-#include <map>
+#include <regex>
 
 #include "base/file.hpp"
-#include "tests/lab/lab.hpp"
+#include "tests/lab/hosts.hpp"
 #include "tests/lab/row_writers.hpp"
 
 using namespace primgr;
@@ -20,82 +19,109 @@ namespace {
 
 class Upgrade {
  public:
-  explicit Upgrade(const std::string& old) : old_(old) {
+  // Sets the release up as the pages of 2.0.0 say, which works with the later ones, too.
+  explicit Upgrade(const std::string& old) {
+    const std::string folder = lab_folder();
+    const Ran copied =
+        shell("cd " + shell_word(old) + " && exec 2>&1 && cp deploy/haproxy.cfg " + folder +
+              " && cd build && cp primgr_*.deb " + folder + " && ls primgr_*.deb");
+    INFO(copied.output);
+    REQUIRE(copied.status == 0);
+    old_package_ = copied.output;
+    old_version_ = split(old_package_, '_').at(1);
+    make_package(folder);
     for (const std::string& node : lab_.nodes()) {
-      newer_conf_[node] = read_file(lab_.conf(node, "primgr_conf"));
-      lab_.run("primgr " + node + " stop");
+      hosts_.must(node, "root",
+                  "cp /run/lab/*.deb . && apt-get install ./" + old_package_ +
+                      " && sed -i '1i local repmgr primgr peer' /etc/postgresql/*/main/pg_hba.conf"
+                      " && systemctl reload postgresql@*"
+                      " && echo 'repmgr_conf = /etc/repmgr.conf' >>/etc/primgr.conf"
+                      " && printf 'REPMGRD_ENABLED=yes\\nREPMGRD_CONF=/etc/repmgr.conf\\n'"
+                      " >>/etc/default/repmgrd && systemctl restart repmgrd");
     }
-    newer_haproxy_ = read_file(haproxy_cfg_);
-    // The addresses of the lab in place of the examples.
-    REQUIRE(shell(R"(sed 's/ \*:500/ 10.99.0.254:500/; s/ 10\.0\.0\./ 10.99.0./' )" +
-                  shell_word(old + "/deploy/haproxy.cfg") + " >" + haproxy_cfg_)
-                .status == 0);
-    for (const std::string& node : lab_.nodes()) install(old_, node);
-    lab_.run("haproxy restart");
-    REQUIRE(
-        eventually(20, [&] { return lab_.server("write") == "n1" && lab_.server("read") != ""; }));
+    hosts_.must("n1", "postgres",
+                "psql -X -v ON_ERROR_STOP=1 -d repmgr -f /usr/share/doc/primgr/primgr.sql");
+    for (const std::string& node : lab_.nodes())
+      hosts_.must(node, "root", "systemctl restart primgr");
+    hosts_.must("lb", "root",
+                R"(sed 's/ 10\.0\.0\./ 10.99.0./' /run/lab/haproxy.cfg >/etc/haproxy/haproxy.cfg)"
+                " && systemctl restart haproxy");
+    REQUIRE(eventually(30, [&] { return lab_.metric("n1", "primgr_votes") == 3 && serves(); }));
     lab_.run("write 'CREATE TABLE written (n bigint PRIMARY KEY)'");
+    writers_.emplace(lab_.hub());
+    reader_.emplace(lab_.hub());
   }
 
-  void run() {
-    const Row_Writers writers(lab_.hub());
-    const Reader reader(lab_.hub());
-    const auto step = [&](const std::string& what, const std::function<void()>& work) {
-      const double from = seconds_now();
-      work();
-      const double to = seconds_now();
-      // The client that keeps its session, and the one that opens a connection for each row.
-      std::vector<Read> writes[2];
-      for (const Row& row : writers.rows())
-        writes[row.number % 2].push_back({row.sent, row.acknowledged, row.server});
-      const double write =
-          std::max(longest_gap(writes[0], from, to), longest_gap(writes[1], from, to));
-      const double read = longest_gap(reader.reads(), from, to);
-      MESSAGE(what, ": ", write, " s without a write, ", read, " s without a read");
-      CHECK(write < 2);
-      CHECK(read < 2);
-    };
-    const auto upgrade = [&](const std::string& to, const std::string& node) {
-      step(node + " gets the " + (to == old_ ? "older" : "newer"), [&] {
-        install(to, node);
-        std::this_thread::sleep_for(5s);
-        const std::string status = lab_.run_primgr(node, "--status").output;
-        CHECK_MESSAGE(status.find("| 3 of 3 |") != status.npos, status);
-      });
-    };
-    step("nothing, for comparison", [] { std::this_thread::sleep_for(5s); });
-    for (const char* node : {"n3", "n2", "n1"}) upgrade(".", node);
-    step("the new haproxy.cfg, and a restart of HAProxy", [&] {
-      std::ofstream(haproxy_cfg_) << newer_haproxy_;
-      lab_.run("haproxy restart");
-      std::this_thread::sleep_for(2s);
+  void run() const {
+    const std::string page = read_file("doc/upgrade.md");
+    const std::vector<Command> up = commands_of(text_below(page, "## Node by node"));
+    REQUIRE(up.size() == 3);
+    const Command &install = up[0], &wait = up[1], &set_up = up[2];
+    std::vector<Command> back = commands_of(text_below(page, "## The way back"));
+    for (Command& command : back)
+      command.text = std::regex_replace(command.text, std::regex(R"(primgr_\S*deb)"), old_package_);
+    back.push_back(wait);
+
+    step("nothing, for comparison", [&] { hosts_.follow(wait); });
+    change_to(PRIMGR_VERSION, {install, wait});
+    step("--setup", [&] {
+      for (const std::string& node : lab_.nodes()) hosts_.follow(set_up, node);
     });
-    for (const char* node : {"n3", "n2", "n1"}) upgrade(old_, node);
+    step("the new haproxy.cfg", [&] {
+      for (const Command& command :
+           commands_of(text_below(read_file("doc/loadbalancer.md"), "## HAProxy")))
+        hosts_.follow(command);
+    });
+    hosts_.must("n1", "root", "primgr --check-cluster");
+    change_to(old_version_, back);
   }
 
  private:
-  // The program of the checkout `from`, and the configuration that its unit amounts to.
-  void install(const std::string& from, const std::string& node) {
-    const std::string conf = lab_.conf(node, "primgr_conf"), program = lab_folder() + "/primgr";
-    std::ofstream(conf) << newer_conf_[node];
-    if (from == old_) REQUIRE(shell("sed -i '/^state_directory/d' " + conf).status == 0);
-    REQUIRE(shell("cp " + shell_word(from + "/primgr") + " " + program + ".new && mv " + program +
-                  ".new " + program)
-                .status == 0);
-    lab_.run("primgr " + node + " restart");
+  bool serves() const { return lab_.server("write") == "n1" && !lab_.server("read").empty(); }
+
+  void change_to(const std::string& version, const std::vector<Command>& commands) const {
+    for (const std::string node : {"n3", "n2", "n1"}) {
+      const auto first_change = [&] { return lab_.node_document(node)["history"][0]["reason"]; };
+      const Json before = first_change();
+      step(node + " gets " + version, [&] {
+        for (const Command& command : commands) hosts_.follow(command, node);
+      });
+      CHECK(count(lab_.ask(node, "/metrics").body, "version=\"" + version + "\"") == 1);
+      CHECK(before.is_string());
+      CHECK(first_change() == before);
+    }
   }
 
-  const std::string old_;
-  const Lab lab_{"--no-repmgrd --state-file"};
-  const std::string haproxy_cfg_ = lab_folder() + "/haproxy.cfg";
-  std::map<std::string, std::string> newer_conf_;
-  std::string newer_haproxy_;
+  // Clients hardly notice the work.
+  void step(const std::string& what, const std::function<void()>& work) const {
+    CAPTURE(what);
+    const double from = seconds_now();
+    work();
+    CHECK(eventually(20, [&] { return serves(); }));
+    const double to = seconds_now();
+    // The client that keeps its session, and the one that opens a connection for each row.
+    std::vector<Read> writes[2];
+    for (const Row& row : writers_->rows())
+      writes[row.number % 2].push_back({row.sent, row.acknowledged, row.server});
+    const double write =
+        std::max(longest_gap(writes[0], from, to), longest_gap(writes[1], from, to));
+    const double read = longest_gap(reader_->reads(), from, to);
+    MESSAGE(what, ": ", write, " s without a write, ", read, " s without a read");
+    CHECK(write < 2);
+    CHECK(read < 2);
+  }
+
+  const Lab lab_{"--hosts debian --bare"};
+  const Hosts hosts_{lab_};
+  std::string old_package_, old_version_;
+  std::optional<Row_Writers> writers_;
+  std::optional<Reader> reader_;
 };
 
 }  // namespace
 
 TEST_CASE("an upgrade from OLD_PRIMGR and back" * doctest::skip(!getenv("OLD_PRIMGR"))) {
-  if (lab_possible("an upgrade")) Upgrade(getenv("OLD_PRIMGR")).run();
+  if (hosts_possible("an upgrade")) Upgrade(getenv("OLD_PRIMGR")).run();
 }
 
 TEST_SUITE_END();
