@@ -32,6 +32,10 @@ std::string joined(const std::vector<std::string>& words, std::string_view separ
   return text;
 }
 
+std::string and_then(const std::string& text, const std::string& sentence) {
+  return text + (text.ends_with('?') ? " " : ". ") + sentence;
+}
+
 std::vector<std::string> split(std::string_view text, char separator) {
   std::vector<std::string> parts;
   for (std::size_t end; (end = text.find(separator)) != text.npos; text.remove_prefix(end + 1)) {

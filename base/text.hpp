@@ -21,6 +21,9 @@ std::string one_line(const std::string& message);
 // The words with a separator between them.
 std::string joined(const std::vector<std::string>& words, std::string_view separator = ", ");
 
+// The text, and after it that sentence. The text gets a full stop, unless it ends with a question.
+std::string and_then(const std::string& text, const std::string& sentence);
+
 // The parts between the separators, one more than there are separators.
 std::vector<std::string> split(std::string_view text, char separator);
 

@@ -150,7 +150,7 @@ void Journal::decided(const Core& core, Now at, Wall_Time wall) {
   const std::string votes = lists.empty() ? "" : " (" + describe_lists(lists) + ")";
   std::string line = "state " + words + votes;
   if (!lists.empty() && decision.state == State::unknown) {
-    line += describe_checks(lists) + ". What to do: primgr --status";
+    line = and_then(line + describe_checks(lists), "What to do: primgr --status");
   }
   State_Change change;
   change.at = wall - std::chrono::duration_cast<Wall_Time::duration>(now - changed_at);

@@ -89,7 +89,7 @@ std::string describe_checks(const std::vector<std::vector<Voter>>& lists) {
   }
   std::string text;
   for (const auto& [check, names] : checks) {
-    text += ". " + joined(names) + ": " + std::string(check);
+    text = and_then(text, joined(names) + ": " + std::string(check));
   }
   return text;
 }

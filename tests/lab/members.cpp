@@ -297,7 +297,7 @@ TEST_CASE("two of three are gone for good, or so the operator says") {
   lab.run("promote n3");
   REQUIRE(lab.answers("n3", 509));
   // Their hosts live, so they are not said to be lost.
-  CHECK(lab.logs("n3", "n1, n2: is primgr running there, on that port?"));
+  CHECK(lab.logs("n3", "n1, n2: is primgr running there, on that port? What to do: "));
   CHECK(lab.log("n3").find("--lost") == std::string::npos);
   for (const char* node : {"n1", "n2"}) lab.run(std::string("cut ") + node);
   lab.sql("n3", "DELETE FROM repmgr.nodes WHERE node_name IN ('n1', 'n2')");

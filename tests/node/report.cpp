@@ -77,6 +77,7 @@ TEST_CASE("of voters that answer without a vote there is something to check") {
     CHECK(advises(one, check));
     CHECK(advises(both, ". n2, n3: "));
   }
+  CHECK(advises(problem(Cause::refused, Cause::no_tls), "on that port? n3: "));
   CHECK_FALSE(advises(problem("out of memory", Cause::timed_out), ". n2"));
 }
 
