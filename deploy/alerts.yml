@@ -121,7 +121,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          runbook: /usr/share/doc/primgr/doc/runbook.md#one-node-answers-509
+          runbook: /usr/share/doc/primgr/doc/runbook.md#what-you-see
           summary: Node {{ $labels.instance }} is {{ $labels.state }}
           description: >-
             It gets neither writes nor reads. `journalctl -u primgr` there says why. Down: it has PostgreSQL's

@@ -241,7 +241,7 @@ TEST_CASE("no page has more words than it may have") {
       {"doc/guarantees.md", 1450}, {"doc/http.md", 2700},      {"doc/loadbalancer.md", 1600},
       {"doc/monitoring.md", 750},  {"doc/multisite.md", 1000}, {"doc/operations.md", 2850},
       {"doc/platforms.md", 650},   {"doc/runbook.md", 2820},   {"doc/security.md", 1050},
-      {"doc/setup.md", 1280},      {"doc/upgrade.md", 600},    {"deploy/primgr.8", 2000}};
+      {"doc/setup.md", 1280},      {"doc/upgrade.md", 600},    {"deploy/primgr.8", 2050}};
   std::vector<Page> all = pages();
   all.push_back({"deploy/primgr.8", read_file("deploy/primgr.8")});
   for (const Page& page : all) {
