@@ -192,7 +192,7 @@ bool Simulation::step() {
   now_ = first.key();
   first.mapped()();
   ++steps_;
-  trace_states();
+  if (is_traced) trace_states();
   std::map<std::string, std::size_t> primary;
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     if (!is_primary(i)) continue;
@@ -232,14 +232,15 @@ TEST_CASE(
     primaries += simulation.primaries();
     outlived += simulation.outlived();
     trace = trace * 31 + simulation.trace();
-    if (getenv("SIM_TRACE"))
+    if (Simulation::is_traced)
       std::printf("%llu %016llx\n", static_cast<unsigned long long>(seed),
                   static_cast<unsigned long long>(simulation.trace()));
     INFO("replay with SIM_SEED=" << seed << ": " << simulation.what());
     REQUIRE(held);
   }
   MESSAGE(seeds, " seeds, ", steps, " steps, in ", primaries, " of them a Primary; ", outlived,
-          " standbys served without one; 0 violations; hash of the traces: ", trace);
+          " standbys served without one; 0 violations");
+  if (Simulation::is_traced) MESSAGE("hash of the traces: ", trace);
   if (seeds >= 500) CHECK(steps >= 1'000'000);
   CHECK(primaries > steps / 20);  // without a Primary the test proves nothing
   CHECK(outlived > static_cast<long>(seeds) / 4);

@@ -9,6 +9,7 @@
 
 #include <bit>
 #include <cmath>
+#include <cstdlib>
 #include <deque>
 #include <functional>
 #include <map>
@@ -70,8 +71,9 @@ class Simulation {
   const std::string& what() const { return what_; }
   // Of all that happened, in order: each event and the states after it, each question, answer, line
   // of the log, change of state, and list that was stored. Tokens are random and left out. The same
-  // seed gives the same hash as long as no behaviour changes.
+  // seed gives the same hash as long as no behaviour changes. Only with SIM_TRACE.
   std::uint64_t trace() const { return trace_; }
+  static inline const bool is_traced = getenv("SIM_TRACE");
 
   // The longest time to the first 200: an old promise or the silence after a start, with what the
   // state file is written ahead (lease + lease/4); the voter's next look; a question under way that
@@ -150,6 +152,7 @@ class Simulation {
     trace_ = (trace_ ^ 0xff) * 0x100000001b3;
   }
   void trace(std::size_t i, std::string_view text) {
+    if (!is_traced) return;
     trace(std::to_string(i));
     trace(text);
   }

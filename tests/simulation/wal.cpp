@@ -80,7 +80,7 @@ void Simulation::write_wal() {
   }
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
     if (hosts_[i].in_recovery) receive(i);
-    trace_lag(i);
+    if (is_traced) trace_lag(i);
     if (what_.empty() && one_primary_) what_ = stale_read(i);
   }
   at(now_ + interval, [this] { write_wal(); });
