@@ -205,6 +205,7 @@ Clients::Progress Clients::advance(Call& call) {
     if (PQresultStatus(result.get()) == PGRES_TUPLES_OK) end = Progress::done;
     const std::lock_guard lock(mutex_);
     call.stream->figures.astray += read_only;
+    if (read_only) call.stream->figures.last_astray = call.sent;
     if (end == Progress::done && writes(call.stream->kind)) {
       rows_.push_back({call.sent, now(), PQgetvalue(result.get(), 0, 0),
                        PQgetvalue(result.get(), 0, 1), call.stream->kind});
@@ -245,6 +246,7 @@ std::array<Figures, 6> Clients::figures() const {
     kind.errors += stream.figures.errors;
     kind.broken += stream.figures.broken;
     kind.astray += stream.figures.astray;
+    kind.last_astray = std::max(kind.last_astray, stream.figures.last_astray);
   }
   return all;
 }

@@ -36,6 +36,7 @@ struct Figures {
   std::size_t errors = 0;
   std::size_t broken = 0;  // sessions
   std::size_t astray = 0;  // writes that a server refused as it is read-only
+  double last_astray = 0;  // when the last of these was sent
 };
 
 // A row that was acknowledged.
