@@ -15,9 +15,8 @@
 //       old_200, new_200: the last of the old one's primgr, the first of the new one's. two_up: how
 //       long HAProxy had more than one server to write to; stale: how many rows of a lower timeline
 //       were sent after one of a higher was acknowledged
-//   astray SECONDS  if a server refused writes as read-only: from the last 200 of the old primary
-//   to
-//                   the last of them; 1e9 if the primary has stayed
+//   astray SECONDS  if a server refused writes as read-only: from the old primary's last 200 to the
+//                   last of them; 1e9 if the primary has stayed
 //   away SECONDS    the primary's server gave no answer for so long, where it is the primary again
 //   late SECONDS    until /replica of a standby that is cut off was no longer 200; at most 20 s
 //   pause SECONDS   the longest time between two of the many: how far to trust the rest
