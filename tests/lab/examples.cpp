@@ -437,23 +437,33 @@ TEST_CASE("a drill tells for how long nobody wrote") {
   CAPTURE(quiet.output);
   CHECK(quiet.output.find("\nNobody wrote for 0.") != quiet.output.npos);
   CHECK(std::regex_search(quiet.output, std::regex(" s\\. Lost: 0 of [1-9][0-9]* rows\\.$")));
+  const auto printed_with = [&](int seconds, const std::function<void()>& fault) {
+    Ran ran;
+    std::jthread during([&] {
+      const In_Namespace here(lab.hub());
+      ran = shell(drill + std::to_string(seconds) + " 2>&1");
+    });
+    CHECK(eventually(5, [&] {
+      return lab.attempt("psql n1 -d postgres -Atc \"SELECT to_regclass('primgr_drill')\"")
+                 .output == "primgr_drill";
+    }));
+    fault();
+    during.join();
+    return ran.output;
+  };
   // The server is away for two seconds at least. What it had acknowledged is there.
-  Ran ran;
-  std::thread during([&] {
-    const In_Namespace here(lab.hub());
-    ran = shell(drill + "8 2>&1");
+  const std::string stopped = printed_with(8, [&] {
+    lab.run("stop n1");
+    std::this_thread::sleep_for(2s);  // the outage
+    lab.run("start n1");
   });
-  CHECK(eventually(5, [&] {
-    return lab.attempt("psql n1 -d postgres -Atc \"SELECT to_regclass('primgr_drill')\"").output ==
-           "primgr_drill";
-  }));
-  lab.run("stop n1");
-  std::this_thread::sleep_for(2s);  // the outage
-  lab.run("start n1");
-  during.join();
-  CAPTURE(ran.output);
-  CHECK(
-      std::regex_search(ran.output, std::regex("Nobody wrote for [2-7]\\.[0-9] s\\. Lost: 0 of")));
+  CAPTURE(stopped);
+  CHECK(std::regex_search(stopped, std::regex("Nobody wrote for [2-7]\\.[0-9] s\\. Lost: 0 of")));
+  // A row waits until after the end.
+  const std::string locked = printed_with(
+      5, [&] { lab.run("psql n1 -d postgres -c 'LOCK primgr_drill; SELECT pg_sleep(6)'"); });
+  CAPTURE(locked);
+  CHECK(std::regex_search(locked, std::regex("Nobody wrote for [4-9]\\.[0-9] s\\. Lost: 0 of")));
   CHECK(shell("deploy/examples/drill 2>&1").status != 0);
 }
 
