@@ -5,12 +5,13 @@
 --
 -- and in the section postgres_write these lines in place of both `tcp-request connection reject`:
 --
---     tcp-request inspect-delay 15s
+--     tcp-request inspect-delay 11s
 --     tcp-request content lua.wait_for_one_server
 --     tcp-request content reject if { srv_is_up(start/first_checks) }
 --     tcp-request content reject if { nbsrv(postgres_write) gt 1 }
 --
--- Connections that wait count for maxconn.
+-- Connections that wait count for maxconn. A very busy HAProxy may forget to wake one, which then waits until the end of
+-- inspect-delay: so that is only a little longer than the 10 s.
 
 core.register_action("wait_for_one_server", { "tcp-req" }, function(txn)
   local over = core.now().sec + 10
