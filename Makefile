@@ -151,7 +151,7 @@ rpm: $(BIN) ## build the RPM package, in build/; ARCH=arm64 for that
 	@tools/install-packages rpm
 	@tools/make-package rpm $(BIN) $(RPM_ARCH)
 dist: ## make what a release has, of each architecture that can be built here, in build/dist
-	@tools/make-dist $(TOP)/dist $(MACHINE) $(CROSS)
+	+@tools/make-dist $(TOP)/dist $(MACHINE) $(CROSS)
 
 check-packages: primgr ## try the packages in throwaway Debian 12 and 13 roots: install, upgrade, remove, purge
 	@deploy/try-packages
