@@ -173,7 +173,7 @@ lab-deps: ; @lab/lab deps
 
 # Ubuntu has Chromium as a snap only; there the test of the page is skipped.
 test-deps: lab-deps
-	@tools/install-packages keepalived pgbouncer $$(grep -qx ID=ubuntu /etc/os-release || echo chromium chromium-driver)
+	@tools/install-packages systemd keepalived pgbouncer $$(grep -qx ID=ubuntu /etc/os-release || echo chromium chromium-driver)
 
 # TESTS=… picks some: make check TESTS="-ts=rules".
 TESTS      =
