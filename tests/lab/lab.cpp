@@ -163,6 +163,15 @@ bool Lab::answers(const std::string& node, int status, const std::string& path,
   return came;
 }
 
+bool Lab::holds_list(const std::string& node, std::size_t voters) const {
+  using primgr::at;
+  const std::string path = "/lists?node=" + node + "&site=" + conf(node, "site");
+  return eventually(20, [&] {
+    const primgr::Json held = primgr::parse_json(ask(node, path).body, 8);
+    return at(at(held, "current"), "members").size() == voters && at(held, "pending").is_null();
+  });
+}
+
 double Lab::metric(const std::string& node, const std::string& name) const {
   const std::string body = ask(node, "/metrics").body, line = "\n" + name + " ";
   const auto at = body.find(line);

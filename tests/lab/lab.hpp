@@ -72,6 +72,8 @@ class Lab {
   // Waits until the node answers with that status. Returns whether it did in time.
   bool answers(const std::string& node, int status, const std::string& path = "/state",
                double seconds = 20) const;
+  // Waits until the node holds a list of so many voters for its site, and no other one is pending.
+  bool holds_list(const std::string& node, std::size_t voters) const;
   // A number of /metrics, by its name and labels. -1: there is none.
   double metric(const std::string& node, const std::string& name) const;
   std::string address(const std::string& node) const { return conf(node, "address"); }

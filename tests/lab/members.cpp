@@ -37,14 +37,6 @@ bool all_name(const Lab& lab, const std::string& node, const std::string& name) 
   });
 }
 
-// Waits until the node holds a list of so many voters, and no other one is pending.
-bool holds_list(const Lab& lab, const std::string& node, std::size_t voters) {
-  return eventually(20, [&] {
-    const Json held = parse_json(lab.ask(node, "/lists?node=" + node + "&site=default").body, 8);
-    return at(at(held, "current"), "members").size() == voters && at(held, "pending").is_null();
-  });
-}
-
 // Starts primgr of a node that has lost its list of voters.
 void start_with_damaged_list(const Lab& lab, const std::string& node) {
   const std::string file = lab.setting(node, "primgr_conf", "state_directory") + "/voters";
@@ -243,7 +235,7 @@ TEST_CASE("a node that is cut off and unregisters all others in its own list nev
   const Lab lab("--no-repmgrd --no-haproxy --state-file");
   REQUIRE(lab.answers("n1", 200));
   // A node that was cut off before it held a list has none that could count.
-  REQUIRE(holds_list(lab, "n3", 3));
+  REQUIRE(lab.holds_list("n3", 3));
   lab.run("cut n3 n1");
   lab.run("cut n3 n2");
   lab.run("promote n3");
@@ -289,7 +281,7 @@ TEST_CASE("two of three are gone for good, or so the operator says") {
   if (!lab_possible("lost voters")) return;
   const Lab lab("--no-repmgrd --no-haproxy --state-file");
   REQUIRE(lab.answers("n1", 200));
-  REQUIRE(holds_list(lab, "n3", 3));
+  REQUIRE(lab.holds_list("n3", 3));
   for (const char* node : {"n1", "n2"}) {
     lab.run(std::string("primgr ") + node + " stop");
     lab.run(std::string("kill ") + node);

@@ -163,6 +163,8 @@ TEST_CASE("a site is lost and comes back, by the commands of doc/multisite.md") 
   const std::string page = read_file("doc/multisite.md");
   const Lab lab("--hosts debian --site east:2 --site west:2 --witness east --names e1,e2,w1,w2,e3");
   const Hosts hosts(lab);
+  // The first Primary makes the list of west a moment after its own.
+  for (const char* node : {"w1", "w2"}) REQUIRE(lab.holds_list(node, 2));
   // The page promotes the standby with the highest position. That is w1, if w2 is cut off first.
   lab.run("partition e1 / w2");
   const std::string written = lab.sql("e1", "SELECT pg_logical_emit_message(true, '', '')");

@@ -36,6 +36,9 @@ TEST_CASE("a witness whose database goes back to the old primary deposes nobody"
   const double promoted = seconds_now();
   REQUIRE(
       eventually(20, [&] { return writers.first_after(lab.address("n2"), promoted).has_value(); }));
+  // A voter learns that timeline when it asks n2 for its state, once a second.
+  REQUIRE(eventually(
+      20, [&] { return lab.ask("w3", "/realPrimary").body == R"({"realPrimary":"n2"})"; }));
 
   const Watcher n1(lab, "n1"), n2(lab, "n2");
   witness_names(lab, "n1");
