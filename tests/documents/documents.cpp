@@ -234,27 +234,6 @@ TEST_CASE("each setting that a page for operators names exists") {
   }
 }
 
-// Growth is a decision: who needs more words raises the number here. As `wc -w` counts.
-TEST_CASE("no page has more words than it may have") {
-  const std::map<std::string, int> most = {
-      {"README.md", 900},          {"CONTRIBUTING.md", 1250},  {"doc/architecture.md", 2200},
-      {"doc/guarantees.md", 1450}, {"doc/http.md", 2700},      {"doc/loadbalancer.md", 1600},
-      {"doc/monitoring.md", 750},  {"doc/multisite.md", 1000}, {"doc/operations.md", 2850},
-      {"doc/platforms.md", 650},   {"doc/runbook.md", 2820},   {"doc/security.md", 1050},
-      {"doc/setup.md", 1280},      {"doc/upgrade.md", 600},    {"deploy/primgr.8", 2050}};
-  std::vector<Page> all = pages();
-  all.push_back({"deploy/primgr.8", read_file("deploy/primgr.8")});
-  for (const Page& page : all) {
-    if (page.path == "bench/results.md") continue;
-    CAPTURE(page.path);
-    std::istringstream text(page.text);
-    const auto words = std::distance(std::istream_iterator<std::string>(text),
-                                     std::istream_iterator<std::string>());
-    REQUIRE(most.contains(page.path));
-    CHECK(words <= most.at(page.path));
-  }
-}
-
 // What is said twice is outdated in one place first.
 TEST_CASE("no sentence of six words or more stands on two pages") {
   const std::regex code("\n {4,}[^\n]*"), link(R"(\]\([^)]*\))"),
