@@ -40,7 +40,7 @@ help: ## list the targets
 
 SOURCES    = $(wildcard $(addsuffix .cpp,* */* */*/*) $(addsuffix .hpp,* */* */*/*))
 # The units of the program, but for primgr.cpp. A folder is compiled as one unit, node/rules/all: in a third of the time.
-FOLDERS    = base $(patsubst %/,%,$(wildcard node/*/ daemon/*/))
+FOLDERS    = base $(patsubst %/,%,$(wildcard node/*/ ops/*/ daemon/*/))
 UNITS      = repmgr_node $(addsuffix /all,$(FOLDERS))
 # Those of the tests, but for tests.cpp.
 TEST_FOLDERS = tests $(patsubst %/,%,$(wildcard tests/*/))
