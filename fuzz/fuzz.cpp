@@ -17,16 +17,16 @@
 
 #include "base/error.hpp"
 #include "base/file.hpp"
-#include "daemon/api/diagnosis.hpp"
-#include "daemon/api/load_balancers.hpp"
-#include "daemon/api/outlook.hpp"
-#include "daemon/api/told.hpp"
 #include "daemon/cli/status.hpp"
 #include "daemon/config/config.hpp"
 #include "daemon/run/daemon.hpp"
 #include "daemon/state/grant_file.hpp"
 #include "node/database/database.hpp"
 #include "node/peers/wire.hpp"
+#include "ops/advice/diagnosis.hpp"
+#include "ops/advice/outlook.hpp"
+#include "ops/status/load_balancers.hpp"
+#include "ops/status/told.hpp"
 #include "tests/fake_postgres.hpp"
 
 namespace {

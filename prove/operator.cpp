@@ -8,7 +8,7 @@
 #include <set>
 #include <utility>
 
-#include "daemon/api/diagnosis.hpp"
+#include "ops/advice/diagnosis.hpp"
 
 namespace primgr::prove {
 

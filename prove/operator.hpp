@@ -12,7 +12,7 @@
 
 namespace primgr::prove {
 
-// What the rules of daemon/api/diagnosis.hpp rest on. A search without one of these finds a
+// What the rules of ops/advice/diagnosis.hpp rest on. A search without one of these finds a
 // violation.
 struct Known {
   bool reigns = true;                      // who was Primary last

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "daemon/api/diagnosis.hpp"
+#include "ops/advice/diagnosis.hpp"
 #include "tests/world.hpp"
 
 inline Json rows(int primary, int size) {

@@ -10,9 +10,9 @@
 #include <set>
 #include <utility>
 
-#include "daemon/api/diagnosis.hpp"
-#include "daemon/api/outlook.hpp"
 #include "node/rules/report.hpp"
+#include "ops/advice/diagnosis.hpp"
+#include "ops/advice/outlook.hpp"
 
 namespace primgr {
 

@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "base/time.hpp"
-#include "daemon/api/told.hpp"
 #include "node/rules/model.hpp"
 #include "node/rules/report.hpp"
+#include "ops/status/told.hpp"
 
 namespace primgr {
 

@@ -1,5 +1,5 @@
-#include "daemon/api/load_balancers.hpp"
-#include "daemon/api/told.hpp"
+#include "ops/status/load_balancers.hpp"
+#include "ops/status/told.hpp"
 
 #include <doctest/doctest.h>
 

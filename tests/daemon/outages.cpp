@@ -3,9 +3,9 @@
 #include <nlohmann/json.hpp>
 
 #include "daemon/api/cluster.hpp"
-#include "daemon/api/told.hpp"
 #include "daemon/cli/status.hpp"
 #include "daemon/state/file_texts.hpp"
+#include "ops/status/told.hpp"
 #include "tests/support.hpp"
 
 using namespace primgr;

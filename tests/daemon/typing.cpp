@@ -1,6 +1,6 @@
 // How a step is typed: nothing from a database or another host can add to a command.
 
-#include "daemon/api/typing.hpp"
+#include "ops/advice/typing.hpp"
 
 #include <doctest/doctest.h>
 
@@ -11,7 +11,7 @@
 TEST_SUITE_BEGIN("steps");
 
 TEST_CASE("no command has what a shell takes for its history at the prompt") {
-  std::istringstream table(read_file("daemon/api/cures.hpp"));
+  std::istringstream table(read_file("ops/advice/cures.hpp"));
   for (std::string line; std::getline(table, line);) {
     CAPTURE(line);
     CHECK(line.find('!') == line.npos);
@@ -64,9 +64,9 @@ TEST_CASE("what a node tells cannot add to a command, neither in quotes nor as i
 }
 
 TEST_CASE("each place in the text of a step is filled, and none in a name") {
-  const std::string places = read_file("daemon/api/typing.cpp");
+  const std::string places = read_file("ops/advice/typing.cpp");
   for (const std::string& place :
-       matches(read_file("daemon/api/cures.hpp"), "\\{[a-z-][a-z -]*\\}")) {
+       matches(read_file("ops/advice/cures.hpp"), "\\{[a-z-][a-z -]*\\}")) {
     CAPTURE(place);
     CHECK(places.find("{\"" + place + "\", ") != std::string::npos);
   }

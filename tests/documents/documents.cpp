@@ -140,7 +140,7 @@ TEST_CASE("each file, target of make and alert that a page names exists") {
 // for any text.
 TEST_CASE("each message of primgr that a table of a page quotes exists") {
   const std::string sources = shell(
-                                  "cat node/*/*.?pp daemon/*/*.?pp base/*.?pp *.?pp |"
+                                  "cat node/*/*.?pp ops/*/*.?pp daemon/*/*.?pp base/*.?pp *.?pp |"
                                   " tr -s ' \\n' ' ' | sed 's/\" \"//g'")
                                   .output;
   std::size_t quoted = 0;

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "base/file.hpp"
-#include "daemon/api/load_balancers.hpp"
+#include "ops/status/load_balancers.hpp"
 #include "repmgr_node.hpp"
 #include "tests/lab/haproxy_watch.hpp"
 #include "tests/lab/lab.hpp"

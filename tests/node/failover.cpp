@@ -8,8 +8,8 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text.hpp"
-#include "daemon/api/outlook.hpp"
 #include "daemon/cli/status.hpp"
+#include "ops/advice/outlook.hpp"
 #include "tests/world.hpp"
 
 TEST_SUITE_BEGIN("failover");

@@ -8,8 +8,8 @@
 
 #include "daemon/api/endpoints.hpp"
 #include "daemon/api/metrics.hpp"
-#include "daemon/api/told.hpp"
 #include "node/rules/promise.hpp"
+#include "ops/status/told.hpp"
 #include "tests/world.hpp"
 
 namespace {

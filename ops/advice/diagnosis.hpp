@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "daemon/api/typing.hpp"
+#include "ops/advice/typing.hpp"
 
 namespace primgr {
 

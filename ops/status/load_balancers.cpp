@@ -1,4 +1,4 @@
-#include "daemon/api/load_balancers.hpp"
+#include "ops/status/load_balancers.hpp"
 
 #include <algorithm>
 #include <charconv>

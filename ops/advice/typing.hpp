@@ -11,8 +11,8 @@
 #include <utility>
 #include <vector>
 
-#include "daemon/api/cures.hpp"
-#include "daemon/api/told.hpp"
+#include "ops/advice/cures.hpp"
+#include "ops/status/told.hpp"
 
 namespace primgr {
 

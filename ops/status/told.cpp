@@ -1,4 +1,4 @@
-#include "daemon/api/told.hpp"
+#include "ops/status/told.hpp"
 
 #include <strings.h>
 #include <sys/stat.h>
@@ -11,10 +11,10 @@
 #include <utility>
 
 #include "base/text.hpp"
-#include "daemon/api/fields.hpp"
 #include "daemon/config/repmgr_conf.hpp"
 #include "node/database/conninfo.hpp"
 #include "node/rules/voting.hpp"
+#include "ops/status/fields.hpp"
 
 namespace primgr {
 

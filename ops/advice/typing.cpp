@@ -1,4 +1,4 @@
-#include "daemon/api/typing.hpp"
+#include "ops/advice/typing.hpp"
 
 #include <algorithm>
 #include <cctype>

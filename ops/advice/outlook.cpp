@@ -1,4 +1,4 @@
-#include "daemon/api/outlook.hpp"
+#include "ops/advice/outlook.hpp"
 
 #include <strings.h>
 
@@ -13,9 +13,9 @@
 #include <utility>
 
 #include "base/text.hpp"
-#include "daemon/api/diagnosis.hpp"
-#include "daemon/api/typing.hpp"
 #include "node/rules/voting.hpp"
+#include "ops/advice/diagnosis.hpp"
+#include "ops/advice/typing.hpp"
 
 namespace primgr {
 

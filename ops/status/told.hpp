@@ -9,12 +9,12 @@
 
 #include "base/json.hpp"
 #include "base/threads.hpp"
-#include "daemon/api/load_balancers.hpp"
 #include "daemon/config/config.hpp"
 #include "daemon/config/repmgrd_times.hpp"
 #include "node/database/conninfo.hpp"
 #include "node/peers/wire.hpp"
 #include "node/rules/report.hpp"
+#include "ops/status/load_balancers.hpp"
 #include "repmgr_node.hpp"
 
 namespace primgr {

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "daemon/api/told.hpp"
+#include "ops/status/told.hpp"
 
 namespace primgr {
 

@@ -1,4 +1,4 @@
-#include "daemon/api/diagnosis.hpp"
+#include "ops/advice/diagnosis.hpp"
 
 #include <algorithm>
 #include <sstream>
@@ -6,9 +6,9 @@
 #include <utility>
 
 #include "base/text.hpp"
-#include "daemon/api/outlook.hpp"
-#include "daemon/api/typing.hpp"
 #include "node/rules/voting.hpp"
+#include "ops/advice/outlook.hpp"
+#include "ops/advice/typing.hpp"
 
 namespace primgr {
 
