@@ -28,7 +28,7 @@ MAKEFLAGS += --no-print-directory
 .DELETE_ON_ERROR:
 .PHONY: all help deps sysroot install uninstall deb rpm dist check-packages check-deploy \
         check-reproducible check check-alone simulate prove faults harm fuzz sanitize sanitize-lab demo bench outage tidy \
-        need-root lab-deps test-deps docs format clean distclean $(CROSS) $(CROSS:%=check-%) FORCE
+        lint check-style need-root lab-deps test-deps docs format clean distclean $(CROSS) $(CROSS:%=check-%) FORCE
 
 all: $(BIN) ## build ./primgr, statically linked, with all it needs fetched on the way
 
@@ -48,8 +48,8 @@ TEST_UNITS = $(addsuffix /all,$(TEST_FOLDERS))
 # The searches, which the tests run in part: over step(), and over what an operator types.
 SEARCHES   = prove/core/all prove/operator
 
-EMBEDDED   = $(addprefix $(TOP)/,page.html.inc haproxy.cfg.inc setup.inc setup-repmgr.inc \
-             primgr.service.inc primgr.sql.inc primgr.conf.example.inc)
+# A source file embeds deploy/NAME, web/NAME or ./NAME as a string literal with #include "NAME.inc".
+EMBEDDED  := $(addprefix $(TOP)/,$(sort $(shell sed -n 's/^.include "\(.*\.inc\)"$$/\1/p' $(wildcard $(FOLDERS:=/*.?pp)))))
 
 # A flavour has flags and a folder of objects of its own: $(call objects,flavour,units).
 objects = $(patsubst %,$(B)/$(1)/%.o,$(2))
@@ -173,7 +173,7 @@ lab-deps: ; @lab/lab deps
 
 # Ubuntu has Chromium as a snap only; there the test of the page is skipped.
 test-deps: lab-deps
-	@tools/install-packages systemd keepalived pgbouncer $$(grep -qx ID=ubuntu /etc/os-release || echo chromium chromium-driver)
+	@tools/install-packages systemd keepalived pgbouncer ansible-core $$(grep -qx ID=ubuntu /etc/os-release || echo chromium chromium-driver)
 
 # TESTS=… picks some: make check TESTS="-ts=rules".
 TESTS      =
@@ -231,8 +231,12 @@ check-alone: $(B)/tests ## run the tests that need no cluster: a minute on two c
 	@$(if $(EMULATOR),tools/install-packages qemu-user)
 	$(if $(EMULATOR),SIM_SEEDS=50 $(EMULATOR) $(B)/tests -tse=lab --test-case-exclude='each rule*',tools/run-tests $(B)/tests alone)
 
-tidy: $(FETCHED) $(EMBEDDED) $(TOP)/clang.stamp ## look for mistakes with clang-tidy; .clang-tidy has the checks
-	@echo $(FOLDERS) | xargs -n 1 -P 2 tools/tidy $(STD) $(INCLUDES)
+lint: check-style tidy ## run clang-format, shellcheck, clang-tidy and the lock analysis: FILES="ops/host tests/ops/a.cpp"
+check-style:
+	@tools/install-packages clang-format shellcheck
+	@tools/check-style $(FILES)
+tidy: $(FETCHED) $(EMBEDDED) $(TOP)/clang.stamp ## run only clang-tidy and the lock analysis
+	@tools/tidy $(FILES) -- $(STD) $(INCLUDES)
 
 sanitize: $(B)/tests-asan $(B)/tests-tsan ## run the tests that need no cluster under the sanitizers
 	printf '%s\n' $(B)/tests-asan $(B)/tests-tsan | SIM_SEEDS=10 xargs -I {} -P 2 env {} --test-suite-exclude=lab,prove --test-case-exclude='each rule*'
