@@ -63,23 +63,13 @@ inline constexpr Command
                         "root"},
     drop_conninfo = {"sed -i '/^ *conninfo *=/d' /etc/primgr.conf; systemctl restart primgr",
                      "root", "Without conninfo it finds the server by itself."},
-    let_primgr_in =
-        {"sed -i '1i local all {role} peer' \"$({psql} -Atc 'SHOW hba_file')\" && {psql} -At "
-         "{reload}"},
-    // The rule only if there is none. That the file was read shows in the next status.
+    // Only the administrator knows which authentication method and which addresses are right.
     let_standbys_in =
-        {"{psql} -Atc \"SELECT 1 FROM pg_hba_file_rules WHERE 'replication' = ANY (database) AND "
-         "NOT address ~ '^(127[.]|::1)'\" | grep -q 1 || { echo 'host all,replication {login} "
-         "samenet trust' >>\"$({psql} -Atc 'SHOW hba_file')\"; }; {psql} -At {reload}",
-         "owner", "",
-         "Whoever is in its network can then log in as {login}. If that has a password, write "
-         "scram-sha-256 for trust."},
-    // In statements of their own: that the role is there already ends only the first one.
-    grant =
-        {"{psql} {database} -c \"CREATE ROLE {role} LOGIN\" -c \"ALTER ROLE {role} LOGIN "
-         "CONNECTION LIMIT -1; GRANT CONNECT ON DATABASE {db} TO {role}; GRANT USAGE ON SCHEMA "
-         "repmgr TO {role}; GRANT SELECT ON repmgr.nodes TO {role}; GRANT pg_read_all_stats TO "
-         "{role}; GRANT EXECUTE ON FUNCTION pg_ls_waldir() TO {role}\""},
+        {"{psql} -At {reload}", "owner",
+         "First add rules to pg_hba.conf on {node} that admit the role {login} from the address of "
+         "{other}, for replication and for repmgr's database. This command then loads them."},
+    // A role of the operator's own inherits the privileges from the role primgr.
+    grant = {"{psql} -c \"GRANT primgr TO {role}\""},
     resume_replay = {"{psql} -c \"SELECT pg_wal_replay_resume()\""},
     raise_limit =
         {"{psql} -c \"ALTER SYSTEM SET {key} = '{set}'\" && {repmgr} node service "
@@ -154,6 +144,10 @@ inline constexpr Sentence
     refuses_primgr =
         {"PostgreSQL on {other} runs, but refuses primgr: it would be wrong to promote another "
          "node."},
+    refuses_own_role =
+        {"PostgreSQL on {node} runs, but does not admit the role {role}, which primgr is "
+         "configured "
+         "to use. Add a rule for it to pg_hba.conf, and do not promote another node."},
     not_mounted =
         {"Perhaps the disk of {node} is not mounted, and an empty server runs there: stop that, "
          "and mount it."},
@@ -283,8 +277,8 @@ inline constexpr Sentence
          "(synchronous_standby_names)."},
     commits_wait_for = {"Wait: commits go on when {value} has caught up."},
     standbys_not_let_in =
-        {"{other} does not stream from {node}, though it reaches its host. This lets standbys in "
-         "if pg_hba.conf does not."},
+        {"{other} does not stream from {node}, although it reaches its host. The log of PostgreSQL "
+         "on {node} shows whether pg_hba.conf refuses it."},
     drained =
         {"{node} takes no reads, since it was drained. This ends that, when the work there is "
          "finished."},
@@ -324,7 +318,7 @@ inline constexpr Sentence
     lost_answers = {"{node} has {other} declared lost, but that answers."},
     gone = {"Start the host of {node}, or mend the network to it."},
     vote_not_needed = {"Then its vote is not needed any more."}, instead = {""},
-    then_again = {"This lets it in. Then run the first command again."};
+    then_again = {"Run the first command again afterwards."};
 
 }  // namespace because
 

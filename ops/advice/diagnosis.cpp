@@ -154,20 +154,23 @@ Advices let_in(const Told_Node& node, const View& view) {
   const Reason& reason = node.decision.reason;
   const bool here = view.writers.empty() ? !view.last : node.writes() || node.is_witness();
   const Told_Node& writer = here ? node : view.writers.empty() ? *view.last : *view.writers[0];
+  // --setup manages the role primgr, and its rule in pg_hba.conf.
+  const bool managed = node.role.empty() || node.role == "primgr";
+  Advices grant = {
+      {managed ? action::set_up : action::grant, because::refuses_primgr, &writer, &node}};
   switch (reason.cause()) {
     case Cause::login:
       if (node.uses_tcp) return {{action::drop_conninfo, because::refuses_tcp, &node}};
-      return or_else({{action::let_primgr_in, because::refuses_primgr, &node}}, when::if_it_fails,
-                     {{action::grant, because::refuses_primgr, &writer, &node}});
+      if (!managed) return {{action::by_hand, because::refuses_own_role, &node}};
+      if (&writer == &node) return grant;
+      return or_else({{action::set_up, because::refuses_primgr, &node}}, when::if_no_help, grant);
     case Cause::right:
       // Debian's packages make an empty cluster there.
-      return or_else({{action::grant, because::refuses_primgr, &writer, &node}}, when::if_no_help,
-                     {{action::by_hand, because::not_mounted, &node}});
+      return or_else(grant, when::if_no_help, {{action::by_hand, because::not_mounted, &node}});
     default:
       break;
   }
-  if (node.lag.problem.cause() == Cause::right)
-    return {{action::grant, because::refuses_primgr, &writer, &node}};
+  if (node.lag.problem.cause() == Cause::right) return grant;
   return {{action::by_hand, because::refuses_oddly, &node, reason}};
 }
 

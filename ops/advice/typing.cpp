@@ -75,7 +75,7 @@ Words::Words(const Told_Node& node, const Told_Node& other, const std::string& v
   const std::string port = reached_by(node, "port"), database = reached_by(node, "dbname");
   std::string login = reached_by(node, "user");
   if (login.empty()) login = "repmgr";
-  const std::string role = node.role.empty() ? "primgr" : node.role;
+  const std::string role = other.role.empty() ? "primgr" : other.role;
   const std::string type = node.is_standby() ? "standby" : node.row.type;
   const std::string other_type = other.row.type.empty() ? "standby" : other.row.type;
   std::string there = other.row.reached_by;

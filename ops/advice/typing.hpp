@@ -37,7 +37,7 @@ std::string shell_word(const std::string& text);
 //   {reload}               its option that makes the server read its settings again
 //   {login}                as whom repmgr logs in
 //   {-d other}             the option by which a command reaches the server of the other node
-//   {role}                 primgr's role, as {name}
+//   {role}                 primgr's role on the other node, as {name}
 //   {start} {stop} {restart}    what does that with the server
 //   {stopped}              what follows comes when the server is off, and not before the other one
 //                          has let this node in

@@ -57,10 +57,13 @@ TEST_CASE("nobody is promoted while the last primary may take writes") {
     CHECK(nodes.next().find("certificate has expired") != std::string::npos);
   }
   SUBCASE("primgr is not let in") {
-    nodes.at(2)["nodes"][0]["reachedBy"] = "host=n1 port=5433 user=repmgr dbname=repmgr";
     nodes.down(1, "refuses", "kein Eintrag in pg_hba.conf", "login");
-    CHECK(nodes.next().starts_with("postgres@n1 sed -i '1i local all primgr peer' "));
-    CHECK(nodes.next().find("psql -X -p 5433 -Atc 'SHOW hba_file'") != std::string::npos);
+    CHECK(nodes.next() == "root@n1 primgr --setup");
+    nodes.at(1)["connections"] = {{"user", "watcher"}};
+    CHECK(nodes.next().find("does not admit the role watcher") != std::string::npos);
+    nodes.at(2)["nodes"][0]["reachedBy"] = "host=n1 port=5433 user=repmgr dbname=repmgr";
+    nodes.down(1, "refuses", "keine Berechtigung", "right");
+    CHECK(nodes.next() == "postgres@n1 psql -X -p 5433 -c \"GRANT primgr TO watcher\"");
   }
   SUBCASE("its server is stopped, and a standby recovers for long") {
     nodes.down(1, "stopped");
@@ -137,6 +140,12 @@ TEST_CASE("a standby that streams under its former name follows anew") {
   CHECK(nodes.next() == "postgres@n3 repmgr standby register --force && repmgr standby follow");
 }
 
+TEST_CASE("no suggested command edits pg_hba.conf, or names the method trust") {
+  const std::string advice = read_file("ops/advice/cures.hpp");
+  CHECK(advice.find("trust") == advice.npos);
+  CHECK(advice.find("hba_file") == advice.npos);
+}
+
 TEST_CASE("a standby of a standby that is gone follows the Primary") {
   Nodes nodes;
   nodes.gone(2);
@@ -145,7 +154,7 @@ TEST_CASE("a standby of a standby that is gone follows the Primary") {
   nodes.at(3)["replication"]["streaming"] = false;
   CHECK(nodes.next() == "postgres@n3 repmgr standby follow");
   nodes.at(1)["nodes"][2]["upstream"] = 1;  // it does already
-  CHECK(nodes.next().find("SHOW hba_file") != std::string::npos);
+  CHECK(nodes.next().find("pg_reload_conf") != std::string::npos);
   nodes.at(1)["startedSeconds"] = 5;
   CHECK(nodes.next() == "Wait: n1 has just started.");
 }
@@ -345,7 +354,7 @@ TEST_CASE("a standby that cannot follow again is made anew, or rewound") {
                     clone = "repmgr -d 'host=n1 user=repmgr dbname=repmgr' standby clone --force";
   SUBCASE("it can follow") {
     nodes.at(1)["oldestWal"] = "0/3000000";
-    CHECK(nodes.next().find("pg_hba_file_rules") != std::string::npos);
+    CHECK(nodes.next().find("pg_reload_conf") != std::string::npos);
     nodes.at(1)["configuredSeconds"] = 60;  // since then it is no reason
     nodes.at(3)["replication"]["streamedAgoSeconds"] = 100;
     CHECK(nodes.next() == "postgres@n3 repmgr standby follow");
@@ -365,7 +374,7 @@ TEST_CASE("a standby that cannot follow again is made anew, or rewound") {
     CHECK(nodes.next().find("-c CHECKPOINT -c 'SELECT 1' && " + stop.substr(12)) !=
           std::string::npos);
     nodes.at(1)["promotedAt"] = "0/3000000";
-    CHECK(nodes.next().find("pg_hba_file_rules") != std::string::npos);
+    CHECK(nodes.next().find("pg_reload_conf") != std::string::npos);
   }
   SUBCASE("its data are gone") {
     nodes.down(3, "stopped");
@@ -780,7 +789,7 @@ TEST_CASE("mistakes in files and tables") {
   }
   SUBCASE("the role may not log in, as a standby notices") {
     nodes.down(2, "refuses", "role \"primgr\" is not permitted to log in", "right");
-    CHECK(nodes.next().starts_with("postgres@n1 psql -X -d repmgr -c \"CREATE ROLE primgr LOGIN"));
+    CHECK(nodes.next() == "root@n1 primgr --setup");
   }
   SUBCASE("repmgr.nodes has another host for n2, or names it as a primary, or names none") {
     nodes.at(1)["elsewhere"] = {{{"name", "n2"}, {"answersAt", "10.0.0.2"}}};
