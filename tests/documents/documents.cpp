@@ -219,7 +219,7 @@ TEST_CASE("each setting that a page for operators names exists") {
                               "ssl_ca_file",
                               "vote_leese"};
   std::istringstream words(
-      shell("grep -rhoE '[a-z]+(_[a-z0-9]+)+' deploy lab node daemon base bench"
+      shell("grep -rhoE '[a-z]+(_[a-z0-9]+)+' deploy lab node ops daemon base bench"
             " tests *.cpp --exclude=documents.cpp | sort -u")
           .output);
   for (std::string word; words >> word;) known.insert(word);
