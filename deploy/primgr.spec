@@ -1,6 +1,6 @@
-# Packs what `make rpm` has built and staged.
+# Builds primgr from the source archive, linked to the system's libpq and OpenSSL: rpmbuild -tb primgr-VERSION.tar.gz
+# `make rpm` defines the macro "staged" instead, and packs the static binary that it has built.
 %global debug_package %{nil}
-%global __os_install_post %{nil}
 %global _build_id_links none
 %global _binary_payload w6.xzdio
 
@@ -9,8 +9,21 @@ Version:   %{version_}
 Release:   1
 Summary:   Say over HTTP what a node of a PostgreSQL and repmgr cluster is
 License:   PostgreSQL
-AutoReqProv: no
 Requires(pre): /usr/sbin/useradd
+%if %{defined staged}
+%global __os_install_post %{nil}
+AutoReqProv: no
+%else
+Source0:   primgr-%{version}.tar.gz
+BuildRequires: gcc-c++ >= 11
+BuildRequires: make
+BuildRequires: json-devel
+BuildRequires: pkgconfig(libpq) >= 13
+BuildRequires: pkgconfig(openssl) >= 3.0
+Provides:  bundled(cpp-httplib)
+# The examples' interpreters are not dependencies.
+%global __requires_exclude_from ^/usr/share/doc/
+%endif
 
 %description
 primgr runs beside PostgreSQL on every node of a repmgr cluster and answers
@@ -18,8 +31,21 @@ Primary (200), Standby (202), Unknown (509) or Down (503), for a load balancer
 that sends writes to the one node that answers 200. Two nodes of a site never
 do at once.
 
+%if %{undefined staged}
+%prep
+%setup -q
+
+%build
+%{?set_build_flags}
+make %{?_smp_mflags} LINKAGE=shared
+%endif
+
 %install
+%if %{defined staged}
 cp -a %{staged}/. %{buildroot}/
+%else
+tools/stage-package rpm primgr %{buildroot}
+%endif
 
 %pre
 getent passwd primgr >/dev/null ||
@@ -35,9 +61,9 @@ fi
 
 %preun
 if [ "$1" -eq 0 ] && [ -d /run/systemd/system ]; then
-  systemctl --quiet --no-warn disable --now primgr.service
-  systemctl --quiet --no-warn stop 'primgr@*.service'
-  systemctl --quiet --no-warn disable primgr@.service
+  systemctl --quiet disable --now primgr.service
+  systemctl --quiet stop 'primgr@*.service'
+  systemctl --quiet disable primgr@.service
 fi
 :
 

@@ -9,29 +9,38 @@ ARCHITECTURES = amd64:x86_64-linux-gnu:x86_64:x86_64 \
                 s390x:s390x-linux-gnu:s390x:s390x
 
 KNOWN    := $(foreach a,$(ARCHITECTURES),$(firstword $(subst :, ,$(a))))
+UNAME    := $(shell uname -m)
+MACHINE  := $(or $(firstword $(subst :, ,$(filter %:$(UNAME),$(ARCHITECTURES)))),$(UNAME))
+# Any other ARCH than this machine's is cross-built.
+ARCH      = $(MACHINE)
 CROSS    := $(filter-out $(MACHINE),$(KNOWN))
 words    := $(subst :, ,$(filter $(ARCH):%,$(ARCHITECTURES)))
-RPM_ARCH := $(or $(word 4,$(words)),$(shell uname -m))
+RPM_ARCH := $(or $(word 4,$(words)),$(UNAME))
 
 ifeq ($(ARCH),$(MACHINE))
 B         = $(TOP)
 BIN       = primgr
-OPENSSL   = $$(pkg-config --static --libs openssl)
-# Not linked statically, so that the sanitizers can work.
-TEST_LIBS = -lssl -lcrypto
+TRIPLE    =
+SYSROOT   =
 else ifneq ($(words),)
 B         = $(TOP)/$(ARCH)
 BIN       = $(TOP)/primgr-$(ARCH)
 TRIPLE    = $(word 2,$(words))
 EMULATOR  = qemu-$(word 3,$(words))
+# The environment's tools are for this machine, so only the command line can override these.
+CXX       = $(TRIPLE)-g++
+STRIP     = $(TRIPLE)-strip
 CROSS_COMPILER = g++-$(subst _,-,$(TRIPLE))
 # The distribution's own libraries for ARCH, unpacked: the machine's package system does not learn of them.
 SYSROOT   = $(CURDIR)/$(B)/sysroot
 SYSROOT_PACKAGES = libssl-dev zlib1g-dev libzstd-dev
 SYSROOT_INCLUDES = -isystem $(SYSROOT)/usr/include -isystem $(SYSROOT)/usr/include/$(TRIPLE)
-OPENSSL   = $$(PKG_CONFIG_SYSROOT_DIR=$(SYSROOT) PKG_CONFIG_LIBDIR=$(SYSROOT)/usr/lib/$(TRIPLE)/pkgconfig pkg-config --static --libs openssl)
-TEST_LIBS = $(LDFLAGS) $(OPENSSL)
+PKG_CONFIG = env PKG_CONFIG_SYSROOT_DIR=$(SYSROOT) PKG_CONFIG_LIBDIR=$(SYSROOT)/usr/lib/$(TRIPLE)/pkgconfig pkg-config
 LIBPQ_CONFIGURE = --host=$(TRIPLE) CPPFLAGS="$(SYSROOT_INCLUDES)" LDFLAGS=-L$(SYSROOT)/usr/lib/$(TRIPLE) LIBS="$(OPENSSL)"
 else
 $(error ARCH=$(ARCH): what can be built here is $(KNOWN))
 endif
+
+.PHONY: $(CROSS)
+$(CROSS):
+	@$(MAKE) ARCH=$@ all

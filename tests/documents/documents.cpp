@@ -105,7 +105,8 @@ TEST_CASE("each page of doc/ is linked from README.md") {
 }
 
 TEST_CASE("each file, target of make and alert that a page names exists") {
-  const std::string makefile = read_file("Makefile"), alerts = read_file("deploy/alerts.yml"),
+  const std::string makefile = shell("cat Makefile tools/*.mk").output,
+                    alerts = read_file("deploy/alerts.yml"),
                     installed = "\n" + shell("tools/install-files list").output + "\n";
   for (const Page& page : pages()) {
     CAPTURE(page.path);

@@ -1,0 +1,190 @@
+# What only developers need: the tests, the linters and the benchmarks. These targets install the packages that they
+# need, through sudo if necessary.
+
+.PHONY: need-root lab-deps test-deps check check-alone $(CROSS:%=check-%) check-build check-httplib check-deploy \
+        simulate prove faults robot forecasts harm fuzz sanitize sanitize-lab demo bench outage developer-programs \
+        lint check-style tidy docs format
+
+# ---- compiling the tests ------------------------------------------------------------------------
+
+TEST_FOLDERS = tests $(patsubst %/,%,$(wildcard tests/*/))
+TESTS_OF     = $(TEST_FOLDERS:=/all) tests
+# The tests that need no cluster. Only these are built with the sanitizers.
+ALONE        = $(filter-out tests/lab/%,$(TESTS_OF))
+# The model checkers, which the tests run in part: over step(), and over what an operator types.
+SEARCHES     = prove/core/all prove/operator
+
+# Some distributions package the sanitizers' libraries with clang, so they are looked for after it is installed.
+$(TOP)/clang.stamp: | $(B)/packages.stamp
+	@$(TOOLCHAIN) tools/prerequisites --sudo require doctest clang
+	@tools/prerequisites --sudo require sanitizers
+	@touch $@
+
+# clang compiles the tests, in two thirds of the time that g++ takes. They are not optimized, except the simulation,
+# which computes for long. The files of a directory may use the same names.
+PCH        = $(B)/test/tests/precompiled.pch
+FLAGS_test = $(FLAGS_pch) $(if $(filter tests/simulation/%,$<),-O1,-include-pch $(PCH))
+FLAGS_pch  = $(WARNINGS) -Wno-sign-conversion -Wno-shadow -g1 $(TRIPLE:%=--target=%)
+$(PCH): tests/precompiled.hpp Makefile $(HEADERS) | $(TOP)/clang.stamp
+	$(call compile,clang++,$(FLAGS_pch) -fpch-instantiate-templates -Xclang -sys-header-deps -x c++-header)
+$(call add-flavor,test,clang++,$(TEST_FOLDERS),$(PCH))
+
+# At -O0 a std::regex of cpp-httplib takes more stack than a client thread has.
+ASAN       = -fsanitize=address,undefined -fno-sanitize-recover=all
+TSAN       = -fsanitize=thread
+FLAGS_asan = -g1 -Wthread-safety -Werror=thread-safety $(if $(filter primgr.cpp,$<),-O1,-O0) $(ASAN) -fsanitize=fuzzer-no-link
+FLAGS_tsan = $(filter -g1 -W% -O%,$(FLAGS_asan)) $(TSAN)
+$(foreach f,asan tsan,$(call add-flavor,$(f),clang++,$(FOLDERS) prove/core $(TEST_FOLDERS),$(TOP)/clang.stamp))
+
+# $(call link-test,compiler and flags). The C library is linked dynamically, which the sanitizers need, except in a cross
+# build, which runs under qemu.
+link-test = @echo '  LINK    $@' && $(1) -pthread $(if $(TRIPLE),-static) $(LDFLAGS) -o $@ $(filter %.o,$^) $(LIBS) $(LDLIBS)
+# tests/allocation_failure.cpp intercepts operator new.
+WRAP_NEW  = -Wl,--wrap=_Znwm
+$(addprefix $(B)/,tests tests-asan tests-tsan primgr-asan primgr-tsan fuzzer bare hold peers outage prove prove-core): $(LIBRARIES)
+
+# The tests link the same objects as the program.
+TEST_OBJECTS = $(call objects,obj,$(UNITS) $(SEARCHES)) $(call objects,test,$(TESTS_OF))
+$(B)/tests: $(B)/obj/primgr.o $(TEST_OBJECTS)
+	$(call link-test,$(CXX) $(WRAP_NEW))
+# Only the program is instrumented, which saves compiling the tests again; and for ThreadSanitizer the tests that use an
+# atomic variable, which it would not see otherwise. What is inline in several objects is taken from the first.
+ATOMIC   := $(filter $(ALONE),$(addsuffix all,$(sort $(dir $(shell grep -ls 'std::atomic\|http_client.hpp' tests/*.cpp tests/*/*.cpp)))))
+$(B)/tests-asan: $(call objects,asan,primgr $(UNITS) $(SEARCHES)) $(call objects,test,$(ALONE))
+	$(call link-test,clang++ $(ASAN) $(WRAP_NEW))
+$(B)/tests-tsan: $(call objects,tsan,primgr $(UNITS) $(SEARCHES) $(ATOMIC)) $(call objects,test,$(filter-out $(ATOMIC),$(ALONE)))
+	$(call link-test,clang++ $(TSAN) $(WRAP_NEW))
+$(B)/primgr-asan: $(call objects,asan,primgr $(UNITS))
+	$(call link-test,clang++ $(ASAN))
+$(B)/primgr-tsan: $(call objects,tsan,primgr $(UNITS))
+	$(call link-test,clang++ $(TSAN))
+$(B)/fuzzer: $(call objects,asan,fuzz/fuzz primgr $(UNITS))
+	$(call link-test,clang++ $(ASAN) -fsanitize=fuzzer)
+
+# ---- tests --------------------------------------------------------------------------------------
+
+need-root: ; @tools/need-root
+lab-deps: ; @lab/lab deps
+
+# Ubuntu has Chromium as a snap only; there the test of the page is skipped.
+test-deps: lab-deps
+	@tools/install-packages systemd keepalived pgbouncer ansible-core $$(grep -qx ID=ubuntu /etc/os-release || echo chromium chromium-driver)
+
+PROMTOOL = $(TOP)/promtool/promtool
+
+# TESTS=… picks some: make check TESTS="-ts=rules".
+TESTS      =
+check: need-root primgr $(B)/tests test-deps $(PROMTOOL) ## run every test: units, endpoints, and a real cluster
+	@tools/check-rooms $(B)/obj
+	PROMTOOL=$(PROMTOOL) $(if $(TESTS),$(B)/tests $(TESTS),tools/run-tests $(B)/tests)
+
+SEEDS = 100000
+simulate: $(B)/tests ## simulate many clusters in virtual time: SEEDS=100000
+	SIM_SEEDS=$(SEEDS) $(B)/tests --test-suite=simulation
+
+$(B)/prove: $(call objects,obj,prove/prove prove/scopes node/rules/all base/all)
+	$(call link,$@)
+$(B)/prove-core: $(call objects,obj,prove/core_main prove/core/all node/core/all node/peers/all node/rules/all base/all)
+	$(call link,$@)
+
+MINUTES = 1
+prove: $(B)/prove $(B)/prove-core ## search every order of events in small clusters, and find each rule left out, twice: MINUTES=1 each
+	$(B)/prove $(MINUTES)
+	$(B)/prove-core $(MINUTES)
+
+FAULTS     = 100
+NODES      = 3
+QUIET      = 60
+FAULT_SEED = 1
+faults: primgr $(B)/tests lab-deps ## random faults on a real cluster: FAULTS=100 NODES=3 QUIET=60 FAULT_SEED=1 KINDS="kill takeover members"
+	KINDS='$(KINDS)' FAULTS=$(FAULTS) NODES=$(NODES) QUIET=$(QUIET) FAULT_SEED=$(FAULT_SEED) $(B)/tests --test-case='faults*'
+
+ROBOT = all
+robot: primgr $(B)/tests lab-deps ## type what primgr --status prints on broken clusters, until they are healthy; SEED=7 draws one
+	$(if $(SEED),SEED=$(SEED) $(B)/tests --test-case='robot: what*',ROBOT='$(ROBOT)' $(B)/tests --test-case='*types what --status*,robot*')
+
+forecasts: primgr $(B)/tests lab-deps ## kill the primary in many set-ups, and compare that with the forecast
+	@for part in 1 2 3 4; do \
+	  FORECASTS=$$part/4 $(B)/tests --test-case='forecasts: *' & pids="$$pids $$!"; \
+	done; \
+	for pid in $$pids; do wait $$pid || failed=yes; done; [ -z "$$failed" ]
+
+HARM_SECONDS = 600
+harm: primgr $(B)/tests lab-deps ## maltreat a real database, and count what primgr has on it: HARM_SECONDS=600 for each test
+	HARM_SECONDS=$(HARM_SECONDS) $(B)/tests --test-case='harm*'
+
+SECONDS   = 60
+FUZZ_SEED = 0
+FUZZERS   = config reply node grants lists http database
+fuzz: $(B)/fuzzer ## fuzz what reads bytes from outside, each for so long: SECONDS=60 FUZZ_SEED=0 (0: any)
+	@tools/run-fuzzers $(B)/fuzzer $(SECONDS) $(FUZZ_SEED) $(FUZZERS)
+
+# With few seeds where an emulator runs them, which is slow.
+check-alone: $(B)/tests ## run the tests that need no cluster: a minute on two cores
+	@$(if $(EMULATOR),tools/install-packages qemu-user)
+	$(if $(EMULATOR),SIM_SEEDS=50 $(EMULATOR) $(B)/tests -tse=lab --test-case-exclude='each rule*',tools/run-tests $(B)/tests alone)
+
+$(CROSS:%=check-%): check-%:
+	@$(MAKE) ARCH=$* all check-alone
+
+sanitize: $(B)/tests-asan $(B)/tests-tsan ## run the tests that need no cluster under the sanitizers
+	printf '%s\n' $(B)/tests-asan $(B)/tests-tsan | SIM_SEEDS=10 xargs -I {} -P 2 env {} --test-suite-exclude=lab,prove --test-case-exclude='each rule*'
+
+sanitize-lab: $(B)/tests $(B)/primgr-asan $(B)/primgr-tsan test-deps ## run the cluster tests against a sanitized primgr
+	for s in asan tsan; do PRIMGR=$(B)/primgr-$$s $(B)/tests --test-suite=lab || exit; done
+
+demo: primgr lab-deps ## show a failover on a real cluster; KEEP=1 leaves it up
+	@KEEP='$(KEEP)' lab/demo
+
+# ---- tests of the build and of the installed files ----------------------------------------------
+
+check-build: source-archive ## build the source archive with shared libraries, without root, dpkg or a network
+	@tools/check-build $(SOURCE_ARCHIVE)
+
+$(TOP)/promtool/promtool: | $(B)/packages.stamp
+	@tools/fetch-promtool $@
+
+check-deploy: primgr $(PROMTOOL) ## check the unit, its sandbox, the man page, the completion, the alerts, the list of libraries, install and uninstall
+	@tools/check-deploy primgr $(PROMTOOL)
+
+# tools/check-httplib puts each version of the header into a directory $(B)/httplib-NAME.
+check-httplib: need-root primgr $(B)/tests $(addprefix $(B)/,bare hold) lab-deps ## run the HTTP tests and benchmarks with the oldest and newest cpp-httplib
+	+@tools/check-httplib $(HTTPLIB_DIRS)
+.PRECIOUS: $(B)/httplib-%/primgr.o $(B)/httplib-%/bare.o
+$(B)/httplib-%/primgr.o: primgr.cpp $(B)/httplib-%/httplib.h $(B)/obj/primgr.o
+	$(call compile,$(CXX),$(FLAGS_obj) -isystem $(@D))
+$(B)/httplib-%/bare.o: bench/bare.cpp $(B)/httplib-%/httplib.h
+	$(call compile,$(CXX),$(FLAGS_obj) -isystem $(@D))
+$(B)/httplib-%/primgr: $(B)/httplib-%/primgr.o $(call objects,obj,$(UNITS)) $(LIBRARIES)
+	$(call link,$@)
+$(B)/httplib-%/bare: $(B)/httplib-%/bare.o $(LIBRARIES)
+	$(call link,$@)
+$(B)/httplib-%/tests: $(B)/httplib-%/primgr.o $(TEST_OBJECTS) $(LIBRARIES)
+	$(call link-test,$(CXX) $(WRAP_NEW))
+
+# The fuzzer is compiled like a test here, because linking it would need the whole program with the sanitizers.
+developer-programs: $(addprefix $(B)/,bare hold peers outage prove prove-core test/fuzz/fuzz.o) ## compile bench/, fuzz/ and prove/
+
+# ---- benchmarks ---------------------------------------------------------------------------------
+
+$(B)/bare $(B)/hold $(B)/peers $(B)/outage: $(B)/%: $(B)/obj/bench/%.o
+	$(call link,$@)
+$(B)/outage: $(addprefix $(B)/obj/bench/,watched_cluster.o clients.o)
+
+bench: primgr $(addprefix $(B)/,bare hold peers outage) lab-deps ## measure primgr: PARTS="http idle haproxy peers hold systemd outage" HOLD_SECONDS=60 ROUNDS=10
+	@PRIMGR='$(CURDIR)/primgr' TOOLS='$(CURDIR)/$(B)' HOLD_SECONDS='$(HOLD_SECONDS)' ROUNDS='$(ROUNDS)' EVENTS='$(EVENTS)' bench/bench $(PARTS)
+outage: ; @$(MAKE) bench PARTS=outage ## measure what clients get while something happens: ROUNDS=10 EVENTS="crash reload"
+
+# ---- linters and generated files ----------------------------------------------------------------
+
+lint: check-style tidy ## run clang-format, shellcheck, clang-tidy and the lock analysis: FILES="ops/host tests/ops/a.cpp"
+check-style:
+	@tools/install-packages clang-format shellcheck
+	@tools/check-style $(FILES)
+tidy: $(HEADERS) $(EMBEDDED) $(TOP)/clang.stamp ## run only clang-tidy and the lock analysis
+	@tools/tidy $(FILES) -- $(STD) $(INCLUDES)
+
+docs: $(B)/tests ## write what the man page says of each configuration key, from primgr.conf.example
+	WRITE_DOCUMENTS=yes $(B)/tests --test-case='documents:*'
+format: ## reformat the sources
+	tools/list-sources $(FILES) | grep '\.[ch]pp$$' | xargs clang-format -i
