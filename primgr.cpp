@@ -21,6 +21,7 @@
 
 #include <fcntl.h>
 #include <malloc.h>
+#include <netdb.h>
 #include <nss.h>
 #include <signal.h>
 
@@ -40,6 +41,63 @@
 #include "node/rules/report.hpp"
 
 namespace primgr {
+
+// ---- differences between the versions of cpp-httplib --------------------------------------------
+//
+// Everything that depends on the version is in this section. It tests for features instead of
+// version numbers, because distributions backport changes. `make check-httplib` tests the oldest
+// and the newest supported version.
+
+// Only the library can limit the status line and the header fields that its client reads. Without
+// these limits, a peer can overflow the stack or exhaust the memory. Upstream has had both since
+// 0.22.0, and Debian has patched them into 0.18.7. tools/check-source makes the same test,
+// and also looks for the limit on a line, whose macro this file defines.
+#ifndef CPPHTTPLIB_HEADER_MAX_COUNT
+#error "this cpp-httplib does not limit what it reads: use 0.22.0 or later, or Debian's 0.18.7"
+#endif
+
+namespace {
+
+// Newer versions support several TLS libraries, and return an untyped context.
+SSL_CTX* ssl_context_of(auto& client) {
+  if constexpr (requires { client.tls_context(); }) {
+    return static_cast<SSL_CTX*>(client.tls_context());
+  } else {
+    return client.ssl_context();
+  }
+}
+
+// A stream whose read() and write() block, so that nobody has to wait before calling them. It has
+// the remaining pure virtual functions of every version. No version has them all, so none is marked
+// `override`.
+class Blocking_Stream : public httplib::Stream {
+ public:
+  virtual bool is_readable() const { return true; }
+  virtual bool is_writable() const { return true; }
+  virtual bool wait_readable() const { return true; }
+  virtual bool wait_writable() const { return true; }
+  virtual time_t duration() const { return 0; }
+  virtual void get_remote_ip_and_port(std::string&, int&) const {}
+  virtual void get_local_ip_and_port(std::string&, int&) const {}
+};
+
+// A server may ignore Range and Upgrade. Newer versions treat an upgrade to WebSocket specially,
+// and then send the response without its Content-Length.
+void ignore_optional_features(httplib::Request& request) {
+  request.ranges.clear();
+  request.headers.erase("Upgrade");
+}
+
+// Newer versions add "Connection: close" to every response with an error status. For primgr, 503
+// and 509 are ordinary answers, after which a client keeps its connection. Only a request that
+// could not be parsed, which gets 400, ends it.
+void keep_connection_after_error(const httplib::Request& request, httplib::Response& response) {
+  if (response.status > 400 && request.get_header_value("Connection") != "close") {
+    response.headers.erase("Connection");
+  }
+}
+
+}  // namespace
 
 // ---- the HTTP client ----------------------------------------------------------------------------
 
@@ -66,7 +124,7 @@ std::unique_ptr<httplib::ClientImpl> make_client(const Tls& tls, const Target& t
   if (!target.ip.empty()) client->set_hostname_addr_map({{host, target.ip}});
   client->enable_server_certificate_verification(!tls.verifies() && !target.expected_host.empty());
   if (!client->is_valid()) throw Input_Error("tls: out of memory");
-  if (tls.enabled()) tls.configure_client(client->ssl_context(), target.expected_host);
+  if (tls.enabled()) tls.configure_client(ssl_context_of(*client), target.expected_host);
   return client;
 }
 
@@ -296,7 +354,8 @@ class Httplib_Client : public Http_Client {
   // Whether the node that was asked has sent this reply, from that place.
   using Is_From_Peer = std::function<bool(const Place&, const Http_Reply&)>;
 
-  Replied ask(Watchdog::Call& call, const Question& question) {
+  // Does not throw, because the caller waits for exactly one result of each question.
+  Replied ask(Watchdog::Call& call, const Question& question) try {
     std::optional<Replied> replied;  // the node itself, or else who replied first
     const Is_From_Peer is_from_peer = [&](const Place& place, const Http_Reply& reply) {
       Replied read = read_reply(question, reply);
@@ -308,6 +367,8 @@ class Httplib_Client : public Http_Client {
     const Http_Reply reply =
         try_places(call, question.peer, identifies ? is_from_peer : Is_From_Peer());
     return replied ? std::move(*replied) : read_reply(question, reply);
+  } catch (const std::bad_alloc&) {
+    return read_reply(question, no_reply("out of memory"));
   }
 
   // Without `is_from_peer`, the first reply counts.
@@ -402,7 +463,7 @@ constexpr int max_requests_per_connection = 100'000;
 // A client's connection, plain or TLS, as cpp-httplib reads and writes it. Its own streams have a
 // time limit for each byte, and send an answer in two packets. This one waits until Connections
 // shuts the socket down, and flush() sends the answer.
-class Stream : public httplib::Stream {
+class Stream : public Blocking_Stream {
  public:
   // `context`: null for plain HTTP. Throws std::bad_alloc.
   Stream(int socket, SSL_CTX* context)
@@ -418,6 +479,9 @@ class Stream : public httplib::Stream {
 
   // The next request may have max_request bytes.
   void begin_request() { left_ = max_request; }
+  // The head was read, and read() fails until the next request. No request has content that primgr
+  // needs, so the answer must not wait while cpp-httplib skips it.
+  void end_request() { left_ = 0; }
   // Whether the client has sent more before it got its answer.
   bool has_more() const { return at_ < size_; }
 
@@ -459,10 +523,6 @@ class Stream : public httplib::Stream {
     }
   }
 
-  bool is_readable() const override { return true; }
-  bool is_writable() const override { return true; }
-  void get_remote_ip_and_port(std::string&, int&) const override {}
-  void get_local_ip_and_port(std::string&, int&) const override {}
   socket_t socket() const override { return socket_; }
 
  private:
@@ -506,6 +566,20 @@ bool has_unclear_end(const httplib::Request& request) {
          });
 }
 
+// The IP address at the other end of a connection. Empty if the client is already gone.
+std::string client_address(int socket) {
+  sockaddr_storage address{};
+  socklen_t size = sizeof address;
+  char host[NI_MAXHOST];
+  auto* const generic = reinterpret_cast<sockaddr*>(&address);
+  if (getpeername(socket, generic, &size) != 0 ||
+      getnameinfo(generic, size, host, sizeof host, nullptr, 0, NI_NUMERICHOST) != 0) {
+    return {};
+  }
+  constexpr std::string_view mapped = "::ffff:";  // an IPv4 client of a dual-stack socket
+  return host + (std::string_view(host).starts_with(mapped) ? mapped.size() : 0);
+}
+
 // cpp-httplib accepts connections and parses requests. Connections has the threads.
 class Httplib_Server : public Http_Server, private httplib::Server {
  public:
@@ -537,6 +611,7 @@ class Httplib_Server : public Http_Server, private httplib::Server {
       to.set_header("Connection", "close");
       answer({}, to);
     });
+    set_post_routing_handler(keep_connection_after_error);
   }
   ~Httplib_Server() override { Httplib_Server::stop(); }
 
@@ -618,10 +693,7 @@ class Httplib_Server : public Http_Server, private httplib::Server {
   // Serves one connection, in a thread of its own.
   bool process_and_close_socket(socket_t socket) override try {
     Descriptor owned(socket);
-    std::string from;
-    int port = 0;
-    httplib::detail::get_remote_ip_and_port(socket, from, port);
-    if (from.starts_with("::ffff:")) from.erase(0, 7);  // IPv4 at a socket for both
+    const std::string from = client_address(socket);
     Connections::Place place(connections_, std::move(owned), from);
     // glibc aborts the process if it has no memory to register the destructor of a thread_local
     // variable, and cpp-httplib has such variables. So this throws std::bad_alloc first if there is
@@ -629,14 +701,17 @@ class Httplib_Server : public Http_Server, private httplib::Server {
     ::operator delete(::operator new(64 * 1024));
     Stream stream(place.socket(), tls_.context().get());
     bool unclear = false;  // where the next request begins
+    bool last = !stream.handshake();
+    bool closed = false;  // set by cpp-httplib before begin(): the client asks for the end
     const std::function<void(httplib::Request&)> begin = [&](httplib::Request& request) {
-      request.ranges.clear();
+      stream.end_request();
+      ignore_optional_features(request);
       unclear = has_unclear_end(request);
-      if (!unclear) return;
+      last = last || closed || unclear;
+      if (!last) return;
       request.headers.erase("Connection");
       request.set_header("Connection", "close");
     };
-    bool last = !stream.handshake();
     for (int left = max_requests_per_connection; !last && !connections_.ending();
          place.begin_request()) {
       if (is_memory_reserve_spent()) throw std::bad_alloc();
@@ -646,9 +721,9 @@ class Httplib_Server : public Http_Server, private httplib::Server {
       stream.begin_request();
       unclear = true;
       last = --left == 0;
-      bool closed = false;
+      closed = false;
       const bool answered = process_request(stream, from, 0, {}, 0, last, closed, begin);
-      last = !answered || !stream.flush() || closed || unclear || last;
+      last = !answered || !stream.flush() || unclear || last;
     }
     stream.finish(unclear);
     return true;

@@ -103,5 +103,5 @@ std::string program() {
 }
 
 bool is_shipped() {
-  return !getenv("PRIMGR");
+  return !program_path().ends_with("-asan") && !program_path().ends_with("-tsan");
 }

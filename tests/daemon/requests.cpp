@@ -223,6 +223,19 @@ TEST_CASE("a valid request is answered, and the connection stays open") {
   CHECK(answers[0].head.find("Connection: close") == std::string::npos);
 }
 
+TEST_CASE("the answer does not wait for content that a request announces") {
+  World world;
+  const Served served(world);
+  for (const std::string request : {"POST /state HTTP/1.1\r\nConnection: close\r\n\r\n",
+                                    "GET /state HTTP/1.1\r\nContent-Length: 9\r\n\r\n"}) {
+    CAPTURE(request);
+    const int fd = connect_from("127.0.0.1", served.port);
+    REQUIRE(::send(fd, request.data(), request.size(), MSG_NOSIGNAL) > 0);
+    CHECK(parse_answers(read_answer(fd)).size() == 1);
+    ::close(fd);
+  }
+}
+
 TEST_CASE("a refused client is not reset before it has read the answer") {
   World world;
   const Served served(world);
