@@ -420,7 +420,7 @@ TEST_CASE("a state file that is in use, or not a regular file, is refused") {
   CHECK(first == "0");
   // After SIGKILL the next one gets the lock, and reads what was promised.
   const Ran killed = alone(run + " 2>" + log + " & until grep -q 'answers for' " + log +
-                           "; do sleep 0.05; done; kill -9 $!; " + run + " 2>" + log +
+                           "; do sleep 0.05; done; kill -9 $!; wait $!; " + run + " 2>" + log +
                            "2 & until grep -q 'answers for' " + log +
                            "2; do sleep 0.05; done; kill $!; cat " + log + "2");
   INFO(killed.output);
