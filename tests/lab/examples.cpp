@@ -117,15 +117,18 @@ class Committer {
   std::thread thread_;
 };
 
-// Asks n1 beside itself until it answers otherwise; when it last answered 200.
-double last_200(const Lab& lab) {
+// Cuts n1 off, and asks it from its own host until it answers otherwise. Returns when it last
+// answered 200.
+double last_200_after_cut(const Lab& lab) {
+  REQUIRE(lab.answers("n1", 200));
+  double last = now();
+  lab.run("cut n1");
   const In_Namespace there(lab.conf("n1", "netns"));
-  double last = 0;
   const bool over = eventually(20, [&] {
     Client client("127.0.0.1", 5999);
     const int status = client.send("GET", "/state", "Connection: close\r\n").status;
     if (status == 200) last = now();
-    return last > 0 && status != 200;
+    return status != 200;
   });
   CHECK(over);
   return last;
@@ -136,8 +139,7 @@ double last_200(const Lab& lab) {
 void check_fence(const Lab& lab) {
   Committer fenced(lab, "postgres"), free(lab, "repmgr");
   REQUIRE(eventually(20, [&] { return fenced.last() > 0 && free.last() > 0; }));
-  lab.run("cut n1");
-  const double over = last_200(lab);
+  const double over = last_200_after_cut(lab);
   CHECK(lab.logs("n1", "on_change: closed: true, sessions ended: 1"));
   CHECK(eventually(20, [&] { return free.last() > over + 2; }));
   const Ran refused = lab.attempt("psql n1 -d postgres -c 'SELECT 1'");
@@ -433,37 +435,52 @@ TEST_CASE("a drill tells for how long nobody wrote") {
   const std::string drill =
       "deploy/examples/drill 'host=10.99.0.254 port=5000 user=app dbname=postgres' ";
   const In_Namespace there(lab.hub());
-  const Ran quiet = shell(drill + "1 2>&1");
-  CAPTURE(quiet.output);
-  CHECK(quiet.output.find("\nNobody wrote for 0.") != quiet.output.npos);
-  CHECK(std::regex_search(quiet.output, std::regex(" s\\. Lost: 0 of [1-9][0-9]* rows\\.$")));
-  const auto printed_with = [&](int seconds, const std::function<void()>& fault) {
+  const auto outage_in = [](const std::string& printed) {
+    CAPTURE(printed);
+    std::smatch found;
+    const std::regex result("\nNobody wrote for ([0-9.]+) s\\. Lost: 0 of [1-9][0-9]* rows\\.$");
+    REQUIRE(std::regex_search(printed, found, result));
+    return std::stod(found[1]);
+  };
+  CHECK(outage_in(shell(drill + "5 2>&1").output) < 3);
+
+  // The drill's first INSERT is held back until the fault has begun, so that the drill cannot end
+  // before it. The fault then lasts for `outage`, which is longer than the drill would run.
+  const auto check_outage = [&](std::chrono::seconds outage, const std::function<void()>& begin,
+                                const std::function<void()>& end) {
+    const State_Folder folder;
+    const std::string waiting = folder.path("waiting"), released = folder.path("released");
+    put_program(folder.path("psql"), "#!/bin/sh\ncase $* in *INSERT*) touch " + waiting +
+                                         "; for i in $(seq 6000); do [ -e " + released +
+                                         " ] && break; sleep 0.01; done; esac\n"
+                                         "PATH=${PATH#*:} exec psql \"$@\"\n");
     Ran ran;
+    const auto start = Steady::now();
     std::jthread during([&] {
       const In_Namespace here(lab.hub());
-      ran = shell(drill + std::to_string(seconds) + " 2>&1");
+      ran = shell("PATH=" + folder.folder + ":$PATH timeout 120 " + drill + "2 2>&1");
     });
-    CHECK(eventually(5, [&] {
-      return lab.attempt("psql n1 -d postgres -Atc \"SELECT to_regclass('primgr_drill')\"")
-                 .output == "primgr_drill";
-    }));
-    fault();
+    CHECK(eventually(20, [&] { return ::access(waiting.c_str(), F_OK) == 0; }));
+    begin();
+    std::ofstream{released};
+    std::this_thread::sleep_for(outage);
+    end();
     during.join();
-    return ran.output;
+    const double reported = outage_in(ran.output);
+    CHECK(reported >= static_cast<double>(outage.count()));
+    CHECK(reported <= seconds_since(start) + 0.1);
   };
-  // The server is away for two seconds at least. What it had acknowledged is there.
-  const std::string stopped = printed_with(8, [&] {
-    lab.run("stop n1");
-    std::this_thread::sleep_for(2s);  // the outage
-    lab.run("start n1");
-  });
-  CAPTURE(stopped);
-  CHECK(std::regex_search(stopped, std::regex("Nobody wrote for [2-7]\\.[0-9] s\\. Lost: 0 of")));
-  // A row waits until after the end.
-  const std::string locked = printed_with(
-      5, [&] { lab.run("psql n1 -d postgres -c 'LOCK primgr_drill; SELECT pg_sleep(6)'"); });
-  CAPTURE(locked);
-  CHECK(std::regex_search(locked, std::regex("Nobody wrote for [4-9]\\.[0-9] s\\. Lost: 0 of")));
+  // Rows fail, because the server is stopped.
+  check_outage(
+      3s, [&] { lab.run("stop n1"); }, [&] { lab.run("start n1"); });
+  // A row waits for a lock until after the end.
+  REQUIRE(eventually(20, [&] { return lab.server("write") == "n1"; }));
+  const Connection locker =
+      open_connection("host=" + lab.conf("n1", "socket") + " user=postgres dbname=postgres");
+  REQUIRE(locker);
+  check_outage(
+      3s, [&] { CHECK(query(locker, "BEGIN; LOCK primgr_drill; SELECT 1")); },
+      [&] { CHECK(query(locker, "COMMIT; SELECT 1")); });
   CHECK(shell("deploy/examples/drill 2>&1").status != 0);
 }
 

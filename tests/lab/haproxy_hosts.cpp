@@ -133,7 +133,8 @@ TEST_CASE("haproxy.cfg: the session of a client whose host is gone ends") {
   REQUIRE(made.status == 0);
   const int client =
       start_child("exec " + there + "bash -c 'exec 3<>/dev/tcp/10.1.0.1/5000; exec sleep 100'");
-  const auto sessions = [&] { return count(front.ask("show sess"), " be=postgres_write "); };
+  // By its address, because the session above may not have ended yet.
+  const auto sessions = [&] { return count(front.ask("show sess"), " src=10.1.0.2:"); };
   CHECK(eventually(20, [&] { return sessions() == 1; }));
   // Its host answers for it, however long it says nothing.
   const auto start = Steady::now();

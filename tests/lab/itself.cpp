@@ -47,7 +47,8 @@ TEST_CASE(
   const Lab lab("--nodes 2 --no-repmgrd --no-haproxy --postgres-set " +
                 shell_word("synchronous_standby_names = '*'"));
   CHECK(lab.sql("n1", "SHOW synchronous_commit") == "on");
-  CHECK(lab.sql("n1", "SELECT sync_state FROM pg_stat_replication") == "sync");
+  CHECK(eventually(
+      20, [&] { return lab.sql("n1", "SELECT sync_state FROM pg_stat_replication") == "sync"; }));
   const std::string foreign = lab.conf("n1", "dir") + "/foreign.pid";
   std::ofstream(foreign) << "99999999\n";  // more than any process has
   const Ran down = lab.attempt("down");

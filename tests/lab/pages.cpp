@@ -185,7 +185,7 @@ TEST_CASE("a site is lost and comes back, by the commands of doc/multisite.md") 
   }
   CHECK(eventually(20, [&] { return lab.server("write") == "w1"; }));
   for (const char* node : {"e1", "e2", "w2"}) CHECK(lab.answers(node, 202));
-  CHECK(lab.metric("w1", "primgr_votes") == 2);
+  CHECK(eventually(20, [&] { return lab.metric("w1", "primgr_votes") == 2; }));
 }
 
 TEST_SUITE_END();

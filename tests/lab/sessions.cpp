@@ -104,7 +104,9 @@ class Odd_Sessions {
       CAPTURE(node);
       CHECK(eventually(
           30, [&] { return lab.metric(node, "primgr_refresh_seconds_count") >= looks[node] + 3; }));
-      const Json shown = lab.node_document(node);
+      // A late vote is a problem too, but only for a moment. An odd setting would stay.
+      Json shown;
+      eventually(20, [&] { return (shown = lab.node_document(node))["problems"].empty(); });
       CAPTURE(shown.dump());
       CHECK(shown["state"] == (node == "n1" ? "Primary" : "Standby"));
       CHECK(shown["nodesProblem"].is_null());

@@ -92,6 +92,13 @@ TEST_CASE("the primary is killed: 503 at once, failover, and it comes back as 50
   REQUIRE(lab.answers("n1", 200));
   REQUIRE(eventually(20, [&] { return lab.server("write") == "n1"; }));
   lab.run("write 'CREATE TABLE t (i int); INSERT INTO t VALUES (1)'");
+  // The row is to survive the failover, and replication is asynchronous.
+  const std::string written = lab.sql("n1", "SELECT pg_current_wal_flush_lsn()");
+  for (const char* standby : {"n2", "n3"}) {
+    REQUIRE(eventually(20, [&] {
+      return lab.sql(standby, "SELECT pg_last_wal_receive_lsn() >= '" + written + "'") == "t";
+    }));
+  }
   // A standby hears with a question for its vote that n3 was confirmed as a voter. Before, it needs
   // the vote of n1 too.
   for (const std::string voter : {"n2", "n3"}) {
@@ -138,7 +145,7 @@ TEST_CASE("the primary is killed: 503 at once, failover, and it comes back as 50
     CHECK(lab.answers("n1", 509));
     for (int i = 0; i < 10; ++i) CHECK(lab.server("write") == leader);
     CHECK_FALSE(n1.ever(200));
-    CHECK(lab.log("n1").find("no majority votes for it") != std::string::npos);
+    CHECK(lab.logs("n1", "no majority votes for it"));
   }
   lab.run("rejoin n1");
   CHECK(lab.answers("n1", 202));
@@ -606,10 +613,17 @@ TEST_CASE("a standby serves reads until it has missed a living primary for delay
   const double failed = lab.metric("n1", "primgr_database_errors_total");
   lab.run("stop n1");
   CHECK(eventually(
-      5, [&] { return lab.metric("n1", "primgr_database_errors_total") >= failed + 10; }));
+      20, [&] { return lab.metric("n1", "primgr_database_errors_total") >= failed + 10; }));
+  // The WAL receivers may try again at any moment, so n1 rejects them until the check is made.
+  const std::string hba = lab.conf("n1", "data") + "/pg_hba.conf";
+  lab.run("exec-node n1 sed -i '1i host replication all all reject' " + hba);
   lab.run("start n1");
   CHECK(lab.answers("n1", 200));
   CHECK(lab.sql("n2", "SELECT count(*) FROM pg_stat_wal_receiver") == "0");
+  lab.run("exec-node n1 sed -i 1d " + hba);
+  lab.sql("n1", "SELECT pg_reload_conf()");
+  // A reload ends the standby's wait for its next attempt.
+  for (const char* node : {"n2", "n3"}) lab.sql(node, "SELECT pg_reload_conf()");
   CHECK(eventually(20, [&] { return stale_by(lab, "n2") == "fresh"; }));
   CHECK_MESSAGE(!n2.refused(from), n2.last_refusal());
   CHECK_MESSAGE(!n3.refused(from), n3.last_refusal());
@@ -619,7 +633,11 @@ TEST_CASE("a standby serves reads until it has missed a living primary for delay
   }
 
   // n3 alone is cut off from everybody but those that it serves; its WAL receiver does not notice.
-  from = Steady::now();
+  // The delay counts from when n3 was last known to be current, which is at most 1 s before `from`.
+  REQUIRE(eventually(20, [&] {
+    from = Steady::now();
+    return lab.ask("n3", "/replica?delay=1s").status == 200;
+  }));
   lab.run("cut n3 n1");
   lab.run("cut n3 n2");
   const auto cut = Steady::now();

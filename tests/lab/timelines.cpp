@@ -89,6 +89,8 @@ TEST_CASE("a standby that reads from an archive alone is fresh again soon after 
   const Lab lab(
       "--no-repmgrd --no-haproxy --state-file --postgres-set 'archive_mode = on'"
       " --postgres-set \"archive_command = 'mkdir -p %d/../archive && cp %p %d/../archive/%f'\""
+      // No restartpoint is made during the test.
+      " --postgres-set 'checkpoint_timeout = 1h' --postgres-set 'max_wal_size = 100GB'"
       " --postgres-set \"restore_command = 'cp %d/../archive/%f %p'\"");
   REQUIRE(lab.answers("n3", 202));
   lab.sql("n3", "ALTER SYSTEM SET primary_conninfo = ''");
