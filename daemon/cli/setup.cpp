@@ -167,7 +167,7 @@ int run_setup(const Options& options) {
       {"NODE_ID", std::to_string(conf.node_id)},
       {"AUTOMATIC", conf.value("failover") == "manual" ? "" : "yes"},
       {"CONNINFO", conf.conninfo},
-      {"CONNINFO_FILE", conf.conninfo_file},
+      {"CONNINFO_FILE", conf.files.at("conninfo")},
       {"LIMITS", conninfo_edit(conf.conninfo, limits, !options.outage.empty())},
       {"TIMES", lines},
       {"PRICE", price},

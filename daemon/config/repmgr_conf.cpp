@@ -1,7 +1,6 @@
 #include "daemon/config/repmgr_conf.hpp"
 
 #include <pwd.h>
-#include <regex.h>
 #include <strings.h>
 #include <sys/stat.h>
 
@@ -11,7 +10,6 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
-#include <new>
 #include <utility>
 
 #include "base/error.hpp"
@@ -32,29 +30,61 @@ constexpr int max_includes = 5;
 // a very long time.
 constexpr int max_files = 1000;
 
+// The same for the lines and bytes of all files together, and for the entries of their directories.
+constexpr std::size_t max_lines = 100'000, max_bytes = 8 << 20;
+
 bool is_in_word(unsigned char c) {
   return std::isalnum(c) || c >= 0x80 || std::strchr("_-.:/", c);
 }
 
-// Whether all of the text is what a pattern of regex(7) says. Not with std::regex, which needs more
-// stack the longer the text is.
-bool matches(const std::string& text, const std::string& pattern) {
-  regex_t regex;
-  if (regcomp(&regex, ("^(" + pattern + ")$").c_str(), REG_EXTENDED) != 0) throw std::bad_alloc();
-  const int result = regexec(&regex, text.c_str(), 0, nullptr, 0);
-  regfree(&regex);
-  if (result == REG_ESPACE) throw std::bad_alloc();
-  return result == 0;
+constexpr std::string_view decimal_digits = "0123456789";
+
+bool is_letter(unsigned char c) {
+  return std::isalpha(c) || c == '_' || c >= 0x80;
 }
 
-// Whether repmgr takes the text without quotes: as a word, but for two identifiers with a dot
-// between them, as a whole number with or without a unit, or as a real number.
-bool is_plain_value(const std::string& text) {
-  const std::string letters = "A-Za-z_\x80-\xff", first = "[" + letters + "]";
-  const std::string identifier = first + "[0-9" + letters + "]*";
-  return matches(text, first + "[-.:/0-9" + letters + "]*|[-+]?([0-9]+|0x[0-9A-Fa-f]+)[A-Za-z]*|" +
-                           "[-+]?[0-9]*[.][0-9]*([Ee][-+]?[0-9]+)?") &&
-         !matches(text, identifier + "[.]" + identifier);
+bool is_identifier(std::string_view text) {
+  const auto is_allowed = [](unsigned char c) { return is_letter(c) || std::isdigit(c); };
+  return !text.empty() && is_letter(static_cast<unsigned char>(text.front())) &&
+         std::ranges::all_of(text, is_allowed);
+}
+
+// Removes at most `most` of these characters from the beginning of the text. Returns how many.
+std::size_t take_leading(std::string_view& text, std::string_view characters,
+                         std::size_t most = std::string_view::npos) {
+  const std::size_t count = std::min({text.find_first_not_of(characters), text.size(), most});
+  text.remove_prefix(count);
+  return count;
+}
+
+// A whole number with or without a unit, or a real number.
+bool is_plain_number(std::string_view text) {
+  take_leading(text, "+-", 1);
+  const auto is_unit = [](std::string_view unit) {
+    return std::ranges::all_of(unit, [](unsigned char c) { return std::isalpha(c); });
+  };
+  if (std::string_view rest = text; rest.starts_with("0x")) {
+    rest.remove_prefix(2);
+    if (take_leading(rest, "0123456789ABCDEFabcdef") > 0 && is_unit(rest)) return true;
+  }
+  if (take_leading(text, decimal_digits) > 0 && is_unit(text)) return true;
+  if (take_leading(text, ".", 1) == 0) return false;
+  take_leading(text, decimal_digits);
+  if (take_leading(text, "Ee", 1) == 0) return text.empty();
+  take_leading(text, "+-", 1);
+  return take_leading(text, decimal_digits) > 0 && text.empty();
+}
+
+// Whether repmgr takes the text without quotes: as a number, or as a word, but for two identifiers
+// with a dot between them.
+bool is_plain_value(std::string_view text) {
+  if (text.empty() || !is_letter(static_cast<unsigned char>(text.front()))) {
+    return is_plain_number(text);
+  }
+  const std::size_t dot = text.find('.');
+  const bool is_qualified =
+      dot != text.npos && is_identifier(text.substr(0, dot)) && is_identifier(text.substr(dot + 1));
+  return std::ranges::all_of(text, is_in_word) && !is_qualified;
 }
 
 // The value in `rest`, the text after the key. Throws Input_Error.
@@ -86,7 +116,9 @@ class Reader {
     if (++files_ > max_files) {
       throw Input_Error("more than " + std::to_string(max_files) + " files are included");
     }
-    const std::vector<std::string> lines = split(read_file(path), '\n');
+    const std::string contents = read_file(path);
+    const std::vector<std::string> lines = split(contents, '\n');
+    count(path, lines.size(), contents.size());
     for (std::size_t i = 0; i < lines.size(); ++i) {
       const std::string_view text = trimmed(lines[i]);
       const std::string key(text.begin(), std::find_if_not(text.begin(), text.end(), is_in_word));
@@ -99,6 +131,14 @@ class Reader {
   bool includes = false;
 
  private:
+  void count(const std::string& path, std::size_t lines, std::size_t bytes) {
+    lines_ += lines;
+    bytes_ += bytes;
+    if (lines_ <= max_lines && bytes_ <= max_bytes) return;
+    throw Input_Error(path + ": repmgr.conf and the files that it includes have more than " +
+                      std::to_string(max_lines) + " lines or " + describe_size(max_bytes));
+  }
+
   void take_setting(const std::string& file, const std::string& key, std::string_view rest,
                     int depth) {
     if (key.empty()) return;  // a comment, or nothing
@@ -107,7 +147,7 @@ class Reader {
     const bool directory = is("include_dir"), optional = is("include_if_exists");
     try {
       conf.settings[key] = read_value(rest);
-      if (key == "conninfo") conf.conninfo_file = file;
+      conf.files[key] = file;
     } catch (const Input_Error&) {
       if (key == "node_name" || key == "node_id") throw;
     }
@@ -133,6 +173,7 @@ class Reader {
     std::vector<std::string> found;
     fs::directory_iterator entry(directory, error);
     for (; !error && entry != fs::directory_iterator(); entry.increment(error)) {
+      count(directory, 1, 0);
       const std::string file = entry->path().filename();
       std::error_code unknown;
       const bool is_conf = !file.starts_with('.') && file.ends_with(".conf");
@@ -144,6 +185,7 @@ class Reader {
   }
 
   int files_ = 0;
+  std::size_t lines_ = 0, bytes_ = 0;
 };
 
 }  // namespace
@@ -179,13 +221,17 @@ Repmgr_Conf read_repmgr_conf(const std::string& path) {
   Reader reader;
   reader.read(path, 0);
   Repmgr_Conf& conf = reader.conf;
-  conf.node_name = conf.value("node_name");
-  conf.node_id = conf.number("node_id", 0);
-  conf.conninfo = conf.value("conninfo");
-  conf.data_directory = conf.value("data_directory");
+  conf.copy_named_settings();
   if (!conf.node_name.empty()) return std::move(conf);
   throw Input_Error(path + ": has no node_name" +
                     (reader.includes ? ", nor do the files that it includes" : ""));
+}
+
+void Repmgr_Conf::copy_named_settings() {
+  node_name = value("node_name");
+  node_id = number("node_id", 0);
+  conninfo = value("conninfo");
+  data_directory = value("data_directory");
 }
 
 std::string Repmgr_Conf::value(const std::string& name) const {
@@ -200,10 +246,16 @@ int Repmgr_Conf::number(const std::string& name, int otherwise) const {
 
 std::string Repmgr_Conf::unit() const {
   if (!value("service_start_command").empty()) return {};
-  const std::vector<std::string> parts = split(data_directory, '/');
-  if (parts.size() < 6 || parts[1] != "var" || parts[2] != "lib") return {};
-  if (parts[3] == "postgresql") return "postgresql@" + parts[4] + "-" + parts[5];
-  return parts[3] == "pgsql" ? "postgresql-" + parts[4] : "";
+  std::vector<std::string> parts = split(data_directory, '/');
+  if (parts.back().empty()) parts.pop_back();
+  if (parts.size() != 6 || !data_directory.starts_with("/var/lib/") || !whole_number(parts[4])) {
+    return {};
+  }
+  if (parts[3] == "pgsql") return parts[5] == "data" ? "postgresql-" + parts[4] : "";
+  std::error_code error;
+  const bool is_cluster =
+      parts[3] == "postgresql" && fs::exists("/etc/postgresql/" + parts[4] + "/" + parts[5], error);
+  return is_cluster ? "postgresql@" + parts[4] + "-" + parts[5] : "";
 }
 
 namespace {
@@ -227,7 +279,11 @@ std::string Repmgr_Conf::stale_pid_file() const {
   const std::string file = data_directory + "/postmaster.pid";
   int pid = 0;
   std::string name;
-  std::ifstream(file) >> pid;
+  try {
+    pid = whole_number(split(read_file(file), '\n').front()).value_or(0);
+  } catch (const Input_Error&) {
+    return {};
+  }
   const std::string process = "/proc/" + std::to_string(pid);
   std::ifstream(process + "/comm") >> name;
   const auto user = owner_of(process);
@@ -247,9 +303,9 @@ std::optional<bool> is_server_of(const Repmgr_Conf& conf, const std::string& con
 }
 
 std::vector<std::string> find_repmgr_confs(const std::string& root) {
-  std::vector<std::string> places = {root + "/etc/repmgr.conf",
-                                     root + "/etc/postgresql-common/repmgr.conf",
-                                     root + "/etc/sysconfig/pgsql/repmgr.conf"};
+  std::vector<std::string> places = {
+      root + "/etc/repmgr.conf", root + "/etc/postgresql-common/repmgr.conf",
+      root + "/etc/sysconfig/pgsql/repmgr.conf", root + "/etc/repmgr/repmgr.conf"};
   for (int version = 13; version < 100; ++version) {
     places.insert(places.begin(), root + "/etc/repmgr/" + std::to_string(version) + "/repmgr.conf");
   }

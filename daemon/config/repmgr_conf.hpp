@@ -16,8 +16,11 @@ struct Repmgr_Conf {
   std::string conninfo, data_directory;  // empty: not set, or repmgr would refuse it
   // Each setting by its name, as repmgr reads it. One that it would refuse is not there.
   std::map<std::string, std::string> settings = {};
-  std::string conninfo_file = {};  // the included file, or the file itself, that has the conninfo
+  // For each setting, the file that sets it: repmgr.conf, or a file that it includes.
+  std::map<std::string, std::string> files = {};
 
+  // Sets the first four members from `settings`.
+  void copy_named_settings();
   // A setting; empty if it is not there.
   std::string value(const std::string& name) const;
   // A setting that is a whole number; `otherwise`, repmgr's default, if it is not there.
@@ -47,8 +50,9 @@ Repmgr_Conf read_repmgr_conf(const std::string& path);
 std::optional<bool> is_server_of(const Repmgr_Conf& conf, const std::string& conninfo);
 
 // Where repmgr looks for the file unless it is told: in the places of PGDG's RPMs, the newest
-// version of PostgreSQL first, then in /etc, then in PostgreSQL's sysconfdir. Only files that
-// exist. `root`: stands before each path.
+// version of PostgreSQL first, then in /etc, then in PostgreSQL's sysconfdir. Last is
+// /etc/repmgr/repmgr.conf, which many installations use. Only files that exist. `root`: stands
+// before each path.
 std::vector<std::string> find_repmgr_confs(const std::string& root = "");
 
 }  // namespace primgr
