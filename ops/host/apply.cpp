@@ -1,0 +1,186 @@
+#include "ops/host/apply.hpp"
+
+#include <fcntl.h>
+#include <signal.h>
+#include <sys/file.h>
+
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <stdexcept>
+#include <thread>
+
+#include "base/text.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+// A statement may wait for a lock, and its commit for a synchronous standby.
+constexpr Time statement_limit = 1min;
+
+// Stopping PostgreSQL includes a checkpoint.
+constexpr Time unit_limit = 1h;
+
+constexpr std::pair<Follow_Up, const char*> follow_up_names[] = {
+    {Follow_Up::reload_systemd, "units"},
+    {Follow_Up::reload_postgres, "rules"},
+    {Follow_Up::restart_primgr, "primgr"},
+    {Follow_Up::restart_repmgrd, "repmgrd"}};
+
+void must_run(const User& user, const Run_Program& run) {
+  const Program_Result result = run_program(user, run.arguments, run.environment, run.limit);
+  if (result.succeeded()) return;
+  constexpr std::size_t most_shown = 1000;
+  std::string output = one_line(without_passwords(result.output));
+  if (output.size() > most_shown) output.replace(0, output.size() - most_shown, "...");
+  throw std::runtime_error(run.arguments.at(0) + ": " + result.error +
+                           (output.empty() ? "" : ": " + output));
+}
+
+void wait_until(const std::function<bool()>& condition, Time limit, const std::string& failure) {
+  const Deadline deadline = std::chrono::steady_clock::now() + limit;
+  while (!condition()) {
+    if (std::chrono::steady_clock::now() > deadline) throw std::runtime_error(failure);
+    std::this_thread::sleep_for(50ms);
+  }
+}
+
+template <class Text_Edit>
+concept Edits_Text = std::is_same_v<Text_Edit, Set_Keys> || std::is_same_v<Text_Edit, Remove_Key> ||
+    std::is_same_v<Text_Edit, Add_Peer_Rule> || std::is_same_v<Text_Edit, Remove_Peer_Rule> ||
+    std::is_same_v<Text_Edit, Write_File>;
+
+void perform(const User& user, const Edits_Text auto& edit) {
+  replace_file(user, edit.path, edit_of(edit));
+}
+
+// An error in a file of sudoers would lock every administrator out, so visudo checks a copy first.
+// sudo ignores a file whose name contains a dot.
+void perform(const User& user, const Allow_Unit_Control& allow) {
+  const std::string copy = allow.path + ".primgr-check";
+  constexpr mode_t mode = 0440;
+  const auto edit_and_check = [&](const std::string& text) {
+    std::string edited = edit_of(allow)(text);
+    replace_file(user, copy, edit_of(Write_File{copy, edited}), mode);
+    const Program_Result check = run_program(user, {"visudo", "-c", "-f", copy});
+    unlink(copy.c_str());
+    if (check.succeeded()) return edited;
+    throw std::runtime_error("visudo refuses the new " + allow.path + ": " + check.error + ": " +
+                             one_line(check.output));
+  };
+  replace_file(user, allow.path, edit_and_check, mode);
+}
+
+void perform(const User& /*root*/, const Install_Program& install) {
+  install_program("/proc/self/exe", install.path);
+}
+
+void perform(const User& user, const Make_Link& link) {
+  call_as(user, [&] {
+    const std::string temporary = link.path + ".primgr-new";
+    std::filesystem::remove(temporary);
+    std::filesystem::create_symlink(link.target, temporary);
+    std::filesystem::rename(temporary, link.path);
+    return Strings();
+  });
+}
+
+void perform(const User& /*root*/, const Remove_Path& remove) {
+  remove_path(remove.path);
+}
+
+void perform(const User& /*of the login*/, const Run_Sql& run) {
+  run_query(run.query, statement_limit);
+}
+
+void perform(const User& /*of the login*/, const Alter_System& alter) {
+  const Rows statement = run_query({alter.superuser,
+                                    "SELECT format('ALTER SYSTEM SET %I = %L', $1::text, $2::text)",
+                                    {alter.name, alter.value}});
+  run_query({alter.superuser, statement.at(0).at(0)}, statement_limit);
+}
+
+void perform(const User& /*of the login*/, const Wait_For_Sql& wait) {
+  wait_until([&] { return run_queries({wait.query}).front().rows == Rows{{"t"}}; }, wait.limit,
+             wait.failure);
+}
+
+void perform(const User& user, const Control_Unit& control) {
+  Strings arguments = {"systemctl"};
+  arguments.insert(arguments.end(), control.verb.begin(), control.verb.end());
+  if (!control.unit.empty()) arguments.push_back(control.unit + ".service");
+  must_run(user, {arguments, {}, unit_limit});
+}
+
+void perform(const User& user, const Run_Program& run) {
+  must_run(user, run);
+}
+
+void perform(const User& user, const End_Process& end) {
+  const std::string process = "process " + std::to_string(end.pid);
+  call_as(user, [&] {
+    if (end.pid > 1 && (kill(end.pid, SIGTERM) == 0 || errno == ESRCH)) return Strings();
+    throw std::runtime_error("the user " + user.name + " cannot end " + process);
+  });
+  wait_until([&] { return !inspect_process(end.pid); }, 30s, process + " does not end");
+}
+
+}  // namespace
+
+Follow_Up_Log::Follow_Up_Log(std::string instance, std::string directory)
+    : instance_(std::move(instance)), directory_(std::move(directory)) {}
+
+std::string Follow_Up_Log::path_of(Follow_Up follow_up) const {
+  const auto* entry =
+      std::ranges::find(follow_up_names, follow_up, &std::pair<Follow_Up, const char*>::first);
+  return directory_ + "/" + entry->second + (instance_.empty() ? "" : "@" + instance_);
+}
+
+Follow_Ups Follow_Up_Log::pending() const {
+  Follow_Ups found;
+  for (const auto& [follow_up, name] : follow_up_names) {
+    if (access(path_of(follow_up).c_str(), F_OK) == 0) found.insert(follow_up);
+  }
+  return found;
+}
+
+void Follow_Up_Log::record(Follow_Up follow_up) const {
+  const std::string path = path_of(follow_up);
+  if (open_in(directory_, path, O_WRONLY | O_CREAT | O_NOFOLLOW)) return;
+  throw std::runtime_error("cannot write " + path + ": " + std::strerror(errno));
+}
+
+void Follow_Up_Log::complete(Follow_Up follow_up) const {
+  std::filesystem::remove(path_of(follow_up));
+}
+
+void apply_action(const Action& action, const Follow_Up_Log& log) {
+  summarize(action.operation);  // refuses names that are not safe
+  for (const Follow_Up follow_up : action.needs) log.record(follow_up);
+  std::visit([&](const auto& operation) { perform(action.user, operation); }, action.operation);
+  if (action.completes) log.complete(*action.completes);
+}
+
+Descriptor lock_host(const std::function<void()>& before_waiting) {
+  const std::string path = "/run/primgr-setup.lock";
+  Descriptor lock(open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
+  if (lock && flock(lock.get(), LOCK_EX | LOCK_NB) == 0) return lock;
+  if (lock) before_waiting();
+  if (lock && TEMP_FAILURE_RETRY(flock(lock.get(), LOCK_EX)) == 0) return lock;
+  throw std::runtime_error("cannot lock " + path + ": " + std::strerror(errno));
+}
+
+std::string without_passwords(const std::string& output) {
+  Strings lines = split(output, '\n');
+  for (std::string& line : lines) {
+    for (const std::string_view mark :
+         {"password=", "password =", "postgresql://", "postgres://"}) {
+      const std::size_t at = line.find(mark);
+      if (at != line.npos) line.replace(at + mark.size(), line.npos, "********");
+    }
+  }
+  return joined(lines, "\n");
+}
+
+}  // namespace primgr::ops

@@ -1,0 +1,42 @@
+// Carries actions out, so that a run can be killed at any point and then be repeated.
+
+#pragma once
+
+#include <string>
+
+#include "base/file.hpp"
+#include "ops/host/action.hpp"
+
+namespace primgr::ops {
+
+// The follow-ups that earlier actions have made necessary. Whether a file has its new contents can
+// be seen, but not whether a service has read them. So each follow-up is recorded before the action
+// that needs it, and is removed when it is complete. The records are below /run, because a reboot
+// completes them all.
+class Follow_Up_Log {
+ public:
+  // `instance`: that of primgr, since each cluster of a host has services of its own.
+  explicit Follow_Up_Log(std::string instance, std::string directory = "/run/primgr-setup");
+
+  Follow_Ups pending() const;
+  // These throw std::runtime_error.
+  void record(Follow_Up follow_up) const;
+  void complete(Follow_Up follow_up) const;
+
+ private:
+  std::string path_of(Follow_Up follow_up) const;
+
+  std::string instance_, directory_;
+};
+
+// Applies one action. Throws std::runtime_error with the reason, which contains no password.
+void apply_action(const Action& action, const Follow_Up_Log& log);
+
+// Keeps other commands from changing this host until the descriptor is closed. If another one holds
+// the lock, calls `before_waiting`, which may throw, and waits. Throws std::runtime_error.
+Descriptor lock_host(const std::function<void()>& before_waiting);
+
+// The output of a program, with the rest of a line removed wherever a password may begin.
+std::string without_passwords(const std::string& output);
+
+}  // namespace primgr::ops

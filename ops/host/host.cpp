@@ -1,0 +1,42 @@
+#include "ops/host/host.hpp"
+
+#include <algorithm>
+#include <filesystem>
+
+#include "base/text.hpp"
+
+namespace primgr::ops {
+
+std::string Database_Facts::setting(const std::string& name) const {
+  const auto found = settings.find(name);
+  return found == settings.end() ? "" : found->second.value;
+}
+
+bool Database_Facts::preloads_repmgr() const {
+  return std::ranges::any_of(split(setting("shared_preload_libraries"), ','), [](std::string name) {
+    std::erase(name, '"');
+    return std::filesystem::path(trimmed(name)).stem() == "repmgr";
+  });
+}
+
+const Registered_Node* Host::row() const {
+  if (!postgres.database) return nullptr;
+  const auto& nodes = postgres.database->nodes;
+  const auto found = std::ranges::find(nodes, repmgr.conf.node_id, &Registered_Node::id);
+  return found == nodes.end() ? nullptr : &*found;
+}
+
+Strings Host::repmgr_command(const Strings& arguments) const {
+  Strings command = {repmgr.program, "-f", repmgr.conf_path};
+  command.insert(command.end(), arguments.begin(), arguments.end());
+  return command;
+}
+
+Strings Host::primgr_command(const Strings& arguments, const std::string& program) const {
+  Strings command = {program};
+  if (agent.config_path != "/etc/primgr.conf") command = {program, "--config", agent.config_path};
+  command.insert(command.end(), arguments.begin(), arguments.end());
+  return command;
+}
+
+}  // namespace primgr::ops

@@ -1,0 +1,155 @@
+// This host as a value: its PostgreSQL server, repmgr, repmgrd and primgr. It is read locally,
+// once. Nothing in it comes from another node.
+//
+// The server's owner controls repmgr.conf, the data directory and all that the database reports. So
+// root reads these as that owner, and the names of units are checked before they get in here.
+
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "daemon/config/config.hpp"
+#include "daemon/config/repmgr_conf.hpp"
+#include "ops/host/files.hpp"
+#include "ops/host/pg_hba.hpp"
+#include "ops/host/sql.hpp"
+#include "ops/host/units.hpp"
+
+namespace primgr::ops {
+
+// The name of primgr's system user, and of its database role.
+constexpr const char* primgr_name = "primgr";
+
+// Where the program is copied on a host without a package.
+constexpr const char* copied_program = "/usr/local/bin/primgr";
+
+// A row of repmgr.nodes.
+struct Registered_Node {
+  int id = 0;
+  std::string name = {}, type = {}, location = {};
+  std::string conninfo = {};  // may contain a password
+  std::string replication_user = {};
+  int upstream = 0;  // 0: none
+  bool active = true;
+};
+
+// A row of pg_settings.
+struct Server_Setting {
+  std::string value = {};
+  bool is_default = true;  // no file and no command sets it
+};
+
+// What the running server reports.
+struct Database_Facts {
+  Login superuser = {};  // to repmgr's database, over the Unix socket
+  bool in_recovery = false;
+  std::map<std::string, Server_Setting> settings = {};
+  std::vector<Registered_Node> nodes = {};  // by node_id
+  Hba hba = {};                             // for the role primgr
+
+  // Empty if this version of PostgreSQL has no such setting.
+  std::string setting(const std::string& name) const;
+  bool preloads_repmgr() const;
+};
+
+// All but `database` is also known while the server is stopped. An empty value is not known.
+struct Postgres {
+  User owner = {};
+  std::string data_directory = {};
+  std::string wal_directory = {};  // the target of pg_wal, if that is a link
+  Strings tablespaces = {};        // the targets of the links in pg_tblspc
+  int version = 0;                 // the major version
+  std::string bindir = {};         // only the owner may run what is in there
+  std::string config_file = {};
+  std::string debian_cluster = {};  // "15/main"; empty: pg_ctlcluster does not manage it
+  bool has_standby_signal = false;
+  int pid = 0;                  // 0: it does not run
+  Conninfo_Values socket = {};  // `host` and `port`, while it runs
+  Unit unit = {};
+  std::optional<Database_Facts> database = {};
+  std::string database_error = {};  // why there is no `database`
+  User hba_editor = {};             // on whose behalf pg_hba.conf is changed
+};
+
+struct Repmgr {
+  std::string conf_path = {};
+  Repmgr_Conf conf = {};
+  User editor = {};  // on whose behalf its files are changed: root if only root controls them
+  bool is_readable_by_daemon = false;
+  std::string database = {};  // the name of repmgr's database
+  std::string program = {};   // only the server's owner may run it
+  bool is_in_path = false;
+  std::string pgdg_program = {};  // that of PGDG's RPM for this version, if only root controls it
+};
+
+struct Repmgrd {
+  // Where its unit comes from.
+  enum class Origin {
+    none,           // there is no unit for this cluster, and `unit` is the name for a new one
+    debian,         // the init script, configured in /etc/default/repmgrd
+    pgdg,           // repmgr-VERSION.service of PGDG's RPM
+    administrator,  // any other unit
+  } origin = Origin::none;
+  Unit unit = {};
+  std::string program = {};  // one that only root controls
+  int pid = 0;               // 0: it does not run, or the server is not there to tell
+  Time age{};
+  bool is_stray = false;         // its unit does not know the process, and would not stop it
+  Environment environment = {};  // its PATH, PGPASSFILE and PGPASSWORD
+};
+
+// primgr itself.
+struct Agent {
+  std::string config_path = {};  // which need not exist
+  Config config = {};            // as the file has it
+  User config_editor = {};
+  std::string instance = {};  // the NAME of primgr@NAME; empty: primgr.service
+  Unit unit = {};
+  Strings other_units = {};  // the enabled ones of other clusters on this host
+  bool has_system_user = false;
+  bool is_packaged = false;
+  std::string program = copied_program;  // the one that the unit starts
+  std::string own_program = {};          // the one that this process runs
+  bool is_installed = false;             // these two are the same
+  bool runs_old_program = false;         // the daemon was started from another one
+  std::optional<User> daemon_user = {};
+};
+
+struct Host {
+  Postgres postgres = {};
+  Repmgr repmgr = {};
+  Repmgrd repmgrd = {};
+  Agent agent = {};
+  bool has_systemd = false;
+  std::string systemctl = {};  // its path
+  bool has_sudo = false, has_dpkg = false;
+
+  // What a single requirement or repair needs to know, and nobody else. Tests replace these.
+  // The state of a file, as that user sees it:
+  std::function<File_State(const User&, const std::string& path)> file = inspect_file;
+  // The rows of a query that changes nothing. Throws std::runtime_error.
+  std::function<Rows(const Query&)> query = [](const Query& asked) { return run_query(asked); };
+
+  const std::string& name() const { return repmgr.conf.node_name; }
+  // This node's row; null if it is not registered, or the server does not answer.
+  const Registered_Node* row() const;
+  // The arguments that run repmgr with this node's repmgr.conf.
+  Strings repmgr_command(const Strings& arguments) const;
+  // The arguments that run primgr with this cluster's configuration.
+  Strings primgr_command(const Strings& arguments, const std::string& program = "primgr") const;
+};
+
+// Reads the host for the cluster of a primgr.conf; empty: of /etc/primgr.conf. It changes nothing,
+// and needs neither a running server nor a running daemon. The caller must be root or the server's
+// owner. Throws Input_Error if the configuration names no usable repmgr.conf, and
+// std::runtime_error for other failures.
+Host inspect_host(const std::string& config_file);
+
+// Reads a primgr.conf as the user who controls it. Throws Input_Error.
+Config inspect_config(const std::string& config_file);
+
+}  // namespace primgr::ops

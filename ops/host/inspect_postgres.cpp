@@ -1,0 +1,185 @@
+// The part of inspect_host() about PostgreSQL: its data directory, its unit and its database.
+
+#include <algorithm>
+#include <cstdlib>
+#include <filesystem>
+
+#include "base/text.hpp"
+#include "ops/host/inspect.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+// The lines of a file in the data directory; none if it cannot be read.
+Strings data_file_lines(const Postgres& postgres, const char* name) {
+  const File_State file = inspect_file(postgres.owner, postgres.data_directory + "/" + name);
+  return file.text ? split(*file.text, '\n') : Strings();
+}
+
+void read_links(Postgres& postgres) {
+  namespace fs = std::filesystem;
+  const Strings targets = call_as(postgres.owner, [&] {
+    const fs::path data = postgres.data_directory;
+    std::error_code error;
+    Strings found = {fs::read_symlink(data / "pg_wal", error)};
+    for (const auto& entry : fs::directory_iterator(data / "pg_tblspc", error)) {
+      if (entry.is_symlink(error)) found.push_back(fs::read_symlink(entry, error));
+    }
+    return found;
+  });
+  postgres.wal_directory = targets.at(0);
+  postgres.tablespaces.assign(targets.begin() + 1, targets.end());
+  std::ranges::sort(postgres.tablespaces);
+}
+
+// postmaster.opts has the command line of the last start: the program, then each argument in double
+// quotes.
+void read_last_command_line(Postgres& postgres) {
+  constexpr std::string_view config_option = "config_file=";
+  const Strings lines = data_file_lines(postgres, "postmaster.opts");
+  if (lines.empty()) return;
+  const Strings parts = split(lines.front(), '"');
+  postgres.bindir = std::filesystem::path(trimmed(parts.front())).parent_path();
+  postgres.config_file = postgres.data_directory + "/postgresql.conf";
+  for (const std::string& part : parts) {
+    if (part.starts_with(config_option)) postgres.config_file = part.substr(config_option.size());
+  }
+}
+
+void read_postmaster(Postgres& postgres) {
+  constexpr std::size_t port = 3, socket_directory = 4;  // lines of postmaster.pid
+  const Strings lines = data_file_lines(postgres, "postmaster.pid");
+  if (lines.size() <= socket_directory) return;
+  const int pid = whole_number(lines.front()).value_or(0);
+  const auto process = inspect_process(pid);
+  if (!process || process->uid != postgres.owner.uid || !process->name.starts_with("post")) return;
+  postgres.pid = pid;
+  if (!lines[socket_directory].starts_with('/')) return;
+  constexpr const char* usual = "/var/run/postgresql";
+  std::error_code error;
+  const bool is_usual = std::filesystem::equivalent(lines[socket_directory], usual, error);
+  postgres.socket = {{"host", is_usual ? usual : lines[socket_directory]}, {"port", lines[port]}};
+}
+
+// The server's owner logs in as itself, or else as repmgr's user.
+Login find_superuser(const Host& host) {
+  Login as_owner{host.postgres.owner, host.postgres.socket};
+  as_owner.conninfo["dbname"] = host.repmgr.database;
+  for (const char* name : {"PGPASSWORD", "PGPASSFILE"}) {
+    if (const char* value = getenv(name)) as_owner.environment[name] = value;
+  }
+  Login as_repmgr = as_owner;
+  as_owner.conninfo["user"] = host.postgres.owner.name;
+  for (const auto& [keyword, value] : conninfo_values(host.repmgr.conf.conninfo)) {
+    if (keyword == "user" || keyword.starts_with("pass")) as_repmgr.conninfo[keyword] = value;
+  }
+  std::string why;
+  for (const Login& login : {as_owner, as_repmgr}) {
+    const Query_Result result = run_queries({{login, "SHOW is_superuser"}}).front();
+    if (result.rows == Rows{{"on"}}) return login;
+    if (why.empty()) why = result.error.empty() ? "the role is not a superuser" : result.error;
+  }
+  throw std::runtime_error("the user " + host.postgres.owner.name +
+                           " cannot log in to the database " + host.repmgr.database +
+                           " as a superuser: " + why);
+}
+
+Database_Facts read_database(const Host& host) {
+  Database_Facts facts{find_superuser(host)};
+  const Login& login = facts.superuser;
+  const std::vector<Query_Result> results = run_queries(
+      {{login, "SELECT pg_is_in_recovery()"},
+       {login, "SELECT name, setting, source = 'default' FROM pg_settings"},
+       {login,
+        "SELECT node_id, node_name, type, location, conninfo, repluser, upstream_node_id, active "
+        "FROM repmgr.nodes ORDER BY node_id"}});
+  for (const Query_Result& result : results) {
+    if (!result.error.empty()) throw std::runtime_error("cannot query the server: " + result.error);
+  }
+  facts.in_recovery = results[0].rows == Rows{{"t"}};
+  for (const Strings& row : results[1].rows) {
+    facts.settings[row.at(0)] = {row.at(1), row.at(2) == "t"};
+  }
+  for (const Strings& row : results[2].rows) {
+    facts.nodes.push_back({whole_number(row.at(0)).value_or(0), row.at(1), row.at(2), row.at(3),
+                           row.at(4), row.at(5), whole_number(row.at(6)).value_or(0),
+                           row.at(7) == "t"});
+  }
+  // The server would read a FIFO or a device without end.
+  const File_State hba = inspect_file(host.postgres.owner, facts.setting("hba_file"));
+  if (!hba.text) {
+    throw std::runtime_error(hba.exists ? hba.error
+                                        : facts.setting("hba_file") + " does not exist");
+  }
+  facts.hba = read_hba(run_query(hba_query(login, primgr_name)), primgr_name);
+  return facts;
+}
+
+// Debian keeps the configuration of a cluster in /etc/postgresql/VERSION/NAME.
+std::string find_debian_cluster(const Postgres& postgres) {
+  const Strings parts = split(postgres.config_file, '/');
+  const bool is_cluster =
+      parts.size() == 6 && postgres.config_file.starts_with("/etc/postgresql/") &&
+      parts[3] == std::to_string(postgres.version) && is_safe_unit_name(parts[4]);
+  if (!is_cluster) return {};
+  // Another user's cluster is none that this owner may control.
+  const uid_t owner = control_of(postgres.config_file).owner;
+  return owner == postgres.owner.uid || owner == 0 ? parts[3] + "/" + parts[4] : "";
+}
+
+Unit find_server_unit(const Postgres& postgres) {
+  if (postgres.pid != 0) {
+    const Unit running = unit_of_process(postgres.pid);
+    if (running.main_pid == postgres.pid) return running;
+  }
+  const std::string version = std::to_string(postgres.version);
+  std::string name;
+  if (!postgres.debian_cluster.empty()) {
+    name = "postgresql@" + joined(split(postgres.debian_cluster, '/'), "-");
+  } else if (postgres.data_directory == "/var/lib/pgsql/" + version + "/data") {
+    name = "postgresql-" + version;
+  }
+  const Unit packaged = inspect_unit(name);
+  return packaged.exists ? packaged : Unit();
+}
+
+}  // namespace
+
+void inspect_postgres(Host& host) {
+  Postgres& postgres = host.postgres;
+  postgres.data_directory = host.repmgr.conf.data_directory;
+  while (postgres.data_directory.size() > 1 && postgres.data_directory.ends_with('/')) {
+    postgres.data_directory.pop_back();
+  }
+  const Strings version = data_file_lines(postgres, "PG_VERSION");
+  if (!version.empty()) postgres.version = std::max(whole_number(version.front()).value_or(0), 0);
+  postgres.has_standby_signal =
+      inspect_file(postgres.owner, postgres.data_directory + "/standby.signal").text.has_value();
+  read_links(postgres);
+  read_last_command_line(postgres);
+  read_postmaster(postgres);
+
+  if (postgres.pid == 0) {
+    postgres.database_error = "no PostgreSQL runs in the data_directory of " +
+                              host.repmgr.conf_path + " (" + postgres.data_directory + ")";
+  } else if (postgres.socket.empty()) {
+    postgres.database_error = "PostgreSQL has no Unix socket: set unix_socket_directories";
+  } else {
+    try {
+      postgres.database = read_database(host);
+      postgres.config_file = postgres.database->setting("config_file");
+    } catch (const std::runtime_error& error) {
+      postgres.database_error = error.what();
+    }
+  }
+  postgres.debian_cluster = find_debian_cluster(postgres);
+  postgres.unit = find_server_unit(postgres);
+
+  // The database could name any file. Root changes only one that is what it is said to be.
+  const std::filesystem::path hba = postgres.database ? postgres.database->setting("hba_file") : "";
+  const bool belongs_to_root = hba.filename() == "pg_hba.conf" && control_of(hba).root_only;
+  postgres.hba_editor = belongs_to_root ? User() : postgres.owner;
+}
+
+}  // namespace primgr::ops

@@ -1,0 +1,161 @@
+#include "ops/host/pg_hba.hpp"
+
+#include <arpa/inet.h>
+
+#include <algorithm>
+#include <cctype>
+#include <stdexcept>
+
+#include "base/text.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+// The columns file_name and rule_number, and regular expressions, exist from PostgreSQL 16 on.
+// pg_has_role() is of no use for +group, because it is true for every superuser.
+constexpr const char* rules_sql = R"(
+WITH RECURSIVE candidate AS (
+  SELECT oid, rolname::text AS name, rolsuper FROM pg_roles
+  WHERE rolsuper AND rolcanlogin OR rolname::text = $1
+  UNION ALL SELECT 0, $1, false WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname::text = $1)
+), membership AS (
+  SELECT name, oid FROM candidate
+  UNION SELECT name, roleid FROM membership JOIN pg_auth_members ON member = membership.oid
+), server AS (
+  SELECT current_setting('server_version_num')::int >= 160000 AS has_regex
+)
+SELECT coalesce(to_jsonb(rule) ->> 'file_name', current_setting('hba_file')), line_number, type,
+  address, netmask, auth_method, options IS NOT NULL, 'all' = ANY (user_name), error,
+  (SELECT string_agg(datname, chr(31)) FROM pg_database WHERE datallowconn AND EXISTS (
+    SELECT FROM unnest(rule.database) AS word WHERE CASE
+      WHEN word IN ('sameuser', 'samerole', 'samegroup')
+        THEN datname::text IN (SELECT name FROM candidate WHERE rolsuper)
+      WHEN word LIKE '/%' AND has_regex THEN datname ~ substr(word, 2)
+      ELSE word IN ('all', datname::text) AND word <> 'replication' END)),
+  (SELECT string_agg(name, chr(31)) FROM candidate WHERE EXISTS (
+    SELECT FROM unnest(rule.user_name) AS word WHERE CASE
+      WHEN word LIKE '+%' THEN substr(word, 2) IN (
+        SELECT pg_get_userbyid(oid)::text FROM membership WHERE membership.name = candidate.name)
+      WHEN word LIKE '/%' AND has_regex THEN name ~ substr(word, 2)
+      ELSE word IN ('all', name) END)),
+  (SELECT string_agg(name, chr(31)) FROM candidate WHERE rolsuper),
+  EXISTS (SELECT FROM pg_authid WHERE rolname::text = $1 AND rolpassword IS NOT NULL)
+FROM pg_hba_file_rules AS rule, server
+ORDER BY (to_jsonb(rule) ->> 'rule_number')::int, line_number)";
+
+std::set<std::string> split_names(const std::string& list) {
+  if (list.empty()) return {};
+  const Strings names = split(list, '\x1f');
+  return {names.begin(), names.end()};
+}
+
+// The 4 or 16 bytes of an IP address; empty if the text is none.
+std::string address_bytes(std::string text) {
+  constexpr std::string_view mapped = "::ffff:";
+  if (text.starts_with(mapped) && text.find('.') != text.npos) text.erase(0, mapped.size());
+  char bytes[16];
+  if (inet_pton(AF_INET, text.c_str(), bytes) == 1) return {bytes, 4};
+  if (inet_pton(AF_INET6, text.c_str(), bytes) == 1) return {bytes, 16};
+  return {};
+}
+
+// Whether a rule before `rule` decides the logins that both match, with and without TLS.
+bool is_shadowed(const Hba& hba, const Hba_Rule& rule, const std::string& address,
+                 const std::string& database, const std::string& role) {
+  std::set<std::string> types;
+  for (const Hba_Rule* earlier = hba.rules.data(); earlier != &rule; ++earlier) {
+    if (earlier->databases.contains(database) && earlier->roles.contains(role) &&
+        matches_address(*earlier, address).value_or(false)) {
+      types.insert(earlier->type);
+    }
+  }
+  return types.contains("host") || types.contains(rule.type) ||
+         (types.contains("hostssl") && types.contains("hostnossl"));
+}
+
+// In pg_hba.conf, keywords and some characters have a meaning unless they are in quotes.
+std::string quote_hba_name(const std::string& name) {
+  if (std::ranges::any_of(name, [](unsigned char c) { return std::iscntrl(c); })) {
+    throw std::runtime_error("a name in pg_hba.conf must not contain a control character");
+  }
+  if (name.starts_with('/')) {
+    throw std::runtime_error("pg_hba.conf would take the name " + name +
+                             " for a regular expression");
+  }
+  const std::set<std::string> keywords = {"all", "sameuser", "samerole", "samegroup",
+                                          "replication"};
+  if (!keywords.contains(name) && name.find_first_of(" ,\"#@/+\\") == name.npos) return name;
+  return '"' + joined(split(name, '"'), "\"\"") + '"';
+}
+
+}  // namespace
+
+Query hba_query(const Login& login, const std::string& role) {
+  return {login, rules_sql, {role}};
+}
+
+Hba read_hba(const Rows& rows, const std::string& role) {
+  Hba hba{.role = role};
+  for (const Strings& row : rows) {
+    hba.rules.push_back({.file = row.at(0),
+                         .line = whole_number(row.at(1)).value_or(0),
+                         .type = row.at(2),
+                         .address = row.at(3),
+                         .netmask = row.at(4),
+                         .method = row.at(5),
+                         .has_options = row.at(6) == "t",
+                         .for_all_roles = row.at(7) == "t",
+                         .databases = split_names(row.at(9)),
+                         .roles = split_names(row.at(10)),
+                         .error = row.at(8)});
+    hba.superusers = split_names(row.at(11));
+    hba.role_has_password = row.at(12) == "t";
+  }
+  return hba;
+}
+
+const Hba_Rule* find_local_rule(const Hba& hba, const std::string& database) {
+  const auto found = std::ranges::find_if(hba.rules, [&](const Hba_Rule& rule) {
+    return rule.type == "local" && rule.databases.contains(database) &&
+           rule.roles.contains(hba.role);
+  });
+  return found == hba.rules.end() ? nullptr : &*found;
+}
+
+std::optional<bool> matches_address(const Hba_Rule& rule, const std::string& address) {
+  if (!rule.type.starts_with("host")) return false;
+  if (rule.address == "all") return true;
+  const std::string network = address_bytes(rule.address), mask = address_bytes(rule.netmask);
+  const std::string client = address_bytes(address);
+  if (network.empty() || mask.size() != network.size() || client.empty()) return std::nullopt;
+  if (client.size() != network.size()) return false;
+  for (std::size_t i = 0; i < client.size(); ++i) {
+    if ((client[i] ^ network[i]) & mask[i]) return false;
+  }
+  return true;
+}
+
+std::optional<Trusted_Superuser> find_trusted_superuser(const Hba& hba,
+                                                        const std::string& address) {
+  std::optional<Trusted_Superuser> possible;
+  for (const Hba_Rule& rule : hba.rules) {
+    const std::optional<bool> matches = matches_address(rule, address);
+    if (rule.method != "trust" || matches == false) continue;
+    for (const std::string& role : rule.roles) {
+      const auto is_open = [&](const std::string& database) {
+        return !is_shadowed(hba, rule, address, database, role);
+      };
+      if (!hba.superusers.contains(role) || std::ranges::none_of(rule.databases, is_open)) continue;
+      if (matches) return Trusted_Superuser{&rule, role, true};
+      if (!possible) possible = {&rule, role, false};
+    }
+  }
+  return possible;
+}
+
+std::string print_peer_rule(const std::string& database, const std::string& role) {
+  return "local " + quote_hba_name(database) + " " + quote_hba_name(role) + " peer";
+}
+
+}  // namespace primgr::ops

@@ -1,0 +1,116 @@
+#include "ops/host/plan.hpp"
+
+#include <algorithm>
+#include <filesystem>
+
+#include "ops/host/shell_words.hpp"
+
+namespace primgr::ops {
+
+Plan::Plan(const Host& host, Follow_Ups pending, Strings kept)
+    : host_(host),
+      due_(std::move(pending)),
+      kept_(std::move(kept)),
+      repmgr_settings_(host.repmgr.conf.settings) {}
+
+bool Plan::is_kept(const std::string& path) const {
+  return std::ranges::any_of(kept_, [&](const std::string& kept) {
+    std::error_code error;
+    return kept == path || kept == std::filesystem::path(path).filename() ||
+           (kept.starts_with('/') && std::filesystem::equivalent(kept, path, error));
+  });
+}
+
+bool Plan::add(Action action) {
+  const Operation_Summary summary = summarize(action.operation);
+  if (!summary.file.empty()) {
+    const File_State file = host_.file(action.user, summary.file);
+    if (!is_needed(action.operation, file)) return true;
+    const bool edits_text = static_cast<bool>(edit_of(action.operation));
+    if (edits_text && !file.error.empty()) {
+      add(Unchecked{file.error});
+      return false;
+    }
+    const bool is_left = is_kept(summary.file);
+    if (is_left || (edits_text && !file.replaceable)) {
+      Task task{action.description + ". " +
+                    (is_left ? "primgr leaves this file alone."
+                             : "The user " + action.user.name + " may not change this file."),
+                {},
+                summary.file,
+                summary.lines};
+      if (!summary.command.empty()) task.commands = {{action.user.name, summary.command}};
+      add(std::move(task));
+      return false;
+    }
+  }
+  due_.insert(action.needs.begin(), action.needs.end());
+  if (action.completes) due_.erase(*action.completes);
+  action.requirement = requirement_;
+  actions_.push_back(std::move(action));
+  return true;
+}
+
+void Plan::add(Task task) {
+  task.requirement = requirement_;
+  tasks_.push_back(std::move(task));
+}
+
+void Plan::add(Unchecked unchecked) {
+  unchecked.requirement = requirement_;
+  unchecked_.push_back(std::move(unchecked));
+}
+
+void Plan::reload_systemd() {
+  if (!is_due(Follow_Up::reload_systemd) || !host_.has_systemd) return;
+  add(Action{"Let systemd read its units again",
+             {},
+             Control_Unit{{"daemon-reload"}},
+             {},
+             Follow_Up::reload_systemd});
+}
+
+void Plan::reload_postgres() {
+  if (!is_due(Follow_Up::reload_postgres) || !host_.postgres.database) return;
+  add(Action{"Let PostgreSQL read its configuration again",
+             host_.postgres.owner,
+             Run_Sql{{host_.postgres.database->superuser, "SELECT pg_reload_conf()"}},
+             {},
+             Follow_Up::reload_postgres});
+}
+
+bool Plan::set_repmgr_keys(const std::string& description,
+                           const std::vector<std::pair<std::string, std::string>>& settings) {
+  const Repmgr& repmgr = host_.repmgr;
+  std::map<std::string, std::vector<std::pair<std::string, std::string>>> by_file;
+  for (const auto& [key, value] : settings) {
+    if (repmgr.conf.value(key) == value) continue;
+    const auto source = repmgr.conf.files.find(key);
+    const bool is_set = source != repmgr.conf.files.end();
+    by_file[is_set ? source->second : repmgr.conf_path].emplace_back(key, value);
+  }
+  bool are_all_set = true;
+  for (const auto& [path, keys] : by_file) {
+    const bool is_set = add(Action{description,
+                                   repmgr.editor,
+                                   Set_Keys{path, Syntax::repmgr, keys},
+                                   {Follow_Up::restart_repmgrd}});
+    are_all_set = are_all_set && is_set;
+    if (!is_set) continue;
+    for (const auto& [key, value] : keys) repmgr_settings_[key] = value;
+  }
+  return are_all_set;
+}
+
+Typed_Command psql_command(const Host& host, const std::string& statement) {
+  Strings arguments = {"psql", "-X", "-q", "-d", host.repmgr.database};
+  const Conninfo_Values& socket = host.postgres.socket;
+  if (!socket.empty() &&
+      socket != Conninfo_Values{{"host", "/var/run/postgresql"}, {"port", "5432"}}) {
+    arguments.insert(arguments.end(), {"-h", socket.at("host"), "-p", socket.at("port")});
+  }
+  arguments.insert(arguments.end(), {"-c", statement});
+  return {host.postgres.owner.name, quote_command(arguments)};
+}
+
+}  // namespace primgr::ops

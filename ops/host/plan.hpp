@@ -1,0 +1,89 @@
+// The result of comparing a host with what it should be: the actions that close the gap, and what
+// only the operator can do. Making a plan changes nothing.
+
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "ops/host/action.hpp"
+#include "ops/host/host.hpp"
+
+namespace primgr::ops {
+
+// A command for the operator to type.
+struct Typed_Command {
+  std::string user;
+  std::string text;
+};
+
+// What remains to be done by hand, or on other nodes.
+struct Task {
+  std::string description;  // whole sentences
+  Strings nodes = {};       // where; empty: on this host
+  std::string file = {};    // the file that needs `lines`
+  Strings lines = {};
+  std::vector<Typed_Command> commands = {};
+  std::string requirement = {};
+};
+
+// Why something could not be checked.
+struct Unchecked {
+  std::string reason;
+  std::string requirement = {};
+};
+
+class Plan {
+ public:
+  // `pending`: the follow-ups that an earlier run has left. `kept`: the paths, or the names without
+  // a directory, of files that must not be changed. The host must outlive the plan.
+  explicit Plan(const Host& host, Follow_Ups pending = {}, Strings kept = {});
+
+  // Labels what is added from now on.
+  void begin(const std::string& requirement) { requirement_ = requirement; }
+
+  // Adds the action if it is needed. If its file is kept, or cannot be changed, the action becomes
+  // a task. Returns whether its result will be there after the plan was applied.
+  bool add(Action action);
+  void add(Task task);
+  void add(Unchecked unchecked);
+  // Adds a remark that asks for nothing.
+  void note(std::string text) { notes_.push_back(std::move(text)); }
+
+  // Whether an earlier action or run needs the follow-up, and no action completes it yet.
+  bool is_due(Follow_Up follow_up) const { return due_.contains(follow_up); }
+  // Add these follow-ups if they are due.
+  void reload_systemd();
+  void reload_postgres();
+
+  // A key of repmgr.conf is set in the included file that sets it now, else in repmgr.conf itself.
+  // Returns as add() does.
+  bool set_repmgr_keys(const std::string& description,
+                       const std::vector<std::pair<std::string, std::string>>& settings);
+  // The settings of repmgr.conf as they will be after the plan was applied.
+  const std::map<std::string, std::string>& repmgr_settings() const { return repmgr_settings_; }
+
+  const std::vector<Action>& actions() const { return actions_; }
+  const std::vector<Task>& tasks() const { return tasks_; }
+  const std::vector<Unchecked>& unchecked() const { return unchecked_; }
+  const Strings& notes() const { return notes_; }
+
+ private:
+  bool is_kept(const std::string& path) const;
+
+  const Host& host_;
+  Follow_Ups due_;
+  const Strings kept_;
+  std::string requirement_;
+  std::map<std::string, std::string> repmgr_settings_;
+  std::vector<Action> actions_;
+  std::vector<Task> tasks_;
+  std::vector<Unchecked> unchecked_;
+  Strings notes_;
+};
+
+// The psql command with which the server's owner runs a statement in repmgr's database.
+Typed_Command psql_command(const Host& host, const std::string& statement);
+
+}  // namespace primgr::ops

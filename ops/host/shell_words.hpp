@@ -1,0 +1,27 @@
+// The shell's syntax, for commands that are shown to the operator, and for reading the commands and
+// variables in other programs' files. Nothing here runs a shell.
+
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace primgr::ops {
+
+// The text as one word, in quotes if it needs them.
+std::string quote_word(const std::string& text);
+
+// A command line that has these arguments.
+std::string quote_command(const std::vector<std::string>& arguments);
+
+// The simple commands of a command line, each as its words without quotes and redirections. None if
+// only a shell can tell what it runs, because of a variable, a substitution or a subshell.
+std::optional<std::vector<std::vector<std::string>>> split_commands(std::string_view line);
+
+// The value that the last `NAME=VALUE` in a script assigns; empty if there is no assignment. None
+// if only a shell can tell.
+std::optional<std::string> shell_variable(const std::string& script, const std::string& name);
+
+}  // namespace primgr::ops

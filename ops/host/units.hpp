@@ -1,0 +1,33 @@
+// The services of systemd.
+
+#pragma once
+
+#include <string>
+
+namespace primgr::ops {
+
+// Names are without the suffix ".service".
+struct Unit {
+  std::string name = {};  // empty: there is no unit, or it is not known
+  bool exists = false, active = false, enabled = false;
+  int main_pid = 0;
+  std::string user = {};     // User=; empty: root
+  std::string command = {};  // ExecStart=, as `systemctl show` prints it
+};
+
+// Whether systemd runs this host.
+bool has_systemd();
+
+// Only names and paths that these functions accept reach systemd and sudoers. They contain nothing
+// that either of them would take for syntax, for a wildcard or for an option.
+bool is_safe_unit_name(const std::string& name);
+bool is_safe_user_name(const std::string& name);
+bool is_safe_path(const std::string& path);
+
+// Without systemd, the unit has only its name. An unsafe name gives no unit.
+Unit inspect_unit(const std::string& name);
+
+// The service in whose control group a process runs, which need not be its main process.
+Unit unit_of_process(int pid);
+
+}  // namespace primgr::ops
