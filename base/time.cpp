@@ -11,6 +11,7 @@
 #include <fstream>
 #include <iterator>
 #include <string_view>
+#include <utility>
 
 #include "base/error.hpp"
 #include "base/text.hpp"
@@ -39,23 +40,41 @@ Time boottime() {
   return read_clock(CLOCK_BOOTTIME);
 }
 
+Clock calibrated_clock(std::function<std::uint64_t()> counter, const Clock& reference) {
+  // The thread may be stalled between any two calls. So each value of the counter is read between
+  // two readings of the reference, and their distance bounds the error.
+  struct Sample {
+    Time before;
+    std::uint64_t count;
+    Time after;
+  };
+  const auto sample = [&] { return Sample{reference(), counter(), reference()}; };
+  constexpr int max_attempts = 100;
+  for (int attempt = 0; attempt < max_attempts; ++attempt) {
+    const Sample first = sample();
+    while (reference() < first.after + 1ms) {
+    }
+    const Sample last = sample();
+    const Time shortest = last.before - first.after, longest = last.after - first.before;
+    // An error of a few percent is acceptable: see Stop_Detector.
+    if (longest - shortest > shortest / 20 || last.count <= first.count) continue;
+    const double tick = static_cast<double>((shortest + longest).count()) / 2 /
+                        static_cast<double>(last.count - first.count);
+    return [counter = std::move(counter), start = first.count, tick] {
+      return Time(std::llround(static_cast<double>(counter() - start) * tick));
+    };
+  }
+  return nullptr;
+}
+
 std::vector<Clock> other_clocks([[maybe_unused]] const char* sources) {
   std::vector<Clock> clocks = {[] { return read_clock(CLOCK_REALTIME); }};
 #if defined(__x86_64__)
   std::string names;
   std::getline(std::ifstream(sources), names);
   if ((" " + names + " ").find(" tsc ") == names.npos) return clocks;
-  // The counter's rate is measured. An error of some percent is acceptable: see Stop_Detector.
-  const std::uint64_t first = __rdtsc();
-  const Time begin = boottime();
-  while (boottime() < begin + 1ms) {
-  }
-  const std::uint64_t cycles = __rdtsc() - first;
-  const double length = static_cast<double>((boottime() - begin).count());
-  if (cycles > 0) {
-    clocks.push_back([first, rate = length / static_cast<double>(cycles)] {
-      return Time(std::llround(static_cast<double>(__rdtsc() - first) * rate));
-    });
+  if (auto counter = calibrated_clock([] { return __rdtsc(); }, boottime)) {
+    clocks.push_back(std::move(counter));
   }
 #endif
   return clocks;

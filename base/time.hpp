@@ -5,6 +5,7 @@
 #include <time.h>
 
 #include <chrono>
+#include <cstdint>
 #include <functional>
 #include <string>
 #include <vector>
@@ -23,6 +24,11 @@ using Deadline = std::chrono::steady_clock::time_point;
 
 // Reads CLOCK_BOOTTIME.
 Time boottime();
+
+// A clock that reads `counter`, whose rate is measured against `reference` to within 5 %. That
+// takes a millisecond, and is repeated if the thread was stalled at a moment that matters. Empty if
+// the counter stands still, or if 100 measurements were all disturbed.
+Clock calibrated_clock(std::function<std::uint64_t()> counter, const Clock& reference);
 
 // Clocks for Stop_Detector, to compare CLOCK_BOOTTIME with. While a hypervisor has stopped this
 // machine, that clock stops too. The wall clock is corrected afterwards (by NTP or the hypervisor),

@@ -27,6 +27,31 @@ TEST_CASE("durations are those of postgresql.conf") {
   CHECK(print_duration(60s) == "1min");
 }
 
+TEST_CASE("a stall at any moment of the calibration does not change the rate of a counter") {
+  // Each call takes 10 us. A calibration makes about 110 calls.
+  for (int stalled_call = 1; stalled_call < 130; ++stalled_call) {
+    CAPTURE(stalled_call);
+    Time now = 1000s;
+    int calls = 0;
+    const auto reference = [&] { return now += 10us + (++calls == stalled_call ? 13ms : 0ms); };
+    const Clock clock = calibrated_clock(
+        [&] { return 3 * static_cast<std::uint64_t>(reference().count()); }, reference);
+    REQUIRE(clock);
+    calls = stalled_call;
+    const Time before = clock();
+    now += 10s;
+    CHECK(std::chrono::abs(clock() - before - 10s) < 500ms);
+  }
+}
+
+TEST_CASE("a counter that stands still, or cannot be read undisturbed, is no clock") {
+  Time now = 1000s;
+  const auto reference = [&] { return now += 10us; };
+  CHECK_FALSE(calibrated_clock([] { return std::uint64_t{7}; }, reference));
+  CHECK_FALSE(calibrated_clock([&] { return static_cast<std::uint64_t>((now += 13ms).count()); },
+                               reference));
+}
+
 #if defined(__x86_64__)
 TEST_CASE("the cycle counter is a clock if the kernel lists it as one") {
   const State_Folder folder;
