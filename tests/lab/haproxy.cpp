@@ -158,6 +158,38 @@ TEST_CASE("haproxy.cfg: reloads right after one another are all done") {
   }
 }
 
+TEST_CASE("haproxy.cfg: a reload takes new ports and addresses, also for a server that is down") {
+  if (!lab_possible("the reload of HAProxy")) return;
+  // HAProxy first looks for n3 in a wrong place: this text replaces its address.
+  for (const std::string before : {"10.0.0.3:5433", "10.0.0.3:5432 port 5998", "10.0.0.9:5432",
+                                   "10.0.0.3:5432 addr 10.0.0.2", "localhost:5432"}) {
+    CAPTURE(before);
+    Fake_Cluster cluster;
+    Checked_Front front({{"n3 10.0.0.3:5432", "n3 " + before}});
+    REQUIRE(front.has("postgres_write/n3 DOWN"));
+    front.configure({});
+    REQUIRE(front.reload());
+    CHECK(front.denied("postgres_write") == 0);
+    cluster[1].unknown();
+    cluster[3].primary();
+    CHECK(eventually(10, [&] { return Session(writes).server() == "n3"; }));
+  }
+}
+
+TEST_CASE("haproxy.cfg: a reload sends nobody to a server whose port only HAProxy can work out") {
+  if (!lab_possible("the reload of HAProxy")) return;
+  Fake_Cluster cluster;
+  cluster[1].unknown();
+  Checked_Front front({{"n3 10.0.0.3:5432", "n3 10.0.0.3:5433"}});
+  front.configure({{"n3 10.0.0.3:5432", R"(n3 "10.0.0.3:${UNSET_PORT-5432}")"}});
+  const Clients writers(writes, 4);
+  REQUIRE(front.reload());
+  REQUIRE(front.has("start/first_checks DOWN"));
+  CHECK(cluster[3].connections() == 0);
+  cluster[3].primary();
+  CHECK(eventually(10, [&] { return writers.on("n3") > 0; }));
+}
+
 TEST_CASE("haproxy.cfg: a reload as Debian's unit does it ends all sessions, soon") {
   if (!lab_possible("Debian's reload of HAProxy")) return;
   Fake_Cluster cluster;

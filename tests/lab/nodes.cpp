@@ -222,7 +222,7 @@ std::string Clients::seen() const {
 
 // ---- HAProxy ------------------------------------------------------------------------------------
 
-Front::Front(const Edits& edits) {
+void Front::configure(const Edits& edits) {
   std::string text = primgr::read_file("deploy/haproxy.cfg");
   Edits all = edits;
   all.emplace_back("/run/haproxy.state", folder_.path("state"));

@@ -132,11 +132,13 @@ void end_child(int pid);
 class Front {
  public:
   using Edits = std::vector<std::pair<std::string, std::string>>;
-  explicit Front(const Edits& edits = {});
+  explicit Front(const Edits& edits = {}) { configure(edits); }
   ~Front() { stop(); }
   Front(const Front&) = delete;
   Front& operator=(const Front&) = delete;
 
+  // Writes the file anew, for the next start or reload.
+  void configure(const Edits& edits);
   // `drop_in`: with deploy/examples/haproxy.service.conf. Otherwise with Debian's unit alone.
   void start(bool drop_in = true);
   void stop();
