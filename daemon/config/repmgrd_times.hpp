@@ -1,40 +1,101 @@
-// How long repmgrd needs to replace a primary, by its settings, and which settings keep to a time.
+// How long repmgrd needs to replace a primary with given settings, and which settings keep the
+// write downtime within a given time. The model follows the source of repmgr 5.2 to 5.5.
+// doc/failover.md lists every setting that repmgrd reads, and how it is treated here.
+//
+// Pure functions. Thread-safe.
 
 #pragma once
 
+#include <map>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "base/time.hpp"
 
 namespace primgr {
 
-// The limits in conninfo: repmgr's own for each attempt, and libpq takes no less; and as short as a
-// congested network allows.
+// The settings of a repmgr.conf, by name.
+using Repmgr_Settings = std::map<std::string, std::string>;
+
+// The limits that --setup puts into conninfo. They are the same for every --outage, because repmgr
+// also uses that conninfo for replication and pg_rewind, which a shorter tcp_user_timeout would
+// abort at a brief network interruption. libpq before version 17 accepts no shorter
+// connect_timeout.
 constexpr Time usual_connect_timeout = 2s, usual_user_timeout = 3s;
 
-// What decides when repmgrd on a standby gives the primary up. All of one node, but for the limits,
-// which are those in the conninfo of the primary, as repmgr.nodes has it.
+constexpr Time shortest_outage = 8s, longest_outage = 1h;
+// The outage that primgr suggests for an ordinary LAN.
+constexpr Time suggested_outage = 15s;
+
+// What decides when repmgrd on a standby replaces the primary. Whole numbers are seconds, except
+// for `attempts`. The defaults are those of repmgr.
 struct Repmgrd_Times {
-  int attempts = 6, interval = 10, monitor = 2;  // reconnect_…, monitor_interval_secs: in seconds
-  // connect_timeout and tcp_user_timeout. Zero: none. The latter ends attempts to connect, too.
+  int attempts = 6, interval = 10, monitor = 2;  // reconnect_…, monitor_interval_secs
+  // connect_timeout and tcp_user_timeout in the conninfo of the primary, as repmgr.nodes has it.
+  // Zero: not set. tcp_user_timeout also ends an attempt to connect.
   Time connect_timeout = 0s, user_timeout = 0s;
 
-  // How long nobody can write, about, if the server crashes and its host goes on: each attempt is
-  // refused at once.
+  bool loop_sync = false;        // reconnect_loop_sync
+  bool checks_by_query = false;  // connection_check_type = query
+  bool consensus = false;        // primary_visibility_consensus
+  int failover_delay = 0, promote_delay = 0;
+  // How long `repmgr standby promote` sleeps before it notices that the promotion is complete:
+  // promote_check_interval, or zero if service_promote_command waits for the promotion.
+  int promote_sleep = 1;
+  int notification_timeout = 60;  // primary_notification_timeout
+  // sibling_nodes_disconnect_timeout, if standby_disconnect_on_failover is on.
+  std::optional<int> disconnect_timeout = {};
+  // The settings that make repmgrd wait for a command of the operator's during a failover.
+  std::vector<std::string> commands = {};
+  int standbys = 2;  // how many are attached to the primary
+
+  // The mean write downtime if the server crashes and its host keeps running, so that each attempt
+  // to connect is refused at once. It is a lower bound unless unknowns() is empty.
   Time after_crash() const;
-  // The same if the host is lost: each attempt waits for the shorter limit. None: that may take a
-  // quarter of an hour, since without tcp_user_timeout repmgrd may wait for an answer.
+  // The same if the host is lost, so that each attempt runs into a limit. None: it may take a
+  // quarter of an hour, because without tcp_user_timeout repmgrd can wait that long for a reply.
   std::optional<Time> after_lost_host() const;
-  // How long a primary has to be away to be replaced, at the least: the server, when it restarts.
-  Time shortest_fault() const { return (attempts - 1) * std::chrono::seconds(interval); }
-  // Whether it works with primary_visibility_consensus, for which a primary is still visible if any
-  // node saw it less than two monitor_interval_secs ago.
-  bool fits_consensus() const { return shortest_fault() >= 2 * std::chrono::seconds(monitor); }
+  // The settings whose effect on the downtime cannot be computed.
+  std::vector<std::string> unknowns() const;
+
+  // The shortest downtime of the primary's server, as in a restart, that can cause a failover.
+  Time shortest_fault() const;
+  // Whether the election is late enough for primary_visibility_consensus, which cancels it if any
+  // node saw the primary less than two monitor_interval_secs ago.
+  bool fits_consensus() const;
 };
 
-// The settings with which nobody writes for about `outage` at the most if the host of the primary
-// is lost. With them a primary has to be away for as long as that allows. None: that is too short.
+// When repmgrd on the primary runs child_nodes_disconnect_command.
+struct Child_Node_Limits {
+  int min_connected = 0;     // child_nodes_connected_min_count; zero: not set
+  int min_disconnected = 0;  // child_nodes_disconnect_min_count; zero: not set
+  bool include_witness = false;
+
+  // The command runs when fewer than this many of the `registered` child nodes are connected.
+  int required(int registered) const;
+};
+
+// A value that repmgr would refuse counts as its default. The limits are those of the conninfo in
+// these settings.
+Repmgrd_Times read_times(const Repmgr_Settings& settings);
+// None: there is no child_nodes_disconnect_command.
+std::optional<Child_Node_Limits> read_child_node_limits(const Repmgr_Settings& settings);
+
+// The times with which the loss of the primary's host stops writes for about `outage` at most.
+// None: `outage` is shorter than shortest_outage.
 std::optional<Repmgrd_Times> times_for(Time outage);
-constexpr Time shortest_outage = 13s, longest_outage = 1h;
+
+// The settings that `--outage` puts into a repmgr.conf which has the `present` ones. Throws
+// Input_Error if repmgrd would not fail over with both together.
+Repmgr_Settings settings_for_outage(Time outage, const Repmgr_Settings& present);
+
+// Sentences that give the write downtime after a crash and after the loss of the host, and how to
+// shorten it if it is long.
+std::string describe_downtime(const Repmgrd_Times& times);
+
+// The last paragraph of --setup: the write downtime with these settings, what is enough to trigger
+// a failover, and which network they need. One sentence or two on each line.
+std::string describe_failover(const Repmgr_Settings& settings);
 
 }  // namespace primgr

@@ -86,7 +86,7 @@ TEST_CASE("the command line") {
   CHECK(parse({"--setup", "--dry-run"}).dry_run);
   CHECK(parse({"--remove", "--setup"}).remove);
   CHECK(parse({"--setup", "--outage", "20s"}).outage == "20s");
-  CHECK(error_of([&] { parse({"--setup", "--outage", "5s"}); }).ends_with("between 13s and 1h"));
+  CHECK(error_of([&] { parse({"--setup", "--outage", "5s"}); }).ends_with("between 8s and 1h"));
   CHECK(parse({"--once", "--once"}).mode == Options::Mode::once);
 }
 

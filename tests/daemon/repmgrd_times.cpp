@@ -2,6 +2,10 @@
 
 #include <doctest/doctest.h>
 
+#include <limits>
+
+#include "tests/support.hpp"
+
 using namespace primgr;
 
 TEST_SUITE_BEGIN("config");
@@ -16,6 +20,9 @@ TEST_CASE("repmgrd's settings say how long nobody writes after a crash and a los
   CHECK(defaults.after_lost_host() == 69s);
   defaults.connect_timeout = 10s;  // tcp_user_timeout ends it
   CHECK(defaults.after_lost_host() == 77s);
+  defaults.connect_timeout = 0s;  // then only the first probe waits for tcp_user_timeout
+  defaults.user_timeout = 30s;
+  CHECK(defaults.after_lost_host() == 97s);
 }
 
 TEST_CASE("one number gives settings that fit each other") {
@@ -28,13 +35,123 @@ TEST_CASE("one number gives settings that fit each other") {
     const auto lost = times->after_lost_host();
     REQUIRE(lost);
     CHECK(*lost <= outage);
-    CHECK(times->fits_consensus());
-    CHECK(times->attempts > 1);
+    CHECK(times->fits_consensus() == (outage >= 13s));
+    CHECK(times->attempts >= (outage < 11s ? 1 : 2));
+    // Replication and pg_rewind use these limits too.
+    CHECK(times->connect_timeout == 2s);
+    CHECK(times->user_timeout == 3s);
     CHECK(times->interval > 0);
     // Who allows more time lets the primary come back for longer.
     if (outage % 30s == 0s) {
       CHECK(times->shortest_fault() > fault);
       fault = times->shortest_fault();
+    }
+  }
+}
+
+namespace {
+
+// A repmgr.conf after `--setup --outage`, with these settings in addition.
+Repmgr_Settings set_up_with(Time outage, Repmgr_Settings settings = {}) {
+  settings.merge(settings_for_outage(outage, {}));
+  settings.insert({{"conninfo", "host=n2 connect_timeout=2 tcp_user_timeout=3000"},
+                   {"promote_command", "/usr/bin/repmgr -f /etc/repmgr.conf standby promote"},
+                   {"follow_command", "repmgr standby follow --upstream-node-id=%n >>log 2>&1"},
+                   {"service_promote_command", "/usr/lib/postgresql/15/bin/pg_ctl -w promote"},
+                   {"event_notification_command", "/usr/local/bin/primgr --look"}});
+  return settings;
+}
+
+}  // namespace
+
+TEST_CASE("--outage writes the settings of earlier releases for 13 s and more") {
+  const auto written = [](Time outage) {
+    Repmgr_Settings settings = settings_for_outage(outage, {});
+    return settings["reconnect_attempts"] + " " + settings["reconnect_interval"] + " " +
+           settings["monitor_interval_secs"];
+  };
+  CHECK(written(8s) == "1 1 1");
+  CHECK(written(13s) == "2 2 1");
+  CHECK(written(15s) == "3 1 1");
+  CHECK(written(30s) == "6 2 2");
+  CHECK(written(69s) == "6 10 2");
+}
+
+TEST_CASE("--outage refuses a time with which primary_visibility_consensus cancels the failover") {
+  const Repmgr_Settings present = {{"primary_visibility_consensus", "True"},
+                                   {"reconnect_attempts", "6"}};
+  CHECK(error_of([&] { settings_for_outage(12s, present); }).find("Use --outage 13s or longer") !=
+        std::string::npos);
+  CHECK(error_of([&] { settings_for_outage(13s, present); }) == "no error");
+}
+
+TEST_CASE("each setting of repmgrd adds its time to the estimate") {
+  const struct {
+    Repmgr_Settings settings;
+    Time crash, lost_host;  // added to those of --outage 15s
+  } cases[] = {
+      {{}, 0s, 0s},
+      {{{"failover_delay", "7"}}, 7s, 7s},
+      {{{"promote_delay", "7"}}, 7s, 7s},
+      {{{"reconnect_attempts", "0"}}, -2s, -8s},
+      {{{"reconnect_loop_sync", "on"}}, 1s, -2s},
+      {{{"reconnect_loop_sync", "on"}, {"reconnect_interval", "5"}}, 13s, 4s},
+      {{{"connection_check_type", "query"}}, 0s, 3s},
+      {{{"standby_disconnect_on_failover", "true"}}, 0s, 39s},
+      {{{"standby_disconnect_on_failover", "1"}, {"sibling_nodes_disconnect_timeout", "5"}},
+       0s,
+       14s},
+      {{{"sibling_nodes_disconnect_timeout", "5"}}, 0s, 0s},
+      {{{"promote_check_interval", "6"}}, 0s, 0s},
+      {{{"promote_check_interval", "6"}, {"service_promote_command", ""}}, 6s, 6s},
+      {{{"promote_delay", "soon"}}, 0s, 0s}};
+  for (const auto& one : cases) {
+    CAPTURE(&one - cases);
+    const Repmgrd_Times times = read_times(set_up_with(15s, one.settings));
+    CHECK(times.after_crash() == 3500ms + one.crash);
+    CHECK(times.after_lost_host() == 13500ms + one.lost_host);
+    CHECK(times.unknowns().empty());
+  }
+}
+
+TEST_CASE("a setting whose effect cannot be computed is named, and the times are lower bounds") {
+  const Repmgr_Settings unknowns = {{"failover_validation_command", "/bin/true"},
+                                    {"promote_command", "sleep 9; repmgr standby promote"},
+                                    {"follow_command", "/usr/local/bin/follow %n"},
+                                    {"service_promote_command", "/usr/local/bin/promote"},
+                                    {"event_notification_command", "primgr --look && mail"},
+                                    {"standby_follow_restart", "yes"},
+                                    {"primary_notification_timeout", "1"},
+                                    {"primary_visibility_consensus", "on"}};
+  for (const auto& setting : unknowns) {
+    const Repmgrd_Times times = read_times(set_up_with(8s, {setting}));
+    CHECK(times.unknowns() == std::vector{setting.first});
+    CHECK(describe_downtime(times).find("at least 8 s") != std::string::npos);
+    CHECK(describe_downtime(times).find("depends on " + setting.first) != std::string::npos);
+  }
+  const Repmgr_Settings later_events = {{"event_notification_command", "/usr/local/bin/mail"},
+                                        {"event_notifications", "standby_follow, repmgrd_start"}};
+  CHECK(read_times(set_up_with(8s, later_events)).unknowns().empty());
+}
+
+TEST_CASE("--setup says how long a failover takes, what triggers one, and which network it needs") {
+  const std::string shortest = describe_failover(set_up_with(8s));
+  CHECK(shortest.find("about 2 s after a crash, and for 8 s if") != std::string::npos);
+  CHECK(shortest.find("Any restart of PostgreSQL") != std::string::npos);
+  CHECK(shortest.find("never interrupted for 3 s or longer") != std::string::npos);
+  const std::string defaults = describe_failover(set_up_with(69s));
+  CHECK(defaults.find("about 52 s after a crash, and for 68 s if") != std::string::npos);
+  CHECK(defaults.find("`primgr --setup --outage 15s`") != std::string::npos);
+  CHECK(defaults.find("if it takes 50 s") != std::string::npos);
+}
+
+TEST_CASE("the estimate does not overflow, whatever a node reports") {
+  for (const int number : {std::numeric_limits<int>::max(), std::numeric_limits<int>::min(), 0}) {
+    for (const bool loop_sync : {false, true}) {
+      const Repmgrd_Times times{number, number, number, Time::max(), Time::max(), loop_sync, true,
+                                true,   number, number, number,      number,      number};
+      CHECK(times.after_crash() > 0s);
+      CHECK(times.after_lost_host() > times.after_crash());
     }
   }
 }
