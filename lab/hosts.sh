@@ -158,7 +158,11 @@ make_hosts() {
   must_on lb root "echo 'EXTRAOPTS=\"-S /run/haproxy-master.sock -f /run/lab/haproxy-lab.cfg\"' >/etc/default/haproxy; rm -f /etc/haproxy/*.cfg"
   for name in "${NODES[@]}"; do quickstart_files "$name"; done
   quickstart_primary "$PRIMARY"
+  # Each clone forces a checkpoint, which would remove the WAL that another clone has yet to fetch: repmgr's quick start
+  # sets no wal_keep_size. A replication slot keeps that WAL until all standbys are streaming.
+  must_on "$PRIMARY" postgres "psql -Xqc \"SELECT pg_create_physical_replication_slot('lab_clones', true)\""
   in_parallel quickstart_standby "${standbys[@]}"
+  must_on "$PRIMARY" postgres "psql -Xqc \"SELECT pg_drop_replication_slot('lab_clones')\""
   in_parallel quickstart_witness "${witnesses[@]}"
 }
 
@@ -233,7 +237,7 @@ verb_on() {
 verb_hosts() { known_hosts; }
 
 ## install [quickly]    puts primgr on hosts that have none, by the commands of README.md, which it prints. quickly: without
-##                      --check-cluster
+##                      --check-cluster, and without --outage, so that repmgr keeps the times of --repmgr-set
 verb_install() {
   local prompt command host
   is_hosts || fail 'install: this lab was not brought up with --hosts'
@@ -247,6 +251,7 @@ verb_install() {
       *) prompt=${NODES[*]} ;;
     esac
     [[ ${1:-}$command != quickly*--check-cluster ]] || continue
+    [[ ${1:-} != quickly ]] || command=${command% --outage *}
     for host in $prompt; do
       say "root@$host# $command"
       # --check-cluster is content when HAProxy has checked the nodes.
