@@ -27,6 +27,7 @@
 
 #include <optional>
 #include <system_error>
+#include <type_traits>
 
 #include "base/address.hpp"
 #include "base/error.hpp"
@@ -64,6 +65,16 @@ SSL_CTX* ssl_context_of(auto& client) {
     return static_cast<SSL_CTX*>(client.tls_context());
   } else {
     return client.ssl_context();
+  }
+}
+
+// The parameters of the query. Newer versions keep them in a container of their own, which is
+// copied.
+decltype(auto) params_of(const auto& request) {
+  if constexpr (std::is_same_v<decltype(request.params), Params>) {
+    return (request.params);
+  } else {
+    return Params(request.params.begin(), request.params.end());
   }
 }
 
@@ -679,9 +690,9 @@ class Httplib_Server : public Http_Server, private httplib::Server {
 
   void answer(const httplib::Request& request, httplib::Response& to) {
     const std::string state = request.get_header_value("X-Haproxy-Server-State");
-    Answer answer = handler_({request.method, path_of(request), request.params, request.remote_addr,
-                              wants_page(request.get_header_value("Accept")), state,
-                              !state.empty() && request.is_connection_closed()});
+    Answer answer = handler_({request.method, path_of(request), params_of(request),
+                              request.remote_addr, wants_page(request.get_header_value("Accept")),
+                              state, !state.empty() && request.is_connection_closed()});
     to.status = answer.status;
     for (const auto& [name, value] : answer.headers) to.set_header(name, value);
     to.set_content(std::move(answer.body), answer.type);
