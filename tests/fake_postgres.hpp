@@ -126,6 +126,16 @@ class Fake_Postgres {
       throw std::runtime_error("no other process listens");
     }
   }
+  // From now on, a child process that runs this command counts as the listener. Returns its process
+  // ID. The caller must end it.
+  pid_t listen_as(std::vector<const char*> command) const {
+    command.push_back(nullptr);
+    const pid_t child = ::fork();
+    if (child < 0) throw std::runtime_error("no other process listens");
+    if (child > 0) return child;
+    if (::listen(fd_, 16) == 0) ::execvp(command[0], const_cast<char* const*>(command.data()));
+    ::_exit(127);
+  }
   // A client that is not accepted stays connected while this is true.
   bool keeps_refused = false;
 

@@ -10,6 +10,7 @@
 
 #include "base/text.hpp"
 #include "node/database/conninfo.hpp"
+#include "node/database/server_socket.hpp"
 
 namespace primgr {
 
@@ -384,6 +385,10 @@ void Database::connect(Exchange& exchange, Time budget) try {
   if (user_) values["user"] = settings_.other_users[user_ - 1];
   if (own_database_.empty() && !settings_.data_directory.empty()) {
     place_ = server_place(settings_.data_directory);
+    const std::string port =
+        place_.empty() ? find_server_port(values["host"], values["port"], settings_.data_directory)
+                       : "";
+    if (!port.empty()) place_["port"] = port;
   }
   for (const auto& [keyword, value] : place_) values[keyword] = value;
   std::vector<const char*> keywords, texts;
@@ -618,8 +623,7 @@ bool Database::take_answer(Exchange& exchange) {
   // After an error, the survey goes on with its next statement.
   const bool is_pulse = &exchange == &pulse_;
   if (!result.problem.empty() && (is_pulse || !exchange.prepared)) {
-    const std::string error = result.problem;
-    if (!result.blocked || exchange.retries++ >= max_retries) return fail(exchange, error);
+    if (!result.blocked || exchange.retries++ >= max_retries) return fail(exchange, result.problem);
   } else if (exchange.phase == Phase::asking) {
     // An urgent query also runs what was blocked a moment ago. No other database has repmgr.nodes.
     // Without a WAL receiver, a standby replays from the archive.

@@ -80,7 +80,8 @@ struct Database_Settings {
   // Where conninfo is not configured, and the server does not let its user in: these, the first one
   // first.
   std::vector<std::string> other_users = {};
-  // Of the server. Until the first login, its postmaster.pid says where it listens.
+  // Of the server. Until the first login, its postmaster.pid says where it listens, or else
+  // find_server_port().
   std::string data_directory = {};
   std::size_t max_connections_in_pool = 3;
   Time db_timeout = std::chrono::seconds(5);  // the limit of each exchange

@@ -207,7 +207,11 @@ const Database::Statement Database::statements[] = {
      " FROM (SELECT slot_name FROM pg_replication_slots LIMIT 100) AS s),"
      " (SELECT min(datname) FROM pg_db_role_setting JOIN pg_database AS d ON d.oid = setdatabase"
      " WHERE setrole = 0 AND"
-     " array_to_string(setconfig, ' ') ~* 'default_transaction_read_only=(on|true|yes|1)')",
+     " array_to_string(setconfig, ' ') ~* 'default_transaction_read_only=(on|true|yes|1)'),"
+     " repmgr.get_repmgrd_pid() > 0,"
+     " current_setting('synchronous_commit') NOT IN ('off', 'local') OR"
+     " EXISTS (SELECT FROM pg_db_role_setting, unnest(setconfig) AS c"
+     " WHERE c ~* '^synchronous_commit=(on|true|yes|1|remote_)')",
      [](Database& database, Result& result) {
        Server_Notes read;
        std::string slots;
@@ -215,8 +219,10 @@ const Database::Statement Database::statements[] = {
                        read.read_only, read.synchronous, read.promoted_at, read.limits,
                        read.recovery_target, read.replay_blocked, read.started, read.configured,
                        read.rewindable, read.repmgrd_connected, read.slot, slots,
-                       read.read_only_database);
-       read.slots = split(slots, ' ');
+                       read.read_only_database, read.repmgrd_registered, read.synchronous_commit);
+       if (PQntuples(result.rows) > 0) {
+         read.slots = slots.empty() ? std::vector<std::string>() : split(slots, ' ');
+       }
        read.oldest_wal = database.facts_.notes.oldest_wal;  // by the last statement
        database.facts_.notes = std::move(read);
      },

@@ -157,6 +157,11 @@ struct Server_Notes {
   // The names of its replication slots.
   std::optional<std::vector<std::string>> slots = {};
   std::string read_only_database = {};  // one that has default_transaction_read_only on
+  // The server has the process ID of a repmgrd. repmgrd removes it when it is stopped cleanly, but
+  // not when it is killed.
+  std::optional<bool> repmgrd_registered = {};
+  // synchronous_commit makes commits wait for standbys: by default, or for some database or role.
+  std::optional<bool> synchronous_commit = {};
 };
 
 constexpr const char* standby_limits[] = {"max_connections", "max_worker_processes",

@@ -1,4 +1,5 @@
 #include <doctest/doctest.h>
+#include <signal.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -156,6 +157,53 @@ TEST_CASE("until the first login, postmaster.pid says where the server listens")
   std::filesystem::remove(data.path("postmaster.pid"));
   faked.server.disconnect();
   CHECK(look_at(faked, database).reachable);
+}
+
+TEST_CASE("a server that others reach on another port is found by its data directory") {
+  Faked faked;
+  const std::string sockets = conninfo_values(faked.server.conninfo())["host"];
+  Database database({.conninfo = "host=" + sockets + " port=15432 dbname=d user=u",
+                     .data_directory = "/unreadable/main",
+                     .db_timeout = 1s},
+                    {});
+  // Runs `check` while the listener is a process with that data directory in its command line.
+  const auto with_server = [&](const char* data_directory, const auto& check) {
+    const pid_t server =
+        faked.server.listen_as({"sh", "-c", "kill -STOP $$", "-D", data_directory});
+    REQUIRE(waitpid(server, nullptr, WUNTRACED) == server);
+    check();
+    kill(server, SIGKILL);
+    waitpid(server, nullptr, 0);
+  };
+  with_server("/unreadable/another", [&] {
+    CHECK_FALSE(look_at(faked, database).reachable);
+    CHECK(faked.server.started.empty());
+  });
+  with_server("/unreadable/main/", [&] { CHECK(look_at(faked, database).reachable); });
+}
+
+TEST_CASE("replication slots are a list, which is empty without slots and unknown after an error") {
+  const auto slots = [](const std::string& answer) {
+    Faked faked;
+    faked.answers["SELECT repmgr.repmgrd_is_running()"] = answer;
+    return faked.look().notes.slots;
+  };
+  const auto with_slots = [](const char* names) {
+    Pg_Row row(18);
+    row[14] = names;
+    return pg_table(row.size(), {row});
+  };
+  CHECK(slots(with_slots("a b")) == std::vector<std::string>{"a", "b"});
+  CHECK(slots(with_slots("")) == std::vector<std::string>{});
+  CHECK_FALSE(slots(pg_error("42501", "no") + pg_ready()));
+}
+
+TEST_CASE("an error of the pulse keeps its cause") {
+  Faked faked;
+  faked.answers["EXECUTE primgr_pulse"] = pg_error("42501", "no") + pg_ready();
+  const Facts facts = faked.look();
+  CHECK_FALSE(facts.reachable);
+  CHECK(facts.problem.cause() == Cause::right);
 }
 
 TEST_CASE("a look reads the state, the nodes and replication, on two connections") {
