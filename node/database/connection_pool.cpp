@@ -76,10 +76,9 @@ void Connection_Pool::discard(PGconn* connection) {
     --open_;
     return;
   }
-  Closing closing{{connection, PQfinish}, {nullptr, PQcancelFinish}};
+  Closing closing{{connection, PQfinish}, {}};
   if (PQstatus(connection) == CONNECTION_OK && PQtransactionStatus(connection) == PQTRANS_ACTIVE) {
-    closing.cancel.reset(PQcancelCreate(connection));
-    if (!PQcancelStart(closing.cancel.get())) closing.cancel.reset();
+    closing.cancel = Cancel_Request(connection);
   }
   enable_keepalive(fd);
   // A backend that hangs notices this when it reads again. PQfinish() would close the socket, and
@@ -90,14 +89,7 @@ void Connection_Pool::discard(PGconn* connection) {
 
 void Connection_Pool::reap_closed() {
   const Mutex_Lock lock(mutex_);
-  for (auto& [connection, cancel, cancel_events] : closing_) {
-    pollfd ready{cancel ? PQcancelSocket(cancel.get()) : -1, cancel_events, 0};
-    if (::poll(&ready, 1, 0) <= 0) continue;
-    const auto next = PQcancelPoll(cancel.get());
-    cancel_events = next == PGRES_POLLING_READING ? POLLIN : POLLOUT;
-    // It is sent, or it failed: then statement_timeout ends the statement.
-    if (next != PGRES_POLLING_READING && next != PGRES_POLLING_WRITING) cancel.reset();
-  }
+  for (Closing& closing : closing_) closing.cancel.advance();
   open_ -= std::erase_if(closing_, [](const Closing& closing) {
     return is_closed_by_server(PQsocket(closing.connection.get()));
   });
@@ -122,9 +114,9 @@ bool Connection_Pool::discard_lost() {
 void Connection_Pool::add_pollfds(std::vector<pollfd>& pollfds) const {
   const Mutex_Lock lock(mutex_);
   for (PGconn* connection : idle_) pollfds.push_back({PQsocket(connection), POLLIN, 0});
-  for (const auto& [connection, cancel, cancel_events] : closing_) {
+  for (const auto& [connection, cancel] : closing_) {
     pollfds.push_back({PQsocket(connection.get()), POLLIN, 0});
-    if (cancel) pollfds.push_back({PQcancelSocket(cancel.get()), cancel_events, 0});
+    if (const auto awaited = cancel.awaited()) pollfds.push_back(*awaited);
   }
 }
 

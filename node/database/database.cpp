@@ -378,7 +378,9 @@ void Database::connect(Exchange& exchange, Time budget) try {
   auto values = connection_values(settings_.conninfo, exchange.connect_error);
   if (resolve_ && !values.empty()) exchange.connect_error = resolve_hosts(resolve_, budget, values);
   if (!exchange.connect_error.empty()) return;
-  for (const auto& [keyword, value] : own_values) values[keyword] = value;
+  for (const auto& [keyword, value] : own_values) {
+    if (libpq_has_keyword(keyword)) values[keyword] = value;
+  }
   values["options"] += " " + session_options(settings_);
   if (exchange.elsewhere) values["dbname"] = other_database;
   exchange.user = user_;

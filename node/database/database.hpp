@@ -17,6 +17,7 @@
 
 #include "base/error.hpp"
 #include "base/mutex.hpp"
+#include "node/database/libpq_versions.hpp"
 #include "node/rules/model.hpp"
 
 namespace primgr {
@@ -60,11 +61,10 @@ class Connection_Pool {
   }
 
  private:
-  // A discarded connection, and the request to cancel its statement (null: none, or it is sent).
+  // A discarded connection, and the request to cancel its statement.
   struct Closing {
     std::unique_ptr<PGconn, decltype(&PQfinish)> connection;
-    std::unique_ptr<PGcancelConn, decltype(&PQcancelFinish)> cancel;
-    short cancel_events = POLLOUT;
+    Cancel_Request cancel;
   };
 
   const std::size_t max_;
