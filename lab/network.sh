@@ -180,6 +180,34 @@ verb_partition() {
   done
 }
 
+## degrade NODE MS JITTER_MS PERCENT
+##                      its link delays and loses packets, in each direction, until the lab is down. Needs the
+##                      packages vde-switch and vde-wirefilter, which work without netem in the kernel
+verb_degrade() {
+  [[ $# == 4 && "$2 $3 $4" =~ ^[0-9]+\ [0-9]+\ [0-9.]+$ ]] || wrong 'degrade NODE MS JITTER_MS PERCENT'
+  need_node "$1"
+  need_netns degrade
+  type -P vde_switch wirefilter >/dev/null || fail 'degrade: run: tools/install-packages vde-switch vde-wirefilter'
+  local id=${ID[$1]} switch=$DIR/switch-$1
+  [[ ! -e $switch ]] || fail "degrade: the link of $1 is degraded already"
+  in_netns "$HUB_NS" ip -batch - <<BATCH
+tuntap add near$id mode tap
+tuntap add far$id mode tap
+link add link$id type bridge
+link set near$id master link$id up
+link set far$id master br0 up
+link set link$id up
+BATCH
+  # They stand for a wire, which busy processors do not slow down.
+  spawn "$HUB_NS" "switch-$1" chrt --rr 2 sh -c "sleep infinity | vde_switch --hub --tap near$id --sock $switch"
+  eventually test -S "$switch/ctl" || fail "degrade: see $switch.log"
+  spawn "$HUB_NS" "wire-$1" chrt --rr 2 sh -c "sleep infinity | wirefilter -v $switch:tap://far$id -d $2+$3 -l $4"
+  eventually has_carrier "far$id" || fail "degrade: see $DIR/wire-$1.log"
+  in_netns "$HUB_NS" ip link set "v$id" master "link$id"
+}
+
+has_carrier() { [[ $(in_netns "$HUB_NS" ip link show "$1") == *LOWER_UP* ]]; }
+
 ### A command in the network
 
 ## exec CMD…            in the hub

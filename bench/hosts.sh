@@ -1,0 +1,74 @@
+# shellcheck shell=bash
+# Part of bench/bench: what the parts share that run on the lab's hosts, with a systemd on each.
+# A client writes through HAProxy all the time, and the figures come from its acknowledged commits.
+
+readonly HOSTS=(n1 n2 n3)
+
+# on HOST USER COMMAND: quietly. If it fails, so does the benchmark.
+on() { lab on "$@" >"$TMP/on.log" 2>&1 || fail "$1: this failed: $3: $(tail -n 3 "$TMP/on.log")"; }
+
+# sql_on HOST SQL: in the database postgres, as superuser.
+sql_on() { lab on "$1" postgres "psql -XAtqc ${2@Q}" 2>/dev/null; }
+
+# wait_for SECONDS WHAT COMMAND…: until the command succeeds.
+wait_for() {
+  local deadline=$((SECONDS + $1))
+  until "${@:3}"; do
+    ((SECONDS < deadline)) || fail "waited for $1 s in vain: $2"
+    sleep 0.1
+  done
+}
+
+seconds_since() { awk "BEGIN { printf \"%.2f\n\", $EPOCHREALTIME - $1 }"; }
+
+# primgr_hosts [OUTAGE]: new hosts with repmgr, primgr and HAProxy, after `--setup` with that outage.
+primgr_hosts() {
+  local host
+  cluster "primgr hosts $1 $EPOCHREALTIME" --hosts debian --ssh
+  for host in "${HOSTS[@]}"; do [[ -z $1 ]] || on "$host" root "primgr --setup --outage $1"; done
+}
+
+# write_forever PSQL PACE: starts a new client every PACE seconds, whatever became of the earlier
+# ones. Prints the time of each commit and the address of its server.
+write_forever() {
+  while :; do
+    timeout 2 "$1" -XAtq -F ' ' 'host=10.99.0.254 port=5000 user=app dbname=postgres sslmode=disable' \
+      -c 'INSERT INTO written VALUES (1) RETURNING extract(epoch FROM clock_timestamp()), host(inet_server_addr())' 2>/dev/null &
+    sleep "$2"
+  done
+}
+
+# start_writer PACE: its commits are in $TMP/writer.log, until `stop writer`.
+start_writer() {
+  local bin
+  # shellcheck disable=SC2154  # set by cluster
+  bin=$(sed -n 's/^PGBIN=//p' <<<"$lab_env")
+  wait_for 60 'HAProxy lets clients write' lab write 'CREATE TABLE written (n int)' >/dev/null 2>"$TMP/write.log"
+  start writer lab exec -- bash -c "$(declare -f write_forever); write_forever $bin/psql $1"
+}
+
+# commits_since TIME: lines of time and address, in order, beginning with the last one before TIME.
+commits_since() {
+  sort -n "$TMP/writer.log" | awk -v since="$1" '$1 < since { last = $0; next } last { print last; last = "" } 1; END { if (last) print last }'
+}
+
+# longest_gap TIME: the longest time without a commit since then, in seconds.
+longest_gap() { commits_since "$1" | awk 'NR > 1 && $1 - last > most { most = $1 - last } { last = $1 } END { printf "%.2f\n", most }'; }
+
+# The host that acknowledged the last commit.
+current_primary() { tail -n 1 "$TMP/writer.log" | sed 's/.*\./n/'; }
+
+# has_commits_since TIME [HOST]: whether there are 20 of them, on another host than that one.
+has_commits_since() {
+  awk -v since="$1" -v old="10.99.0.${2#n}" '$1 > since && $2 != old { n++ } END { exit n < 20 }' "$TMP/writer.log"
+}
+
+both_standbys_stream() {
+  [[ $(sql_on "$(current_primary)" "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'") == 2 ]]
+}
+
+# The ticks of all processors so far: those in which they worked, and all of them.
+processor_ticks() { awk '$1 == "cpu" { for (i = 2; i <= 9; i++) all += $i; print all - $5 - $6, all }' /proc/stat; }
+
+# busy_percent WORKED ALL: how busy the processors have been since those ticks.
+busy_percent() { processor_ticks | awk -v worked="$1" -v all="$2" '{ printf "%d\n", ($1 - worked) / ($2 - all) * 100 + 0.5 }'; }

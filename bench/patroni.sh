@@ -1,0 +1,265 @@
+# shellcheck shell=bash disable=SC2153
+# Part of bench/bench: primgr with repmgr beside Patroni with etcd, both from the same kind of hosts
+# and behind deploy/haproxy.cfg. Each system has these functions, where SYSTEM is primgr or patroni:
+#
+#   SYSTEM_hosts SETTINGS      new hosts that run it
+#   SYSTEM_settle              waits until it is ready for the next event
+#   SYSTEM_switchover OLD NEW
+#   SYSTEM_units               the systemd units that run it on a database host
+#   SYSTEM_after_crash OLD     makes the cluster whole again
+#   SYSTEM_rejoin OLD          what an operator has to do after the host of the old primary has booted
+
+# A name, the system, its settings, and the row's label. Patroni's are ttl, loop_wait and retry_timeout:
+# its defaults, and the shortest ones that its documentation allows.
+# shellcheck disable=SC2016  # Markdown
+readonly CONTENDERS='
+primgr-default    primgr   -         primgr, `--setup`
+primgr-15s        primgr   15s       primgr, `--outage 15s`
+primgr-8s         primgr   8s        primgr, `--outage 8s`
+patroni-default   patroni  30,10,10  Patroni, defaults
+patroni-shortest  patroni  20,1,3    Patroni, shortest'
+readonly MAX_PATRONI_ROUNDS=5 MAX_LOST_HOST_RATIO=0.42 SHORTEST_OUTAGE=8
+
+# ---- primgr -------------------------------------------------------------------------------------
+
+postgres_version() { sed -n 's|^PGBIN=.*/\([^/]*\)/bin$|\1|p' <<<"${lab_env:?}"; }
+
+primgr_units() { echo "postgresql@$(postgres_version)-main repmgrd primgr"; }
+
+watches_primary() {
+  [[ $(lab psql "$1" -Atc "SELECT repmgr.get_upstream_node_id() = ${2#n} AND repmgr.get_upstream_last_seen() BETWEEN 0 AND 2") == t ]]
+}
+
+primgr_settle() {
+  local host primary
+  primary=$(current_primary)
+  for host in "${HOSTS[@]}"; do on "$host" root 'systemctl restart repmgrd'; done
+  for host in "${HOSTS[@]}"; do
+    [[ $host == "$primary" ]] || wait_for 60 "repmgrd on $host watches $primary" watches_primary "$host" "$primary"
+  done
+  sleep 4  # a voter whose primgr has just started may abstain for one vote_lease
+}
+
+primgr_switchover() { on "$2" postgres 'repmgr standby switchover --siblings-follow'; }
+
+primgr_after_crash() {
+  lab start "$1"
+  primgr_rejoin "$1"
+}
+
+primgr_rejoin() {
+  local primary
+  primary=$(current_primary)
+  sql_on "$primary" CHECKPOINT  # pg_rewind reads the timeline from the last checkpoint
+  on "$1" postgres "repmgr node service --action=stop &&
+    repmgr node rejoin -d 'host=$primary user=repmgr dbname=repmgr' --force-rewind --config-files=postgresql.auto.conf"
+}
+
+# ---- Patroni ------------------------------------------------------------------------------------
+
+patroni_units() { echo 'etcd patroni'; }
+
+# put HOST PATH: writes standard input to that file.
+put() { on "$1" root "echo $(base64 -w 0) | base64 -d >$2"; }
+
+etcd_environment() {
+  local address=10.99.0.${1#n}
+  cat <<CONF
+ETCD_LISTEN_PEER_URLS=http://$address:2380
+ETCD_LISTEN_CLIENT_URLS=http://$address:2379
+ETCD_INITIAL_ADVERTISE_PEER_URLS=http://$address:2380
+ETCD_ADVERTISE_CLIENT_URLS=http://$address:2379
+ETCD_INITIAL_CLUSTER=n1=http://10.99.0.1:2380,n2=http://10.99.0.2:2380,n3=http://10.99.0.3:2380
+CONF
+}
+
+# patroni_yaml HOST TTL LOOP_WAIT RETRY_TIMEOUT
+patroni_yaml() {
+  cat <<CONF
+scope: bench
+name: $1
+restapi: {listen: "0.0.0.0:8008", connect_address: "$1:8008"}
+etcd3: {hosts: ["n1:2379", "n2:2379", "n3:2379"]}
+bootstrap:
+  dcs:
+    ttl: $2
+    loop_wait: $3
+    retry_timeout: $4
+    postgresql: {use_pg_rewind: true}
+postgresql:
+  listen: "0.0.0.0:5432"
+  connect_address: "$1:5432"
+  data_dir: /var/lib/postgresql/patroni
+  bin_dir: /usr/lib/postgresql/$(postgres_version)/bin
+  parameters: {unix_socket_directories: /var/run/postgresql}
+  authentication:
+    superuser: {username: postgres}
+    replication: {username: replicator}
+  pg_hba: [local all all peer, host all all samenet trust, host replication all samenet trust]
+CONF
+}
+
+# The times of the checks stay as they are. Only their port and path are Patroni's.
+patroni_haproxy_cfg() {
+  sed -e 's/ port 5999 / port 8008 /; s|OPTIONS /state$|OPTIONS /primary|; s/&delay=10s$//; s/ 10\.0\.0\./ 10.99.0./' \
+    "$HERE/../deploy/haproxy.cfg"
+}
+
+patroni_is_primary() { lab exec curl -q -fso /dev/null --max-time 2 "http://10.99.0.${1#n}:8008/primary"; }
+
+patroni_hosts() {
+  local host times
+  IFS=, read -r -a times <<<"$1"
+  cluster "patroni hosts $1" --hosts debian --bare
+  for host in "${HOSTS[@]}"; do
+    on "$host" root "systemctl stop postgresql@$(postgres_version)-main"
+    etcd_environment "$host" | put "$host" /etc/default/etcd
+    patroni_yaml "$host" "${times[@]}" | put "$host" /etc/patroni/config.yml
+    on "$host" root 'rm -rf /var/lib/etcd/default && systemctl start --no-block etcd'
+  done
+  on n1 root 'systemctl start etcd patroni'
+  wait_for 120 'Patroni on n1 is the primary' patroni_is_primary n1
+  on n1 postgres 'psql -Xq -f /run/lab/clients.sql'
+  for host in n2 n3; do on "$host" root 'systemctl start patroni'; done
+  patroni_haproxy_cfg | put lb /etc/haproxy/haproxy.cfg
+  on lb root 'systemctl restart haproxy'
+}
+
+patroni_has_two_replicas() {
+  [[ $(lab on n1 root 'patronictl -c /etc/patroni/config.yml list -f tsv' 2>/dev/null |
+    awk -F '\t' '$5 == "running" || $5 == "streaming" { timelines[$6]++ } END { for (t in timelines) print timelines[t] }') == 3 ]]
+}
+
+patroni_settle() { wait_for 120 'all members of Patroni are on one timeline' patroni_has_two_replicas; }
+
+patroni_switchover() { on "$2" root "patronictl -c /etc/patroni/config.yml switchover --force --master $1 --candidate $2"; }
+
+# Patroni restarts a server that has crashed, and rewinds an old primary, by itself.
+patroni_after_crash() { :; }
+patroni_rejoin() { :; }
+
+# ---- the events ---------------------------------------------------------------------------------
+
+# Other work on this machine is to delay neither the cluster, nor HAProxy, nor the client.
+prefer_lab() {
+  local pid
+  lab prefer
+  for pid in $(ip netns pids "$LAB-hub"); do chrt --all-tasks --rr --pid 1 "$pid" 2>/dev/null || true; done
+}
+
+# before_event SYSTEM SECONDS: waits for a healthy cluster, and then for that time.
+before_event() {
+  wait_for 180 'both standbys stream' both_standbys_stream
+  "$1_settle"
+  prefer_lab
+  sleep "$2"
+}
+
+# contender_round NAME SYSTEM PAUSE: adds a line to each of $TMP/NAME.EVENT.
+contender_round() {
+  local file=$TMP/$1 system=$2 pause=$3 old began units
+  units=$("${system}_units")
+
+  before_event "$system" "$pause"
+  old=$(current_primary) began=$EPOCHREALTIME
+  "${system}_switchover" "$old" "n$((${old#n} % 3 + 1))"
+  wait_for 120 'commits after the switchover' has_commits_since "$began" "$old"
+  longest_gap "$began" >>"$file.switchover"
+
+  before_event "$system" "$pause"
+  old=$(current_primary) began=$EPOCHREALTIME
+  lab kill "$old"
+  wait_for 180 'commits after the crash' has_commits_since "$EPOCHREALTIME" ''
+  longest_gap "$began" >>"$file.crash"
+  [[ $(current_primary) == "$old" && $system == primgr ]] || "${system}_after_crash" "$old"
+
+  before_event "$system" "$pause"
+  old=$(current_primary) began=$EPOCHREALTIME
+  lab cut "$old"
+  on "$old" root "systemctl kill -s KILL $units; systemctl stop $units"
+  lab kill "$old"
+  wait_for 180 'commits after the loss of the host' has_commits_since "$began" "$old"
+  longest_gap "$began" >>"$file.lost"
+
+  began=$EPOCHREALTIME
+  lab heal "$old"
+  on "$old" root "systemctl start $units"
+  "${system}_rejoin" "$old"
+  wait_for 180 "$old is a standby again" both_standbys_stream
+  seconds_since "$began" >>"$file.back"
+  longest_gap "$began" >>"$file.back-gap"
+  commits_since "$began" | grep -c " 10\.99\.0\.${old#n}\$" >>"$file.astray" || true
+}
+
+# daemons_on HOST UNIT…: how many daemons run beside PostgreSQL, and their proportional set size in kB.
+daemons_on() {
+  local host=$1 unit pid daemons=0 memory=0
+  for unit in "${@:2}"; do
+    [[ $unit != postgresql@* ]] || continue
+    pid=$(lab on "$host" root "pgrep -ox $unit") || fail "$unit does not run on $host"
+    ((daemons += 1, memory += $(lab on "$host" root "awk '\$1 == \"Pss:\" { print \$2 }' /proc/$pid/smaps_rollup")))
+  done
+  echo "$daemons $memory"
+}
+
+# measure_contender NAME SYSTEM SETTINGS ROUNDS
+measure_contender() {
+  local name=$1 system=$2 settings=${3#-} round period=2 units
+  # The rounds are to meet every phase of the loop that watches the primary.
+  [[ $system != patroni ]] || period=$(cut -d , -f 2 <<<"$settings")
+  "${system}_hosts" "$settings"
+  start_writer 0.05
+  wait_for 60 'the first commits' has_commits_since 0 ''
+  for ((round = 0; round < $4; round++)); do
+    contender_round "$name" "$system" "$(awk "BEGIN { print 1 + $period * ($round + 0.5) / $4 }")"
+    echo "  $name: switchover, crash, lost host, return: $(tail -qn 1 "$TMP/$name".{switchover,crash,lost,back} | xargs)"
+  done
+  before_event "$system" 0
+  read -r -a units < <("${system}_units")
+  daemons_on "$(current_primary)" "${units[@]}" >"$TMP/$name.daemons"
+  stop writer
+}
+
+median_and_longest() { printf '%.1f (%.1f)' "$(column "$1" 1)" "$(high "$1" 1 100)"; }
+
+# lead_of EVENT PRIMGR PATRONI: who has the shorter median, and by how much.
+lead_of() {
+  awk -v ours="$(column "$2.$1" 1)" -v theirs="$(column "$3.$1" 1)" \
+    'BEGIN { printf "%s, by %.1f s", ours <= theirs ? "primgr" : "Patroni", ours <= theirs ? theirs - ours : ours - theirs }'
+}
+
+part_patroni() {
+  local name system settings label event ticks daemons memory rejoins
+  local rounds=$((ROUNDS < MAX_PATRONI_ROUNDS ? ROUNDS : MAX_PATRONI_ROUNDS))
+  ((EUID == 0)) || fail 'patroni: the hosts need namespaces: run it as root'
+  "$HERE/../tools/install-packages" systemd patroni python3-etcd etcd-server
+  read -r -a ticks < <(processor_ticks)
+  while read -r name system settings _; do
+    measure_contender "$name" "$system" "$settings" "$rounds" </dev/null
+  done <<<"${CONTENDERS#?}"
+
+  section patroni "Patroni $(version_of patroni), etcd $(version_of etcd-server), repmgr $(version_of repmgr-common), HAProxy $(version_of haproxy); $rounds rounds each; three hosts, an empty database, a new client every 0.05 s; the processors were $(busy_percent "${ticks[@]}") % busy, and the hosts had real-time priority"
+  table 'write downtime in s: median (longest)' switchover crash 'lost host' 'old primary returns'
+  while read -r name _ _ label; do
+    line "$label" "$(median_and_longest "$name.switchover")" "$(median_and_longest "$name.crash")" \
+      "$(median_and_longest "$name.lost")" "$(median_and_longest "$name.back-gap")"
+  done <<<"${CONTENDERS#?}"
+
+  table 'the old primary, and the daemons' 'rejoins' 'boot to streaming, s' 'commits sent there' 'daemons on a host' 'their memory (PSS), MB'
+  while read -r name system _ label; do
+    read -r daemons memory <"$TMP/$name.daemons"
+    rejoins='by itself'
+    [[ $system == patroni ]] || rejoins='on command'
+    line "$label" "$rejoins" "$(median_and_longest "$name.back")" "$(sum "$name.astray" 1)" "$daemons" "$(megabytes "$memory")"
+  done <<<"${CONTENDERS#?}"
+
+  table 'who is ahead' 'with defaults' 'with the shortest settings'
+  for event in switchover:switchover crash:crash 'lost:lost host'; do
+    line "${event#*:}" "$(lead_of "${event%:*}" primgr-default patroni-default)" "$(lead_of "${event%:*}" primgr-8s patroni-shortest)"
+  done
+
+  table 'lost host, medians' measured target ''
+  target '--outage 8s' "$(column primgr-8s.lost 1)" '<=' "$SHORTEST_OUTAGE" ' s'
+  target '--outage 8s / Patroni, shortest' "$(awk "BEGIN { print $(column primgr-8s.lost 1) / $(column patroni-shortest.lost 1) }")" '<=' "$MAX_LOST_HOST_RATIO" ''
+  target '--outage 15s / Patroni, defaults' "$(awk "BEGIN { print $(column primgr-15s.lost 1) / $(column patroni-default.lost 1) }")" '<' 1 ''
+}
