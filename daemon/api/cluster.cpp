@@ -141,6 +141,9 @@ class Document {
       const bool is_there = primary && primary->row.site == name;
       const Promotion expected = is_there ? promotion : Promotion();
       const Outlook outlook = find_outlook(nodes, primary, expected);
+      const auto estimate = [&](const std::optional<double>& seconds) {
+        return expected.unknowns.empty() ? or_null(seconds) : Json();
+      };
       if (text.back() != '[') text += ',';
       text += dump({{"site", name},
                     {"withoutPrimary", site.outages.find()},
@@ -150,8 +153,9 @@ class Document {
                       {"losses", outlook.losses ? Json(*outlook.losses) : Json(nullptr)},
                       {"works", outlook.works},
                       {"promotes", or_null(expected.by)},
-                      {"promotionSeconds", or_null(expected.after_crash)},
-                      {"lostHostSeconds", or_null(expected.after_lost_host)},
+                      {"promotionSeconds", estimate(expected.after_crash)},
+                      {"lostHostSeconds", estimate(expected.after_lost_host)},
+                      {"dependsOn", expected.unknowns},
                       {"problems", outlook.problems}}}});
       text.back() = ',';
       text += R"("nodes":[)" + site.nodes + "]}";

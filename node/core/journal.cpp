@@ -260,7 +260,11 @@ Reason Journal::state_error(const Core& core, int peer) const {
 // REQUIRES: this node is a standby.
 Failover_Votes Journal::failover_votes(const Core& core, Now now) const {
   const Node* primary = core.followed();
-  const bool asked = primary && core.members[primary->id].state() == State::primary;
+  // A Primary asks only its own voters. Those of another site promise nothing meanwhile.
+  const bool asked = primary && core.members[primary->id].state() == State::primary &&
+                     std::ranges::any_of(core.required(), [&](const Voter_List& voters) {
+                       return find_node(voters, primary->id) != nullptr;
+                     });
   const auto why_not = [&](const Node& voter) -> Reason {
     const bool self = voter.id == core.id;
     Reason error = self ? Reason() : state_error(core, voter.id);

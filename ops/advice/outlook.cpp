@@ -3,7 +3,6 @@
 #include <strings.h>
 
 #include <algorithm>
-#include <cmath>
 #include <cstdlib>
 #include <cstring>
 #include <functional>
@@ -31,7 +30,7 @@ namespace {
 struct Synchronous {
   explicit Synchronous(const Told_Node& primary) {
     const std::string& text = primary.notes.synchronous;
-    if (text.empty()) return;
+    if (text.empty() || primary.notes.synchronous_commit == false) return;
     // ANY 2 (n2, n3), FIRST 1 (…), 1 (…), or names alone, which mean one of them.
     const std::size_t list = text.find('('), number = text.find_first_of("0123456789");
     needed = number < list && list != text.npos ? std::atol(&text[number]) : 1;
@@ -197,12 +196,70 @@ std::vector<std::string> left_behind(const std::vector<Told_Node>& nodes, const 
   return names;
 }
 
+// The times that decide the write downtime if repmgrd promotes `chosen`. `attached`: the nodes
+// that are up and attached to the primary.
+Repmgrd_Times deciding_times(const std::vector<const Told_Node*>& attached, const Node& primary,
+                             const Told_Node& chosen) {
+  const auto with_limits = [&](Repmgrd_Times times) {
+    times.connect_timeout = from_seconds(primary.connect_timeout.value_or(0));
+    times.user_timeout = from_seconds(primary.user_timeout.value_or(0));
+    return times;
+  };
+  Repmgrd_Times times = with_limits(chosen.conf.times);
+  times.standbys = 0;
+  // A standby stops its attempts when the winner notifies it, but finishes its election first.
+  for (const Told_Node* member : attached) {
+    if (!member->is_standby() || member->repmgrd_runs() == false) continue;
+    const Repmgrd_Times& other = member->conf.times;
+    ++times.standbys;
+    times.failover_delay = std::max(times.failover_delay, other.failover_delay);
+    times.disconnect_timeout = std::max(times.disconnect_timeout, other.disconnect_timeout);
+    times.notification_timeout = std::min(times.notification_timeout, other.notification_timeout);
+    for (const std::string& name : other.commands) {
+      const bool is_run = name != "promote_command" && name != "service_promote_command";
+      if (is_run && !std::ranges::count(times.commands, name)) times.commands.push_back(name);
+    }
+  }
+  // A witness sleeps through all of its attempts before it follows, and votes.
+  const bool needs_all_votes = chosen.failover && chosen.failover->spare() == 0;
+  const auto longest = [](const Repmgrd_Times& of) {
+    return of.after_lost_host().value_or(of.after_crash());
+  };
+  for (const Told_Node* member : attached) {
+    if (!needs_all_votes || !member->is_witness() || member->conf.user.empty()) continue;
+    const Repmgrd_Times& own = member->conf.times;
+    Repmgrd_Times witness = with_limits({own.attempts, own.interval, own.monitor});
+    witness.promote_sleep = 0;
+    witness.commands = times.unknowns();
+    if (longest(witness) > longest(times)) times = witness;
+  }
+  return times;
+}
+
+// How many more child nodes the primary may lose before its repmgrd runs
+// child_nodes_disconnect_command. None: it runs no such command.
+std::optional<std::size_t> spare_child_nodes(const std::vector<Told_Node>& nodes,
+                                             const Node& primary) {
+  const Told_Node* const status = find_told(nodes, primary.name);
+  if (!status || !status->conf.child_nodes || status->repmgrd_runs() == false) return std::nullopt;
+  const Child_Node_Limits& limits = *status->conf.child_nodes;
+  int registered = 0, connected = 0;
+  for (const Told_Node& node : nodes) {
+    if (node.row.upstream != primary.id || (node.is_witness() && !limits.include_witness)) continue;
+    ++registered;
+    if (node.is_witness() ? node.is_up() : node.lag.streaming) ++connected;
+  }
+  return static_cast<std::size_t>(std::max(connected - limits.required(registered), 0));
+}
+
 }  // namespace
 
 Promotion foresee_promotion(const std::vector<Told_Node>& nodes, const Node& primary) {
   Promotion promotion;
   find_waits(nodes, primary, promotion);
-  std::size_t attached = 0, visible = 0;
+  promotion.spare_child_nodes = spare_child_nodes(nodes, primary);
+  std::size_t attached = 0;
+  std::vector<const Told_Node*> visible;
   bool automatic = false;   // somewhere
   bool seen_there = false;  // a node in the location of the primary
   std::vector<const Told_Node*> candidates;
@@ -213,7 +270,7 @@ Promotion foresee_promotion(const std::vector<Told_Node>& nodes, const Node& pri
     if (!counts) continue;
     ++attached;
     if (!member.is_up()) continue;
-    ++visible;
+    visible.push_back(&member);
     seen_there = seen_there || member.row.site == primary.site;
     if (!member.is_standby()) continue;
     promotion.known = promotion.known || (member.repmgrd_runs() && member.conf.automatic);
@@ -225,16 +282,18 @@ Promotion foresee_promotion(const std::vector<Told_Node>& nodes, const Node& pri
   promotion.manual = promotion.known && !automatic;
   if (!promotion.known || promotion.manual) return promotion;
   // Each repmgrd finds the same node: that with the most WAL, then by priority, then by node_id. It
-  // does not notice that repmgrd was stopped there.
+  // skips a node whose repmgrd was stopped cleanly, but not one whose repmgrd was killed.
   // A standby that streams has received all that matters.
   const auto worth = [](const Told_Node* m) {
     const Lsn received = m->lag.streaming ? 0 : m->position.value_or(0);
     return std::tuple(m->lag.streaming, received, m->row.priority, -m->row.id);
   };
   const bool none_runs = stopped.size() == candidates.size() + excluded.size();
+  const bool has_candidates = !candidates.empty();
+  std::erase_if(candidates, std::mem_fn(&Told_Node::repmgrd_has_left));
   if (none_runs || candidates.empty()) {
-    promotion.why_not = none_runs ? "repmgrd does not run on " + listed(stopped)
-                                  : "priority = 0 is set on " + listed(excluded);
+    promotion.why_not = none_runs || has_candidates ? "repmgrd does not run on " + listed(stopped)
+                                                    : "priority = 0 is set on " + listed(excluded);
     return promotion;
   }
   const Told_Node& chosen = *std::ranges::max(candidates, {}, worth);
@@ -249,8 +308,8 @@ Promotion foresee_promotion(const std::vector<Told_Node>& nodes, const Node& pri
   } else if (!seen_there) {
     promotion.why_not = "repmgrd promotes no node while it sees none in location " + primary.site +
                         " of the primary: add a witness there";
-  } else if (2 * visible <= attached) {
-    promotion.why_not = "repmgrd sees only " + std::to_string(visible) + " of " +
+  } else if (2 * visible.size() <= attached) {
+    promotion.why_not = "repmgrd sees only " + std::to_string(visible.size()) + " of " +
                         std::to_string(attached) + " nodes, and needs more than half";
   } else if (const auto behind = left_behind(nodes, primary, chosen); !behind.empty()) {
     promotion.why_not = "repmgrd promotes " + chosen.row.name + ", but is off or paused on " +
@@ -262,17 +321,9 @@ Promotion foresee_promotion(const std::vector<Told_Node>& nodes, const Node& pri
       return promotion;
     }
     if (chosen.repmgrd_is_outdated()) return promotion;  // it goes by other times
-    Repmgrd_Times times = chosen.conf.times;
-    // A witness sleeps through all of its attempts before it follows, and votes.
-    for (const Told_Node& member : nodes) {
-      const bool is_needed =
-          member.is_witness() && chosen.failover && chosen.failover->spare() == 0;
-      if (is_needed && !member.conf.user.empty() &&
-          member.conf.times.after_crash() > times.after_crash())
-        times = member.conf.times;
-    }
-    times.connect_timeout = from_seconds(primary.connect_timeout.value_or(0));
-    times.user_timeout = from_seconds(primary.user_timeout.value_or(0));
+    const Repmgrd_Times times = deciding_times(visible, primary, chosen);
+    promotion.unknowns = times.unknowns();
+    promotion.downtime = describe_downtime(times);
     promotion.after_crash = in_seconds(times.after_crash());
     if (const auto lost = times.after_lost_host()) promotion.after_lost_host = in_seconds(*lost);
   }
@@ -296,7 +347,8 @@ Outlook find_outlook(const std::vector<Told_Node>& nodes, const Told_Node* prima
     if (!promoted) continue;
     if (promoted->enough()) {
       outlook.candidates.push_back(member.row.name);
-      if (by_repmgrd && member.row.priority <= 0) continue;  // it is never promoted
+      // It is never promoted.
+      if (by_repmgrd && (member.row.priority <= 0 || member.repmgrd_has_left())) continue;
       able.push_back(member.row.name);
       spare.push_back(promoted->spare());
       continue;
@@ -346,23 +398,21 @@ Outlook find_outlook(const std::vector<Told_Node>& nodes, const Told_Node* prima
     outlook.summary +=
         " No loss of a node is survived, since two voters need each other: add a witness in this "
         "location.";
+  } else if (const auto children = promotion.spare_child_nodes;
+             children && *children < now->spare()) {
+    outlook.losses = std::min(*outlook.losses, *children);
+    outlook.summary +=
+        " If " + name + " loses " +
+        (*children == 0 ? "a child node" : std::to_string(*children + 1) + " child nodes") +
+        ", repmgrd runs child_nodes_disconnect_command, and primgr cannot know "
+        "whether writes continue.";
   } else if (!fails) {
     outlook.summary +=
         " " + describe_losses(*outlook.losses, now->spare(), !candidates.empty(), name);
   }
   if (now->of == 2 || fails || candidates.empty()) return outlook;
   if (promotion.manual) outlook.summary += " Somebody has to promote one (failover = manual).";
-  if (!promotion.after_crash) return outlook;
-  const auto& lost = promotion.after_lost_host;
-  outlook.summary += " Nobody writes for about " +
-                     std::to_string(std::llround(*promotion.after_crash)) +
-                     " s after a crash, and " +
-                     (lost ? "for " + std::to_string(std::llround(*lost)) + " s"
-                           : std::string("perhaps for a quarter of an hour")) +
-                     " if the host is lost.";
-  constexpr double long_time = 20;
-  if (lost.value_or(long_time + 1) > long_time)
-    outlook.summary += " `primgr --setup --outage 15s` on each node makes that 15 s.";
+  if (!promotion.downtime.empty()) outlook.summary += " " + promotion.downtime;
   return outlook;
 }
 

@@ -19,6 +19,12 @@ struct Promotion {
   // or up to a quarter of an hour.
   std::optional<double> after_crash, after_lost_host;
   std::optional<double> longest() const { return after_lost_host ? after_lost_host : after_crash; }
+  // The settings whose effect cannot be computed. If there are any, both times are lower bounds.
+  std::vector<std::string> unknowns;
+  std::string downtime;  // both times and the unknowns, in words
+  // How many more child nodes the Primary may lose before its repmgrd runs
+  // child_nodes_disconnect_command. None: it runs no such command.
+  std::optional<std::size_t> spare_child_nodes;
   bool manual = false;  // a person promotes: failover = manual
   // Somebody reported what this rests on. If not, nothing is known of it.
   bool known = false;

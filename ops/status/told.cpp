@@ -1,6 +1,5 @@
 #include "ops/status/told.hpp"
 
-#include <strings.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -75,6 +74,12 @@ void fields(Fields& f, Node& row) {
   f("tcpUserTimeout", row.user_timeout);
 }
 
+void fields(Fields& f, Child_Node_Limits& limits) {
+  f.positive("connectedMinCount", limits.min_connected);
+  f.positive("disconnectMinCount", limits.min_disconnected);
+  f("includeWitness", limits.include_witness);
+}
+
 void fields(Fields& f, Told_Change& change) {
   f.shown("at", print_time(std::chrono::system_clock::now() - change.at));
   f("agoSeconds", change.ago)("from", change.from)("to", change.to);
@@ -118,17 +123,25 @@ void fields(Fields& f, Told_Node& told) {
   f("drain", told.drain)("database", server)("startedSeconds", notes.started);
   f("configuredSeconds", notes.configured)("rewindable", notes.rewindable);
   f("readOnly", notes.read_only)("synchronousStandbyNames", notes.synchronous);
-  f("standbyLimits", notes.limits);
+  f("synchronousCommit", notes.synchronous_commit)("standbyLimits", notes.limits);
   f.position("promotedAt", notes.promoted_at).position("oldestWal", notes.oldest_wal);
   f("slot", notes.slot)("slots", notes.slots)("readOnlyDatabase", notes.read_only_database);
   f.object("repmgr", [&](Fields& r) {  // what commands need, and how repmgrd would fail over
     Conf_Notes& conf = told.conf;
     r("conf", told.conf_path)("running", notes.repmgrd_runs)("paused", notes.repmgrd_paused);
     r("primarySeenSeconds", notes.upstream_seen)("connectedSeconds", notes.repmgrd_connected);
+    r("registered", notes.repmgrd_registered);
     if (r.writes() && conf.user.empty()) return;
     r("user", conf.user)("unit", conf.unit)("automatic", conf.automatic);
     r("reconnectAttempts", conf.times.attempts)("reconnectInterval", conf.times.interval);
     r("monitorInterval", conf.times.monitor)("visibilityConsensus", conf.visibility);
+    conf.times.consensus = conf.visibility == true;
+    r("reconnectLoopSync", conf.times.loop_sync)("checksByQuery", conf.times.checks_by_query);
+    r("failoverDelay", conf.times.failover_delay)("promoteDelay", conf.times.promote_delay);
+    r("promoteSleep", conf.times.promote_sleep);
+    r("notificationTimeout", conf.times.notification_timeout);
+    r("disconnectTimeout", conf.times.disconnect_timeout)("commands", conf.times.commands);
+    r("childNodes", conf.child_nodes);
     r("findsRewind", conf.finds_rewind)("changedSeconds", conf.changed);
     r("refused", conf.refused)("noData", conf.no_data)("noSpace", conf.no_space);
     r("stalePidFile", conf.stale_pid_file);
@@ -290,19 +303,14 @@ void use_newest_rows(std::vector<Told_Node>& nodes, const std::vector<Node>& own
 namespace {
 
 Conf_Notes read_notes(const std::string& path, const Repmgr_Conf& conf) {
-  const auto is_on = [consensus = conf.value("primary_visibility_consensus")](const char* word) {
-    return strcasecmp(consensus.c_str(), word) == 0;
-  };
   Conf_Notes notes;
   notes.user = conf.owner();
   notes.unit = conf.unit();
   notes.stale_pid_file = conf.stale_pid_file();
   notes.automatic = conf.value("failover") == "automatic";
-  notes.times.attempts = conf.number("reconnect_attempts", notes.times.attempts);
-  notes.times.interval = conf.number("reconnect_interval", notes.times.interval);
-  const int monitor = whole_number(conf.value("monitor_interval_secs")).value_or(0);
-  if (monitor > 0) notes.times.monitor = monitor;
-  notes.visibility = is_on("on") || is_on("true") || is_on("yes") || is_on("1");
+  notes.times = read_times(conf.settings);
+  notes.visibility = notes.times.consensus;
+  notes.child_nodes = read_child_node_limits(conf.settings);
   for (const char* number : {"reconnect_attempts", "reconnect_interval", "monitor_interval_secs",
                              "priority", "promote_check_timeout", "promote_check_interval",
                              "log_status_interval", "degraded_monitoring_timeout"}) {

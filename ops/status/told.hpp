@@ -26,7 +26,8 @@ struct Conf_Notes {
   std::string user;  // that owns the server; empty: nothing is known
   std::string unit;  // as Repmgr_Conf::unit()
   std::optional<bool> automatic, visibility, finds_rewind;
-  Repmgrd_Times times;            // without the limits, which are those of the primary
+  Repmgrd_Times times;  // /node leaves out the limits, since those of the primary count
+  std::optional<Child_Node_Limits> child_nodes;
   std::optional<double> changed;  // how many seconds ago
   std::string refused;            // a setting without a valid value, for which repmgrd ends
   bool no_data = false, no_space = false;  // the data directory is empty, its disk full
@@ -77,6 +78,11 @@ struct Told_Node : Report {
   // repmgrd notes in its server that it runs. It does so each monitor_interval_secs, but not while
   // it waits for a server.
   std::optional<bool> repmgrd_runs() const;
+  // It was stopped cleanly, or never started. The other repmgrd then leave this node out of an
+  // election. They do not notice a repmgrd that was killed.
+  bool repmgrd_has_left() const {
+    return repmgrd_runs() == false && notes.repmgrd_registered == false;
+  }
   bool repmgrd_hangs() const;
   bool repmgrd_is_outdated() const;  // its repmgr.conf was changed since it started
   // Before its server stopped, it took writes.

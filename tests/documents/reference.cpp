@@ -230,6 +230,14 @@ struct Situations {
     documents["n2"] = as("n2", "Standby");
     documents["n3"] = as("n3", "Standby");
     call();  // repmgrd would promote one of them
+    for (const char* count : {"1", "0"}) {
+      std::ofstream(config.repmgr_conf, std::ios::app)
+          << "standby_disconnect_on_failover=on\nfailover_validation_command=validate\n"
+          << "child_nodes_disconnect_command=fence\nchild_nodes_connected_min_count=" << count
+          << "\nchild_nodes_disconnect_min_count=" << count << "\n";
+      for (const char* name : {"n2", "n3"}) documents[name] = as(name, "Standby");
+      call();  // it is not known how long that takes
+    }
     for (const char* name : {"n2", "n3"}) {
       Json standby = Json::parse(documents[name]);
       standby["stateSeconds"] = 60;
@@ -353,7 +361,8 @@ struct Situations {
     primary.notes = {true, false, 1.0, false, "n2, n3", 1, 1, "100 8 10 0 64"};
     primary.notes.started = primary.notes.configured = 9;
     primary.notes.repmgrd_connected = 1;
-    primary.notes.rewindable = true;
+    primary.notes.rewindable = primary.notes.repmgrd_registered = true;
+    primary.notes.synchronous_commit = true;
     for (Node& node : primary.nodes) {
       node.conf = "/etc/repmgr.conf";
       node.reached_by = "host=" + node.name;

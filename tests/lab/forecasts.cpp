@@ -26,6 +26,8 @@ struct Setup {
   // In the conninfo of each node, as repmgr.nodes has it.
   const char* limits = "connect_timeout=2 tcp_user_timeout=3000";
   const char* synchronous = "";  // synchronous_standby_names of each node
+  const char* outage = "";       // for `primgr --setup --outage`, on each node
+  const char* depends_on = "";   // the setting whose effect the estimate cannot know
 };
 
 const char* const defaults =
@@ -38,15 +40,36 @@ const char* const hosts =
     "--repmgr-set monitor_interval_secs=1 ";
 
 const Setup setups[] = {
-    {"every repmgrd runs", ""},
+    {.name = "--outage 8s", .up = "", .outage = "8s"},
     {"repmgrd is paused", "", {"repmgr n1 service pause"}},
     // Those above are a part of `make check`.
+    {"every repmgrd runs", ""},
     {"no repmgrd runs", "--no-repmgrd"},
     {"repmgr's defaults", defaults},
-    {"--outage 15s", "--repmgr-set reconnect_interval=3"},
-    {"--outage 30s",
-     "--repmgr-set reconnect_attempts=5 --repmgr-set reconnect_interval=3 "
-     "--repmgr-set monitor_interval_secs=2"},
+    {.name = "--outage 11s", .up = "", .outage = "11s"},
+    {.name = "--outage 15s", .up = "", .outage = "15s"},
+    {.name = "--outage 30s", .up = "", .outage = "30s"},
+    {.name = "--outage 8s with a witness", .up = "--nodes 2 --witness", .outage = "8s"},
+    {"no attempt", "--repmgr-set reconnect_attempts=0"},
+    {"promote_delay", "--repmgr-set promote_delay=15"},
+    {"failover_delay", "--repmgr-set failover_delay=15"},
+    {"reconnect_loop_sync",
+     "--repmgr-set reconnect_loop_sync=on --repmgr-set reconnect_interval=10"},
+    {"promote_check_interval",
+     "--repmgr-set promote_check_interval=12",
+     {"on n2 root 'sed -i /^service_promote_command/d /etc/repmgr.conf'", "repmgrd n2 restart"}},
+    {"standby_disconnect_on_failover", "--repmgr-set standby_disconnect_on_failover=on"},
+    {"sibling_nodes_disconnect_timeout",
+     "--repmgr-set standby_disconnect_on_failover=on "
+     "--repmgr-set sibling_nodes_disconnect_timeout=8"},
+    {"standby_disconnect_on_failover with a witness",
+     "--nodes 2 --witness --repmgr-set standby_disconnect_on_failover=on"},
+    {.name = "failover_validation_command",
+     .up = "--repmgr-set \"failover_validation_command='sleep 8'\"",
+     .depends_on = "failover_validation_command"},
+    {.name = "a short primary_notification_timeout",
+     .up = "--repmgr-set promote_delay=8 --repmgr-set primary_notification_timeout=3",
+     .depends_on = "primary_notification_timeout"},
     {"one attempt", "--repmgr-set reconnect_attempts=1"},
     {"a long monitor_interval_secs",
      "--repmgr-set monitor_interval_secs=8 --repmgr-set reconnect_interval=10"},
@@ -65,6 +88,11 @@ const Setup setups[] = {
     {.name = "each node waits for one of the others", .up = "", .synchronous = "n1, n2, n3"},
     {.name = "each node waits for n2", .up = "", .synchronous = "n2"},
     {.name = "each node waits for two", .up = "", .synchronous = "ANY 2 (n1, n2, n3)"},
+    {.name = "each node waits for n2, but synchronous_commit is local",
+     .up = "--postgres-set synchronous_commit=local",
+     .synchronous = "n2"},
+    {"repmgrd is stopped on n2 of five", "--nodes 5", {"repmgrd n2 stop"}},
+    {"repmgrd is killed on n2 of five", "--nodes 5", {"repmgrd n2 kill"}},
     {"repmgrd is stopped on n2", "", {"repmgrd n2 stop"}},
     {"repmgrd is stopped on n1", "", {"repmgrd n1 stop"}},
     {"repmgrd is stopped on both standbys", "", {"repmgrd n2 stop", "repmgrd n3 stop"}},
@@ -120,6 +148,10 @@ bool compare(const Setup& setup, Failure failure) {
   CAPTURE(name);
   const Lab lab(std::string(hosts) + setup.up);
   lab.run("write 'CREATE TABLE written (n bigint PRIMARY KEY)'");
+  for (const std::string& node : lab.nodes()) {
+    if (*setup.outage)
+      lab.run("on " + node + " root 'primgr --setup --outage " + setup.outage + "'");
+  }
   lab.sql("n1",
           "UPDATE repmgr.nodes SET conninfo = regexp_replace(conninfo, 'connect_timeout=.*', '" +
               std::string(setup.limits) + "')");
@@ -149,6 +181,8 @@ bool compare(const Setup& setup, Failure failure) {
                << " s (" << text_at(said, "summary") << " " << said["problems"].dump()
                << "); happened: " << found.next << ", " << found.seconds << " s");
   CHECK(found.next == (works ? promotes : "nobody"));
+  CHECK(said["dependsOn"] == (*setup.depends_on ? Json::array({setup.depends_on}) : Json::array()));
+  if (works) CHECK(seconds.has_value() == !*setup.depends_on);
   if (works && seconds) {
     constexpr double chance = 1;  // when repmgrd looks, and what else the machine does
     CHECK(found.seconds < *seconds * 4 / 3 + chance);
@@ -169,6 +203,23 @@ TEST_CASE("the forecast of a failover comes true when the host of the primary is
 }
 TEST_CASE("the forecast that nobody takes over comes true while repmgrd is paused") {
   if (lab_possible("forecasts")) compare(setups[1], crash);
+}
+TEST_CASE(
+    "forecasts: no node may be lost if child_nodes_disconnect_command then stops the primary" *
+    doctest::skip(!getenv("FORECASTS") || getenv("FORECASTS")[0] != '1')) {
+  if (!lab_possible("forecasts")) return;
+  const Lab lab(
+      std::string(hosts) +
+      "--repmgr-set \"child_nodes_disconnect_command='repmgr node service --action=stop'\""
+      " --repmgr-set child_nodes_connected_min_count=2"
+      " --repmgr-set child_nodes_disconnect_timeout=2");
+  CHECK(eventually(30, [&] {
+    const Json said = Json::parse(lab.ask("n1", "/cluster").body)["sites"][0]["failover"];
+    return said["candidates"].size() == 2 && said["losses"] == 0 &&
+           text_at(said, "summary").find("child_nodes_disconnect_command") != std::string::npos;
+  }));
+  lab.run("stop n3");
+  CHECK(lab.answers("n1", 503, "/state", 60));
 }
 // FORECASTS=2/4: the second of four parts, which can run side by side.
 TEST_CASE("forecasts: the other set-ups" * doctest::skip(!getenv("FORECASTS"))) {

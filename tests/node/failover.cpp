@@ -116,6 +116,22 @@ TEST_CASE("a standby reports the votes that it would have, and which nodes do no
   CHECK(described(*report.failover).find("n3: it votes for no node") != std::string::npos);
 }
 
+TEST_CASE("a standby in another site than the Primary needs no promises to be able to take over") {
+  World world(World::named("n2"), {[] { return Grant{}; }, nullptr}, {}, {});
+  Facts facts = standby_facts(0x3000, 0x3000, 0x3000);
+  facts.nodes[1].site = facts.nodes[2].site = "west";
+  world.primary_reports(0x3000);
+  for (int i = 0; i < 10; ++i) {
+    world.now += 1s;
+    world.look(facts);
+    const std::string list = report_of(world.node).list;
+    world.states["n3"] = {202, R"({"state":"Standby","unbound":9000,"list":")" + list + "\"}", ""};
+  }
+  const Report report = world.node.get_report();
+  REQUIRE(report.failover);
+  CHECK(described(*report.failover) == "2/2/2");
+}
+
 TEST_CASE("a standby reports how late it learns who the primary is") {
   World world(World::named("n2"));
   Facts facts = standby_facts(0x3000, 0x3000, 0x3000);
@@ -258,8 +274,8 @@ TEST_CASE("mistakes of a set-up that no node sees alone") {
 
 // Three nodes with repmgrd, as a test changes them.
 struct Guarded : Site {
-  Guarded() : Site(3) {
-    for (std::size_t i = 0; i < 3; ++i) {
+  explicit Guarded(int size = 3) : Site(size) {
+    for (std::size_t i = 0; i < nodes.size(); ++i) {
       nodes[i].upstream = i ? 1 : 0;
       nodes[i].active = true;
       nodes[i].connect_timeout = 2;
@@ -276,7 +292,8 @@ struct Guarded : Site {
   }
   std::vector<Told_Node> members() const {
     std::vector<Told_Node> read;
-    for (std::size_t i = 0; i < 3; ++i) read.push_back(read_told(nodes[i], documents[i]));
+    for (std::size_t i = 0; i < nodes.size(); ++i)
+      read.push_back(read_told(nodes[i], documents[i]));
     return read;
   }
   Promotion promotion() const { return foresee_promotion(members(), nodes[0]); }
@@ -305,6 +322,71 @@ TEST_CASE("the forecast has a time after a crash, and one if the host is lost") 
   CHECK(site.problems().find("no tcp_user_timeout on n1 and n2: ") != std::string::npos);
   // An older version does not tell them.
   for (Node& node : site.nodes) node.connect_timeout = node.user_timeout = std::nullopt;
+  CHECK(site.problems() == "");
+}
+
+TEST_CASE("the estimate includes the delays of every standby that has to follow") {
+  Guarded site;
+  site.documents[1]["repmgr"]["promoteDelay"] = 10;
+  site.documents[2]["repmgr"]["promoteDelay"] = 30;  // n3 is not promoted
+  CHECK(site.promotion().after_lost_host == 79);
+  site.documents[2]["repmgr"]["failoverDelay"] = 5;
+  CHECK(site.promotion().after_lost_host == 84);
+  site.set("disconnectTimeout", 30);
+  CHECK(site.promotion().after_crash == 68);
+  CHECK(site.promotion().after_lost_host == 123);
+  CHECK(site.outlook().summary.find("--outage 15s") == std::string::npos);
+}
+
+TEST_CASE("the estimate says that it cannot know how long an operator's command takes") {
+  Guarded site;
+  site.documents[2]["repmgr"]["commands"] = {"promote_command"};  // n3 is not promoted
+  CHECK(site.promotion().unknowns.empty());
+  site.documents[2]["repmgr"]["commands"] = {"follow_command"};
+  CHECK(site.promotion().unknowns == std::vector<std::string>{"follow_command"});
+  const std::string summary = site.outlook().summary;
+  CHECK(summary.find("at least 53 s after a crash") != std::string::npos);
+  CHECK(summary.find("that depends on follow_command.") != std::string::npos);
+}
+
+TEST_CASE("repmgrd skips a standby whose repmgrd was stopped, but not one where it was killed") {
+  Guarded site(5);
+  site.documents[1]["repmgr"]["running"] = false;
+  site.documents[1]["repmgr"]["registered"] = true;
+  CHECK_FALSE(site.outlook().works);
+  site.documents[1]["repmgr"]["registered"] = false;
+  CHECK(site.promotion().by == "n3");
+  CHECK(site.outlook().summary.starts_with("If n1 fails: n3, n4 and n5 can take over."));
+  for (const std::size_t i : {2u, 3u, 4u}) site.nodes[i].priority = 0;
+  CHECK(site.promotion().why_not == "repmgrd does not run on n2");
+
+  Guarded three;  // n3 is promoted, but needs the vote of n2, which does not follow it
+  three.documents[1]["repmgr"]["running"] = three.documents[1]["repmgr"]["registered"] = false;
+  CHECK(three.promotion().why_not.starts_with("repmgrd promotes n3, but is off or paused on n2"));
+}
+
+TEST_CASE("child_nodes_disconnect_command limits how many nodes may be lost") {
+  const auto outlook = [](int size, const Json& limits) {
+    Guarded site(size);
+    site.set("childNodes", limits);
+    return site.outlook();
+  };
+  CHECK(outlook(3, Json::object()).summary == Guarded().outlook().summary);
+  CHECK(outlook(3, {{"connectedMinCount", 2}}).losses == 0);
+  CHECK(outlook(3, {{"disconnectMinCount", 1}}).summary.find("If n1 loses a child node, ") !=
+        std::string::npos);
+  CHECK(outlook(5, {{"disconnectMinCount", 2}}).losses == 1);
+  CHECK(outlook(5, {{"connectedMinCount", 2}}).losses == 2);
+}
+
+TEST_CASE("commits wait for no standby if synchronous_commit is off or local") {
+  Guarded site;
+  site.documents[0]["standbys"] = Json::array();
+  for (Json& document : site.documents) document["synchronousStandbyNames"] = "n2";
+  CHECK(commits_wait(site.members()[0]));
+  for (Json& document : site.documents) document["synchronousCommit"] = false;
+  CHECK_FALSE(commits_wait(site.members()[0]));
+  CHECK(site.outlook().works);
   CHECK(site.problems() == "");
 }
 
