@@ -18,6 +18,10 @@ namespace primgr {
 // reconnect_attempts further attempts, sleeps for failover_delay, and holds the election. The
 // winner sleeps for promote_delay and runs promote_command, which tries the old primary once more.
 // The other standbys poll once a second for the winner's notification, follow it, and vote.
+//
+// repmgrd reads further settings, which do not change that sequence: always_promote,
+// async_query_timeout, child_nodes_check_interval, connection_check_query, replication_type,
+// repmgrd_exit_on_inactive_node, repmgrd_pid_file, witness_sync_interval and others.
 
 namespace {
 
