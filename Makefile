@@ -64,7 +64,8 @@ $(TOP)/version.stamp: $(call unless-recorded,$(VERSION),$(TOP)/version.stamp)
 objects = $(patsubst %,$(B)/$(1)/%.o,$(2))
 # $(call compile,compiler,flags)
 compile = @mkdir -p $(@D) && echo '  CXX     $@' && $(1) $(STD) $(2) $(INCLUDES) -MMD -MP -c -o $@ $<
-COMPILE_INPUTS = Makefile $(TOP)/version.stamp $(HEADERS)
+# The linkage selects the headers of libpq, whose versions offer different functions.
+COMPILE_INPUTS = Makefile $(TOP)/version.stamp $(B)/linkage.stamp $(HEADERS)
 
 # $(call add-flavor,name,compiler,directories,further prerequisites) defines the rules for single files and for directories.
 add-flavor = $(eval $(call file-rule,$(1),$(2),,$(4)))$(foreach d,$(3),$(eval $(call directory-rule,$(1),$(2),$(d),$(4))))

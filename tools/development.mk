@@ -25,7 +25,7 @@ $(TOP)/clang.stamp: | $(B)/packages.stamp
 PCH        = $(B)/test/tests/precompiled.pch
 FLAGS_test = $(FLAGS_pch) $(if $(filter tests/simulation/%,$<),-O1,-include-pch $(PCH))
 FLAGS_pch  = $(WARNINGS) -Wno-sign-conversion -Wno-shadow -g1 $(TRIPLE:%=--target=%)
-$(PCH): tests/precompiled.hpp Makefile $(HEADERS) | $(TOP)/clang.stamp
+$(PCH): tests/precompiled.hpp tools/development.mk $(COMPILE_INPUTS) | $(TOP)/clang.stamp
 	$(call compile,clang++,$(FLAGS_pch) -fpch-instantiate-templates -Xclang -sys-header-deps -x c++-header)
 $(call add-flavor,test,clang++,$(TEST_FOLDERS),$(PCH))
 
@@ -34,7 +34,7 @@ ASAN       = -fsanitize=address,undefined -fno-sanitize-recover=all
 TSAN       = -fsanitize=thread
 FLAGS_asan = -g1 -Wthread-safety -Werror=thread-safety $(if $(filter primgr.cpp,$<),-O1,-O0) $(ASAN) -fsanitize=fuzzer-no-link
 FLAGS_tsan = $(filter -g1 -W% -O%,$(FLAGS_asan)) $(TSAN)
-$(foreach f,asan tsan,$(call add-flavor,$(f),clang++,$(FOLDERS) prove/core $(TEST_FOLDERS),$(TOP)/clang.stamp))
+$(foreach f,asan tsan,$(call add-flavor,$(f),clang++,$(FOLDERS) prove/core $(TEST_FOLDERS),$(TOP)/clang.stamp tools/development.mk))
 
 # $(call link-test,compiler and flags). The C library is linked dynamically, which the sanitizers need, except in a cross
 # build, which runs under qemu.
