@@ -4,7 +4,7 @@
 _primgr() {
   local word=${COMP_WORDS[COMP_CWORD]} before=${COMP_WORDS[COMP_CWORD - 1]} words
   case $before in
-    -c | --config)
+    -c | --config | -K | --keep)
       compopt -o filenames
       mapfile -t COMPREPLY < <(compgen -f -- "$word")
       return
@@ -14,12 +14,12 @@ _primgr() {
     -F | --log-format) words='text json' ;;
     -s | --status) words='--watch --json --url --config' ;;
     -H | --history) words='--json --url --config' ;;
-    -k | --check-cluster) words='--url --config' ;;
+    -k | --check-cluster) words='--json --nagios --url --config' ;;
     -1 | --once) words='state primary real-primary --json --config --log-level' ;;
     -n | --look) words='--config --listen' ;;
     -x | --lost | -X | --found | -T | --forget-timeline | -d | --drain | -D | --undrain) words='--config' ;;
-    -S | --setup) words='--outage --dry-run --remove --config' ;;
-    *) words='--setup --outage --dry-run --remove --config --listen --log-level --log-format --once --status --watch --history --check-cluster --url --json --look --lost --found --forget-timeline --drain --undrain --check-config --example-config --version --help' ;;
+    -S | --setup) words='--json --keep --outage --dry-run --remove --config' ;;
+    *) words='--setup --keep --nagios --outage --dry-run --remove --config --listen --log-level --log-format --once --status --watch --history --check-cluster --url --json --look --lost --found --forget-timeline --drain --undrain --check-config --example-config --version --help' ;;
   esac
   mapfile -t COMPREPLY < <(compgen -W "$words" -- "$word")
 }

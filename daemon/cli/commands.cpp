@@ -20,6 +20,9 @@
 #include "base/file.hpp"
 #include "base/text.hpp"
 #include "daemon/api/endpoints.hpp"
+#include "daemon/cli/check_cluster.hpp"
+#include "daemon/cli/setup.hpp"
+#include "daemon/cli/state_access.hpp"
 #include "daemon/cli/status.hpp"
 #include "daemon/hook/change_hook.hpp"
 #include "daemon/http/http.hpp"
@@ -296,17 +299,12 @@ int run_status(const Config& config, const Options& options, const Stderr_Log& l
 
 int run_check_cluster(const Config& config, const Options& options, const Stderr_Log& log) {
   Asked_Daemon daemon(config, options, log);
-  Json before;
-  for (const auto wait : {0s, 12s}) {
-    // A load balancer counts ten seconds after its first check, which may have been just now.
-    std::this_thread::sleep_for(wait);
-    std::swap(before, daemon.cluster);
-    if (const std::string problem = daemon.ask(); !problem.empty()) return report_error(problem);
-  }
-  const auto checks = check_cluster(before, daemon.cluster);
-  std::cout << print_checks(checks, wants_colour());
-  const bool well = std::ranges::all_of(checks, [](const auto& c) { return c.problems.empty(); });
-  return well ? 0 : 2;
+  const auto ask = [&] {
+    if (const std::string problem = daemon.ask(); !problem.empty())
+      throw std::runtime_error(problem);
+    return daemon.cluster;
+  };
+  return checks::run_check_cluster(options, ask, wants_colour());
 }
 
 // ---- --lost, --found, --forget-timeline, --drain and --undrain
@@ -335,6 +333,15 @@ class Command_Note {
       folder_ = find_note_folder(config, daemon_, why);
     } while (folder_.empty() && !daemon_.answered && std::chrono::steady_clock::now() < deadline);
     if (folder_.empty()) fail(why);
+    const bool is_configured =
+        !config.state_directory.empty() || folder_ == folder_of_unit(config.file);
+    if (!is_configured && !listener_controls(config.listen.port, folder_)) {
+      fail("the process at " + daemon_.address + " names the state_directory " + folder_ +
+           ", which belongs to another user: set state_directory in the configuration");
+    }
+    // The answer may have named the configured directory through a link, which can be changed.
+    if (!config.state_directory.empty()) folder_ = config.state_directory;
+    become_controller_of(folder_);
     if (why = lock_out_commands(folder_, lock_); !why.empty()) fail_without_access(why);
     path_ = folder_ + "/" + name;
     try {
@@ -573,14 +580,21 @@ int run(int argc, char** argv, const char* httplib_version) {
     std::cerr << "Try primgr --help\n";
     return exit_usage;
   }
+  // A Nagios plugin has one status for all errors, and reports them on standard output.
+  const auto fail = [&](const std::exception& error, int status) {
+    if (!options.nagios) return report_error(error.what(), status);
+    const checks::Plugin_Result result = checks::plugin_failure(error.what());
+    std::cout << result.line << '\n';
+    return result.status;
+  };
   try {
     const int status = run_command(options, httplib_version);
     flush_output();
     return status;
   } catch (const Input_Error& error) {
-    return report_error(error.what(), exit_config);
+    return fail(error, exit_config);
   } catch (const std::exception& error) {  // std::system_error for threads, or std::bad_alloc
-    return report_error(error.what());
+    return fail(error, exit_unavailable);
   }
 }
 

@@ -13,11 +13,6 @@ namespace primgr {
 // status. `httplib_version`: for --version.
 int run(int argc, char** argv, const char* httplib_version);
 
-// `primgr --setup`: sets primgr up on this host, or removes it: replaces this process with
-// deploy/setup, which is compiled in. Throws std::runtime_error if it cannot begin; Input_Error if
-// the configuration is the reason.
-int run_setup(const Options& options);
-
 // Prints an error, made printable(), on standard error. Returns `status`.
 int report_error(const std::string& message, int status = exit_unavailable);
 

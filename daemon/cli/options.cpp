@@ -11,6 +11,7 @@
 #include "base/address.hpp"
 #include "base/error.hpp"
 #include "base/file.hpp"
+#include "base/text.hpp"
 #include "daemon/config/repmgrd_times.hpp"
 
 namespace primgr {
@@ -20,12 +21,12 @@ const char* const usage =
        primgr --once [state|primary|real-primary] [--json]
        primgr --status [--watch] [--json] [--url URL]
        primgr --history [--json] [--url URL]
-       primgr --check-cluster [--url URL]
+       primgr --check-cluster [--json | --nagios] [--url URL]
        primgr --look
        primgr --lost NODE... | --found
        primgr --forget-timeline
        primgr --drain [REASON...] | --undrain
-       primgr --setup [--outage TIME] [--dry-run] [--remove]
+       primgr --setup [--outage TIME] [--keep FILE]... [--dry-run] [--json] [--remove]
        primgr --check-config | --example-config
        primgr --version | --help
 
@@ -43,7 +44,8 @@ Commands that ask the daemon of this host, with their exit statuses:
                             0 one node is Primary, 2 none or more than one
   -H, --history           show the changes of state of all nodes, and when a site had no Primary
   -k, --check-cluster     check whether the cluster is set up well, and whether a failover would
-                            work. Takes 12 s and changes nothing. 0 no problems, 2 problems
+                            work. As root, also try this host's logins and repmgr's commands.
+                            Takes 12 s and changes nothing. 0 no problems, 2 problems
 
 Commands that change what the daemon of this host does (0 done):
   -n, --look              query the database now. Any user may run this. It is for repmgr's
@@ -62,7 +64,7 @@ Commands that change what the daemon of this host does (0 done):
 
 Commands without a daemon:
   -S, --setup             as root on a node: create what is missing for primgr, and for a failover
-                            by repmgr. Shows each command before it runs it
+                            by repmgr. Shows each step before it applies it
   -C, --check-config      print the configuration in force, or the error in it
   -E, --example-config    print a configuration file that explains every key
   -V, --version           print the versions of primgr and of its libraries
@@ -73,13 +75,18 @@ Options:
   -l, --listen ADDR:PORT  the address of the daemon, instead of the one in the configuration
   -L, --log-level LEVEL   error, warning, info or debug
   -F, --log-format FORMAT text or json, with one line for each message
-  -j, --json              with --once, --status, --history: print the answer as JSON
+  -j, --json              with --once, --status, --history, --check-cluster, --setup: print the
+                            result as JSON
+  -g, --nagios            with --check-cluster: print one line with performance data, as a Nagios
+                            plugin: 0 OK, 1 warning, 2 critical, 3 unknown
   -u, --url URL           with --status, --history, --check-cluster: ask the daemon at
                             http[s]://HOST[:PORT]
-  -N, --dry-run           with --setup: only show the commands
+  -N, --dry-run           with --setup: only show the steps
+  -K, --keep FILE         with --setup: do not change this file, but print the lines that it needs.
+                            A path, or a name such as pg_hba.conf. May be repeated
   -R, --remove            with --setup: undo it
   -o, --outage TIME       with --setup: for how long nobody can write, about, if the host of the
-                            primary is lost: 13s or longer. Sets repmgr's times. The shorter, the
+                            primary is lost: 8s or longer. Sets repmgr's times. The shorter, the
                             sooner a primary that only restarts is replaced
   -w, --watch             with --status: repeat it every 2 s
 
@@ -90,8 +97,17 @@ namespace {
 
 using Mode = Options::Mode;
 
-// What an option sets: the mode, a flag, or a text to its value.
-using Setting = std::variant<Mode, bool Options::*, std::string Options::*>;
+// What an option sets: the mode, a flag, a text to its value, or a list to all its values.
+using Setting = std::variant<Mode, bool Options::*, std::string Options::*,
+                             std::vector<std::string> Options::*>;
+
+// A name that matches nothing would let --setup change the file that was meant.
+void check_kept_file(const std::string& value) {
+  const std::vector<std::string> names = {"repmgr.conf", "primgr.conf", "pg_hba.conf",
+                                          "postgresql.conf", "postgresql.auto.conf"};
+  if (value.starts_with('/') || std::ranges::count(names, value) > 0) return;
+  throw Input_Error("\"" + value + "\" is neither an absolute path nor one of " + joined(names));
+}
 
 struct Option {
   char letter;
@@ -135,6 +151,8 @@ constexpr Option option_table[] = {
     {'R', "remove", &Options::remove, nullptr, 4},
     {'o', "outage", &Options::outage,
      [](const std::string& value) { parse_duration(value, shortest_outage, longest_outage); }, 5},
+    {'K', "keep", &Options::keep, check_kept_file, 6},
+    {'g', "nagios", &Options::nagios, nullptr, 6},
     {'V', "version", Mode::version},
     {'h', "help", Mode::help}};
 
@@ -156,7 +174,13 @@ void apply(Options& options, int letter, char** argv) {
   const std::string found = argv[optind - 1];
   if (letter == ':') throw Input_Error(found + " needs a value");
   const auto* option = std::ranges::find(option_table, letter, &Option::letter);
-  if (option == std::end(option_table)) throw Input_Error("unknown option " + found);
+  if (option == std::end(option_table)) {
+    // Within a group such as -zs, getopt(3) has not moved on to the next argument yet.
+    const bool is_letter =
+        optopt != 0 && std::ranges::count(option_table, optopt, &Option::letter) == 0;
+    throw Input_Error("unknown option " +
+                      (is_letter ? std::string{'-', static_cast<char>(optopt)} : found));
+  }
   if (const auto* mode = std::get_if<Mode>(&option->sets)) {
     if (options.mode != Mode::daemon && options.mode != *mode) {
       throw Input_Error(mode_name(std::min(options.mode, *mode)) + " and " +
@@ -167,15 +191,25 @@ void apply(Options& options, int letter, char** argv) {
     options.*(*flag) = true;
   } else {
     with_context(std::string("--") + option->name + ": ", [&] { option->check(optarg); });
-    options.*std::get<std::string Options::*>(option->sets) = optarg;
+    if (const auto* text = std::get_if<std::string Options::*>(&option->sets)) {
+      options.*(*text) = optarg;
+    } else {
+      (options.*std::get<std::vector<std::string> Options::*>(option->sets)).emplace_back(optarg);
+    }
   }
 }
 
 // Throws Input_Error if options that are each valid contradict each other.
 void check_combinations(const Options& options) {
-  if (options.json && !options.is({Mode::once, Mode::status, Mode::history})) {
-    throw Input_Error("--json goes with --once, --status or --history");
+  if (options.json &&
+      !options.is({Mode::once, Mode::status, Mode::history, Mode::check_cluster, Mode::setup})) {
+    throw Input_Error("--json goes with --once, --status, --history, --check-cluster or --setup");
   }
+  if (options.nagios && (!options.is({Mode::check_cluster}) || options.json)) {
+    throw Input_Error("--nagios goes with --check-cluster, and not with --json");
+  }
+  if (!options.keep.empty() && !options.is({Mode::setup}))
+    throw Input_Error("--keep goes with --setup");
   if ((options.dry_run || options.remove) && !options.is({Mode::setup})) {
     throw Input_Error("--dry-run and --remove go with --setup");
   }

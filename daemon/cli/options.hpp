@@ -40,6 +40,8 @@ struct Options {
   std::string reason;               // of --drain; empty: none
   bool watch = false;
   bool json = false;
+  bool nagios = false;                   // with --check-cluster
+  std::vector<std::string> keep;         // with --setup: the files that it must not change
   bool dry_run = false, remove = false;  // with --setup
   std::string outage;                    // with --setup; empty: leaves repmgr's times as they are
 

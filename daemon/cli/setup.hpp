@@ -1,15 +1,13 @@
-// What `primgr --setup` finds out before its script runs.
+// `primgr --setup`: plans what is missing on this host, shows the plan, and applies it.
 
 #pragma once
 
-#include <string>
-
-#include "node/database/conninfo.hpp"
+#include "daemon/cli/options.hpp"
 
 namespace primgr {
 
-// What `sed -E` has to do to the repmgr.conf that has `conninfo`, so that it has the wanted values,
-// too. It shows no password. Empty: it has them. `replace`: also those that have other values.
-std::string conninfo_edit(const std::string& conninfo, const Conninfo_Values& wanted, bool replace);
+// Returns the exit status. Throws Input_Error if the configuration is wrong, and std::runtime_error
+// for other failures. With --json, it has then printed an object with the error.
+int run_setup(const Options& options);
 
 }  // namespace primgr

@@ -14,16 +14,6 @@ namespace primgr {
 
 namespace {
 
-// The folder of a shipped unit: primgr.service or primgr@NAME.service. Empty for another
-// configuration file.
-std::string folder_of_unit(const std::string& config_file) {
-  constexpr const char* folder = "/var/lib/primgr";
-  if (config_file.empty() || config_file == "/etc/primgr.conf") return folder;
-  const std::filesystem::path path(config_file);
-  if (path.parent_path() != "/etc/primgr" || path.extension() != ".conf") return {};
-  return std::string(folder) + "/" + path.stem().string();
-}
-
 // Whether a daemon has used the folder. The answer at the address is not trusted: it may name any
 // folder.
 bool has_a_daemon(const std::string& folder) {
@@ -39,6 +29,14 @@ bool is_in_use(const std::string& folder) {
 }
 
 }  // namespace
+
+std::string folder_of_unit(const std::string& config_file) {
+  constexpr const char* folder = "/var/lib/primgr";
+  if (config_file.empty() || config_file == "/etc/primgr.conf") return folder;
+  const std::filesystem::path path(config_file);
+  if (path.parent_path() != "/etc/primgr" || path.extension() != ".conf") return {};
+  return std::string(folder) + "/" + path.stem().string();
+}
 
 std::string find_note_folder(const Config& config, const Own_Daemon& daemon, std::string& why) {
   const std::string usual = folder_of_unit(config.file), &own = config.state_directory;

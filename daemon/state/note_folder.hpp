@@ -21,6 +21,10 @@ struct Own_Daemon {
   Reason why;             // why there is no answer
 };
 
+// The folder of a shipped unit: primgr.service or primgr@NAME.service. Empty for another
+// configuration file.
+std::string folder_of_unit(const std::string& config_file);
+
 // The folder of the daemon that uses this configuration. If no daemon answers, it is
 // state_directory. If that is not set, it is the folder of the shipped unit with this
 // configuration. Empty, with the reason in `why`, if the folder is not certain. Several daemons on

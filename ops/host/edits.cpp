@@ -72,23 +72,6 @@ std::optional<Span> find_value(std::string_view line, Syntax syntax, const std::
   return Span{at, end_of_value(line, at, syntax)};
 }
 
-std::string quote_value(Syntax syntax, const std::string& value) {
-  if (syntax != Syntax::repmgr && value.find_first_of("\r\n") != value.npos) {
-    throw std::runtime_error("a setting must not contain a line break");
-  }
-  if (syntax == Syntax::shell) return quote_word(value);
-  if (whole_number(value)) return value;
-  std::string text = "'";
-  for (const char c : value) {
-    if (c == '\n' || c == '\r') {
-      text += c == '\n' ? "\\n" : "\\r";
-    } else {
-      text.append(c == '\'' || (c == '\\' && syntax == Syntax::repmgr) ? 2 : 1, c);
-    }
-  }
-  return text + "'";
-}
-
 std::string appended(const std::string& text, const std::string& line) {
   return text + (text.empty() || text.ends_with('\n') ? "" : "\n") + line + "\n";
 }
@@ -125,6 +108,23 @@ std::optional<Span> find_query_value(const std::string& uri, const std::string& 
 }
 
 }  // namespace
+
+std::string quote_value(Syntax syntax, const std::string& value) {
+  if (syntax != Syntax::repmgr && value.find_first_of("\r\n") != value.npos) {
+    throw std::runtime_error("a setting must not contain a line break");
+  }
+  if (syntax == Syntax::shell) return quote_word(value);
+  if (whole_number(value)) return value;
+  std::string text = "'";
+  for (const char c : value) {
+    if (c == '\n' || c == '\r') {
+      text += c == '\n' ? "\\n" : "\\r";
+    } else {
+      text.append(c == '\'' || (c == '\\' && syntax == Syntax::repmgr) ? 2 : 1, c);
+    }
+  }
+  return text + "'";
+}
 
 std::string print_setting(Syntax syntax, const std::string& key, const std::string& value) {
   return key + (syntax == Syntax::shell ? "=" : " = ") + quote_value(syntax, value);

@@ -16,7 +16,10 @@ enum class Syntax {
   shell,   // the files in /etc/default
 };
 
-// The line that sets a key. Throws std::runtime_error if the syntax cannot express the value.
+// A value as the syntax writes it. Throws std::runtime_error if it cannot express the value.
+std::string quote_value(Syntax syntax, const std::string& value);
+
+// The line that sets a key.
 std::string print_setting(Syntax syntax, const std::string& key, const std::string& value);
 
 // The value, with its quotes, on the last line that sets the key. None: no line sets it.

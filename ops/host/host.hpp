@@ -82,6 +82,7 @@ struct Repmgr {
   bool is_readable_by_daemon = false;
   std::string database = {};  // the name of repmgr's database
   std::string program = {};   // only the server's owner may run it
+  std::string version = {};   // "5.4.1"
   bool is_in_path = false;
   std::string pgdg_program = {};  // that of PGDG's RPM for this version, if only root controls it
 };

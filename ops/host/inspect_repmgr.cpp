@@ -129,8 +129,7 @@ std::string find_administrators_unit(const Host& host) {
 bool is_for_this_cluster(const Host& host, const std::string& configured) {
   std::error_code error;
   if (std::filesystem::equivalent(configured, host.repmgr.conf_path, error)) return true;
-  if (!host.agent.instance.empty()) return false;
-  return configured.empty() || host.agent.other_units.empty();
+  return host.agent.instance.empty() && !std::filesystem::exists(configured, error);
 }
 
 }  // namespace
@@ -176,6 +175,8 @@ void inspect_repmgr_programs(Host& host) {
   repmgr.program = !repmgr.pgdg_program.empty() ? repmgr.pgdg_program
                    : repmgr.is_in_path          ? in_path
                                                 : host.postgres.bindir + "/repmgr";
+  const Program_Result version = run_program(host.postgres.owner, {repmgr.program, "--version"});
+  if (version.succeeded()) repmgr.version = split(one_line(version.output), ' ').back();
   host.repmgrd.program = find_program(pgdg_bindir(host) + "/repmgrd", true);
   if (host.repmgrd.program.empty()) host.repmgrd.program = find_program("repmgrd", true);
 }

@@ -96,8 +96,10 @@ Query hba_query(const Login& login, const std::string& role) {
 }
 
 Hba read_hba(const Rows& rows, const std::string& role) {
+  constexpr std::size_t columns = 13;
   Hba hba{.role = role};
   for (const Strings& row : rows) {
+    if (row.size() != columns) continue;  // the rows may come from another host
     hba.rules.push_back({.file = row.at(0),
                          .line = whole_number(row.at(1)).value_or(0),
                          .type = row.at(2),
@@ -121,6 +123,13 @@ const Hba_Rule* find_local_rule(const Hba& hba, const std::string& database) {
            rule.roles.contains(hba.role);
   });
   return found == hba.rules.end() ? nullptr : &*found;
+}
+
+bool refuses_role(const Hba& hba, const Hba_Rule* rule) {
+  if (!rule || rule->method == "reject") return true;
+  const bool needs_password =
+      rule->method == "scram-sha-256" || rule->method == "md5" || rule->method == "password";
+  return needs_password && !hba.role_has_password;
 }
 
 std::optional<bool> matches_address(const Hba_Rule& rule, const std::string& address) {

@@ -44,6 +44,9 @@ Hba read_hba(const Rows& rows, const std::string& role);
 // The rule that decides a login of Hba::role over the Unix socket. Null: no rule matches.
 const Hba_Rule* find_local_rule(const Hba& hba, const std::string& database);
 
+// Whether Hba::role certainly cannot log in by that rule, which may be null.
+bool refuses_role(const Hba& hba, const Hba_Rule* rule);
+
 // Whether a rule matches a client's IP address. None: that cannot be told from here, because the
 // rule names a host, or the networks of the server.
 std::optional<bool> matches_address(const Hba_Rule& rule, const std::string& address);

@@ -259,17 +259,6 @@ TEST_CASE("a first configuration file that sets no conninfo changes none") {
   CHECK(compare(started, started, read).on_restart.empty());
 }
 
-TEST_CASE("--setup configures the way to a server whose port others see as another one") {
-  if (geteuid() != 0 || emulated("--setup")) return skipped.push_back("--setup: needs root");
-  const Ran ran =
-      shell("tests/daemon/setup_host.sh " + shell_word(program_path()) +
-            " \"sed -i 's/host=n1/& port=15432/' /etc/repmgr.conf; setup >/dev/null;"
-            " setup | tail -n 1; primgr --check-config | grep -E '^(conninfo|node_name)'\"");
-  CHECK(ran.output ==
-        "Nothing is missing on n1.\n"
-        "conninfo = 'user=primgr dbname=repmgr host=/var/run/postgresql'\nnode_name = 'n1'");
-}
-
 TEST_CASE("a repmgr.conf that is found may be that of another cluster on the host") {
   const auto is_own = [](const std::string& its, const std::string& conninfo) {
     Repmgr_Conf conf;

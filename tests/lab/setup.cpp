@@ -157,7 +157,7 @@ TEST_CASE("--setup shows what it does, misses each right, and --remove leads bac
              " printf %s \"event_notification_command = 'other'\" >>/etc/repmgr.conf");
   const std::string odd = set_up("n2", "--dry-run");
   for (const char* part :
-       {"node_name = 'n2'", "By hand, now and whenever this host starts:",
+       {"node_name = 'n2'", "Start primgr now, and whenever this host starts.",
         "/etc/repmgr.conf has an event_notification_command. Let that run this"}) {
     CAPTURE(odd);
     CHECK(odd.find(part) != odd.npos);
@@ -209,6 +209,34 @@ TEST_CASE("--setup shows what it does, misses each right, and --remove leads bac
     CAPTURE(part);
     CHECK(again.find(part) != again.npos);
   }
+}
+
+TEST_CASE("--setup converges with the standbys first, and when it is killed at each step") {
+  if (!hosts_possible("an interrupted --setup")) return;
+  const Bare_Hosts bare("debian");
+  const Hosts& hosts = bare.hosts;
+  bare.set_up("n2");
+  // Each run is killed when it announces its second step, or its third if that one needs a reload.
+  hosts.must("n1", "root",
+             "mkfifo out; for run in $(seq 60); do ./primgr --setup >out & "
+             "grep -qm 1 \"^$((2 + run % 2))\\.\" out || break; kill -9 $!; wait; done; wait");
+  bare.set_up("n1");
+  CHECK(count(hosts.run("n1", "root", "cat /etc/repmgr.conf").output, "tcp_user_timeout") == 1);
+  CHECK(count(bare.set_up("n2"), "Restart repmgrd") == 1);
+  bare.set_up("n3");
+  for (const std::string& node : bare.lab.nodes()) {
+    CHECK(bare.set_up(node) == "Nothing is missing on " + node + ".");
+  }
+  CHECK(bare.lab.answers("n1", 200));
+
+  hosts.must("n2", "root", "sed -i 's/sudo systemctl/systemctl/' /etc/repmgr.conf");
+  hosts.must("n3", "postgres",
+             "sed -i '1i local all primgr reject' /etc/postgresql/*/*/pg_hba.conf");
+  const Ran checked = hosts.run("n2", "root", "primgr --check-cluster");
+  CAPTURE(checked.output);
+  CHECK(checked.status == 2);
+  CHECK(count(checked.output, "cannot run service_restart_command") == 1);
+  CHECK(count(checked.output, "pg_hba.conf:1 does not let primgr in") == 1);
 }
 
 TEST_CASE("every command of doc/setup.md works as it stands, in order, on hosts without primgr") {

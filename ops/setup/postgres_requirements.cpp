@@ -1,0 +1,141 @@
+// What a failover, and the return of the old primary, need of PostgreSQL.
+
+#include "base/text.hpp"
+#include "ops/host/shell_words.hpp"
+#include "ops/setup/requirements.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+// From PostgreSQL 17 on, the administrator can reserve the configuration for another tool.
+bool allows_alter_system(const Database_Facts& database) {
+  return database.setting("allow_alter_system") != "off";
+}
+
+void compare_hba_syntax(const Inputs& inputs, Plan& plan) {
+  for (const Hba_Rule& rule : inputs.database().hba.rules) {
+    if (rule.error.empty()) continue;
+    plan.add(Task{rule.place() +
+                  " is not valid, so PostgreSQL ignores changes of pg_hba.conf, and " +
+                  "would not start again: " + and_then(rule.error, "Correct the line.")});
+  }
+}
+
+// Before it rewinds a server that has crashed, pg_rewind runs `postgres --single` in its data
+// directory, which needs the server's real settings. Those include data_directory, so a server that
+// is started in a copy of the directory would be the original. Only a postmaster reads hba_file,
+// and it does so before recovery: a wrong one keeps it from starting.
+void compare_rewind_config(const Inputs& inputs, Plan& plan) {
+  const Postgres& postgres = inputs.host.postgres;
+  if (postgres.config_file.starts_with(postgres.data_directory + "/")) return;
+  const std::string path = postgres.data_directory + "/postgresql.conf";
+  const std::string include = "include " + quote_value(Syntax::repmgr, postgres.config_file) + "\n";
+  const File_State present = inputs.host.file(postgres.owner, path);
+  // Earlier versions wrote only the include. Any other file is the administrator's.
+  if (present.exists && present.text != include) return;
+  // A server that repmgr starts with a bare pg_ctl has come to depend on that file.
+  const std::string start = inputs.host.repmgr.conf.value("service_start_command");
+  if (present.exists && start.find("pg_ctl ") != start.npos) return;
+  plan.add(Action{
+      "Give pg_rewind the server's settings, without letting a copy start the original",
+      postgres.owner,
+      Write_File{path, "# Only for pg_rewind. No server can be started with this file.\n" +
+                           include + "hba_file = '/postgresql.conf-is-only-for-pg_rewind'\n"}});
+}
+
+void compare_wal_keep_size(const Inputs& inputs, Plan& plan) {
+  constexpr const char *name = "wal_keep_size", *value = "1GB";
+  const Postgres& postgres = inputs.host.postgres;
+  const Database_Facts& database = inputs.database();
+  const auto setting = database.settings.find(name);
+  const bool is_missing =
+      !inputs.is_witness() && setting != database.settings.end() && setting->second.is_default;
+  if (is_missing && allows_alter_system(database)) {
+    plan.add(Action{"Keep the WAL that a rewind, or a standby that follows, will need",
+                    postgres.owner,
+                    Alter_System{database.superuser, postgres.data_directory, name, value},
+                    {Follow_Up::reload_postgres}});
+  } else if (is_missing) {
+    plan.add(Task{.description =
+                      "Keep the WAL that a rewind will need. allow_alter_system is off, so "
+                      "set this yourself, and reload PostgreSQL.",
+                  .file = postgres.config_file,
+                  .lines = {print_setting(Syntax::repmgr, name, value)}});
+  }
+  plan.reload_postgres();
+}
+
+// The commands that restart the server. A restart of the primary could trigger a failover.
+std::vector<Typed_Command> restart_commands(const Inputs& inputs) {
+  const Host& host = inputs.host;
+  const auto repmgr = [&](const Strings& arguments) {
+    return Typed_Command{host.postgres.owner.name, quote_command(host.repmgr_command(arguments))};
+  };
+  const Typed_Command restart = repmgr({"node", "service", "--action=restart"});
+  const bool is_watched = host.row()->type == "primary" && inputs.database().preloads_repmgr() &&
+                          inputs.database().nodes.size() > 1;
+  if (!is_watched) return {restart};
+  return {repmgr({"service", "pause"}), restart, repmgr({"service", "unpause"})};
+}
+
+void compare_restart_settings(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  const Database_Facts& database = inputs.database();
+  Strings reasons;
+  Task task{.description = {}, .file = host.postgres.config_file};
+  const auto require = [&](const std::string& name, const Strings& values, const char* reason) {
+    reasons.emplace_back(reason);
+    task.lines.push_back(print_setting(Syntax::repmgr, name, joined(values, ",")));
+    Strings literals;
+    for (const std::string& value : values) literals.push_back(quote_literal(value));
+    if (!allows_alter_system(database)) return;
+    task.commands.push_back(
+        psql_command(host, "ALTER SYSTEM SET " + name + " = " + joined(literals)));
+  };
+  if (!inputs.is_witness() && database.setting("wal_log_hints") != "on" &&
+      database.setting("data_checksums") != "on") {
+    require("wal_log_hints", {"on"}, "pg_rewind needs wal_log_hints");
+  }
+  if (!database.preloads_repmgr()) {
+    Strings libraries;
+    for (std::string library :
+         split(database.setting("shared_preload_libraries") + ",repmgr", ',')) {
+      std::erase(library, '"');
+      if (!trimmed(library).empty()) libraries.emplace_back(trimmed(library));
+    }
+    require("shared_preload_libraries", libraries,
+            "repmgrd needs repmgr in shared_preload_libraries");
+  }
+  if (reasons.empty()) return;
+  task.description = joined(reasons, ", and ") +
+                     ". That takes a restart of PostgreSQL, so choose a time when clients can do "
+                     "without it for a few seconds. " +
+                     (allows_alter_system(database) ? "The commands set it with ALTER SYSTEM."
+                                                    : "Change the file first.");
+  for (const Typed_Command& command : restart_commands(inputs)) task.commands.push_back(command);
+  task.commands.push_back(setup_command(host));
+  plan.add(std::move(task));
+}
+
+}  // namespace
+
+Requirements postgres_requirements() {
+  return {
+      {"hba-syntax", "pg_hba.conf has no errors", "PostgreSQL would not start again",
+       Severity::problem, compare_hba_syntax},
+      {"rewind-config", "pg_rewind finds the server's settings",
+       "postgresql.conf in the data directory is missing, so pg_rewind fails after a crash, or it "
+       "lets "
+       "a copy of the directory start the original",
+       Severity::warning, compare_rewind_config},
+      {"wal-keep-size", "wal_keep_size is set",
+       "wal_keep_size is not set, so the WAL that a rewind needs is recycled at once",
+       Severity::warning, compare_wal_keep_size},
+      {"restart-settings", "PostgreSQL has the settings that pg_rewind and repmgrd need",
+       "repmgrd would not start, or the old primary could not be rewound", Severity::none,
+       compare_restart_settings},
+  };
+}
+
+}  // namespace primgr::ops

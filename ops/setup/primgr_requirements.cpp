@@ -1,0 +1,302 @@
+// What primgr itself needs on a node.
+
+#include "base/error.hpp"
+#include "base/text.hpp"
+#include "ops/host/shell_words.hpp"
+#include "ops/setup/primgr_unit.hpp"
+#include "ops/setup/requirements.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+constexpr const char* role_script =
+#include "primgr.sql.inc"
+    ;
+
+// Whether the role has all that deploy/primgr.sql gives it.
+constexpr const char* role_is_complete_sql = R"(
+SELECT has_database_privilege(oid, current_database(), 'CONNECT')
+  AND has_schema_privilege(oid, 'repmgr', 'USAGE')
+  AND has_table_privilege(oid, 'repmgr.nodes', 'SELECT')
+  AND pg_has_role(oid, 'pg_read_all_stats', 'USAGE')
+  AND has_function_privilege(oid, 'pg_ls_waldir()', 'EXECUTE')
+FROM pg_roles WHERE rolname = 'primgr')";
+
+void compare_system_user(const Inputs& inputs, Plan& plan) {
+  if (inputs.host.agent.has_system_user) return;
+  plan.add(
+      Action{"Create the system user primgr",
+             {},
+             Run_Program{{"useradd", "--system", "--user-group", "--no-create-home", "--home-dir",
+                          "/nonexistent", "--shell", "/usr/sbin/nologin", primgr_name}}});
+}
+
+void compare_program(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  const Agent& agent = host.agent;
+  if (!agent.is_packaged && !agent.is_installed) {
+    plan.add(Action{"Install this program",
+                    {},
+                    Install_Program{agent.program, agent.own_program},
+                    {Follow_Up::restart_primgr}});
+  }
+  // A copy from before the package would come first in the PATH, and repmgr.conf may name it.
+  if (agent.program != copied_program && host.file({}, copied_program).exists) {
+    plan.add(Action{"Replace the copied program with a link to that of the package",
+                    {},
+                    Make_Link{copied_program, agent.program}});
+  }
+}
+
+void check_names_for_systemd(const Host& host) {
+  const Agent& agent = host.agent;
+  if (agent.unit.name.empty() || !is_safe_path(agent.config_path)) {
+    throw Input_Error(
+        agent.config_path +
+        ": for systemd, use only letters, digits and the characters ._- in this path");
+  }
+  const bool sets_listen =
+      find_setting(host.file(agent.config_editor, agent.config_path).text.value_or(""),
+                   Syntax::primgr, "listen")
+          .has_value();
+  if (!agent.instance.empty() && !sets_listen &&
+      std::ranges::count(agent.other_units, primgr_name)) {
+    throw Input_Error(agent.config_path +
+                      ": primgr.service already has the default port: set listen to another one");
+  }
+  for (const char* hidden : {"/home/", "/root/", "/tmp/", "/var/tmp/"}) {
+    if (!host.has_systemd || !agent.config_path.starts_with(hidden)) continue;
+    throw Input_Error(agent.config_path + ": the service cannot see " + hidden +
+                      ": move the file to /etc/primgr/");
+  }
+}
+
+void compare_unit(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  const Agent& agent = host.agent;
+  check_names_for_systemd(host);
+  const Follow_Ups restart = {Follow_Up::reload_systemd, Follow_Up::restart_primgr};
+  const std::string path = unit_path(agent), drop_ins = drop_in_directory(agent);
+  const std::string present = host.file({}, path).text.value_or("");
+  if (!agent.is_packaged) {
+    plan.add(Action{
+        "Install the unit of this version", {}, Write_File{path, unit_text(agent)}, restart});
+  } else if (agent.program != copied_program &&
+             present.find(std::string("\nExecStart=") + copied_program) != present.npos) {
+    if (host.has_systemd) {
+      plan.add(Action{"Disable the unit from before the package",
+                      {},
+                      Control_Unit{{"disable"}, agent.unit.name}});
+    }
+    plan.add(Action{"Remove that unit, which hides the package's", {}, Remove_Path{path}, restart});
+  }
+  const bool is_configured =
+      agent.unit.command.find(" " + agent.config_path + " ") != std::string::npos;
+  if (!has_usual_config(agent) && !is_configured) {
+    plan.add(Action{"Let the service read " + agent.config_path,
+                    {},
+                    Write_File{drop_ins + "/config.conf", config_drop_in(agent)},
+                    restart});
+  }
+  if (host.postgres.socket.at("host").starts_with("/tmp") &&
+      !host.file({}, drop_ins + "/tmp.conf").exists) {
+    plan.add(Action{"Let the service see PostgreSQL's socket in /tmp",
+                    {},
+                    Write_File{drop_ins + "/tmp.conf", "[Service]\nPrivateTmp=no\n"},
+                    restart});
+  }
+  plan.reload_systemd();
+}
+
+void compare_database_role(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  const Database_Facts& database = inputs.database();
+  if (host.query({database.superuser, role_is_complete_sql}) == Rows{{"t"}}) return;
+  if (!database.in_recovery) {
+    plan.add(Action{"Create the database role primgr, and grant its privileges",
+                    host.postgres.owner, Run_Sql{{database.superuser, role_script}}});
+    return;
+  }
+  Task task{.description = "The database role primgr, or one of its privileges, is missing on " +
+                           host.name() + ". It comes from the primary: run primgr --setup there.",
+            .commands = {setup_command(host)}};
+  for (const Registered_Node& node : database.nodes) {
+    if (node.type == "primary" && node.active) task.nodes = {node.name};
+  }
+  plan.add(std::move(task));
+}
+
+// The database to which the daemon logs in as primgr over the Unix socket. None: its configuration
+// has another login.
+std::optional<std::string> peer_database(const Host& host) {
+  if (!host.agent.config.has_conninfo) return host.repmgr.database;
+  Conninfo_Values login = conninfo_values(host.agent.config.node.conninfo);
+  const bool is_primgr = login["user"].empty() || login["user"] == primgr_name;
+  if (!is_primgr || is_tcp_host(login["host"]) || login.contains("hostaddr")) return std::nullopt;
+  return login["dbname"].empty() ? primgr_name : login["dbname"];
+}
+
+// Whether the rules on disk let the daemon in. They may not be the ones in force yet.
+bool admits_daemon(const Inputs& inputs, const Hba_Rule* rule) {
+  if (refuses_role(inputs.database().hba, rule)) return false;
+  const bool needs_nothing =
+      rule->method == "trust" || (rule->method == "peer" && !rule->has_options);
+  return needs_nothing || inputs.probes.daemon_login.role == primgr_name;
+}
+
+void compare_peer_rule(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  const std::optional<std::string> database = peer_database(host);
+  const Hba_Rule* const rule =
+      database ? find_local_rule(inputs.database().hba, *database) : nullptr;
+  const std::string path = inputs.database().setting("hba_file");
+  const bool is_unknown = rule && rule->method != "reject" && !rule->for_all_roles &&
+                          !inputs.probes.daemon_login.was_tried && host.agent.has_system_user;
+  if (!database || is_unknown || admits_daemon(inputs, rule)) {
+    // Nothing to add; the row database-login tries the login itself.
+  } else if (rule && (!rule->for_all_roles || rule->method == "reject")) {
+    plan.add(Task{
+        .description = rule->place() + " decides how the role primgr logs in (" + rule->method +
+                       "), and primgr overrides no such rule. Give primgr a conninfo that "
+                       "satisfies the rule, or add this line above it and reload PostgreSQL.",
+        .file = path,
+        .lines = {print_peer_rule(*database, primgr_name)}});
+  } else {
+    plan.add(Action{"Let the role primgr log in by peer authentication, as the first rule",
+                    host.postgres.hba_editor,
+                    Add_Peer_Rule{path, *database, primgr_name},
+                    {Follow_Up::reload_postgres}});
+  }
+  plan.reload_postgres();
+}
+
+// The daemon cannot read the data directory, and perhaps not repmgr.conf.
+void compare_configuration(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  const Agent& agent = host.agent;
+  const Config& config = agent.config;
+  const Repmgr& repmgr = host.repmgr;
+  Set_Keys set{agent.config_path, Syntax::primgr, {}};
+  const bool needs_name = config.node.node_name.empty() && !repmgr.is_readable_by_daemon;
+  if (needs_name) set.settings.emplace_back("node_name", host.name());
+
+  const bool reads_repmgr_conf = config.node.node_name.empty() && !needs_name;
+  const std::string found =
+      reads_repmgr_conf ? local_conninfo(repmgr.conf.conninfo) : Node_Settings().conninfo;
+  const std::string actual = local_conninfo(repmgr.conf.conninfo, host.postgres.socket);
+  const bool needs_conninfo =
+      !config.has_conninfo && conninfo_values(actual) != conninfo_values(found);
+  if (needs_conninfo) set.settings.emplace_back("conninfo", actual);
+
+  // With another port in conninfo, primgr takes a repmgr.conf that it finds for another cluster's.
+  if (config.repmgr_conf.empty() && (needs_conninfo || !agent.instance.empty())) {
+    set.settings.emplace_back("repmgr_conf", repmgr.conf_path);
+  }
+  const std::string text = host.file(agent.config_editor, agent.config_path).text.value_or("");
+  if (!agent.instance.empty() && config.listen.port != config.peers.port &&
+      !find_setting(text, Syntax::primgr, "peer_port")) {
+    set.settings.emplace_back("peer_port", std::to_string(config.listen.port));
+  }
+  if (set.settings.empty()) return;
+  plan.add(Action{"Tell primgr which node and server are its own",
+                  agent.config_editor,
+                  set,
+                  {Follow_Up::restart_primgr}});
+}
+
+void compare_service(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  const Agent& agent = host.agent;
+  const Unit& unit = agent.unit;
+  if (!host.has_systemd) {
+    const std::string start = quote_command(host.primgr_command({}, agent.program));
+    plan.add(
+        Task{.description = "There is no systemd. Start primgr now, and whenever this host starts.",
+             .commands = {{"root", "setsid runuser -u primgr -- " + start + " &"}}});
+    return;
+  }
+  const bool will_exist = unit.exists || has_action(plan, "unit") || agent.is_packaged;
+  if (!will_exist && !host.file({}, unit_path(agent)).exists) return;  // its file is kept
+  if (!unit.active) {
+    plan.add(Action{"Start primgr, now and at each boot",
+                    {},
+                    Control_Unit{{"enable", "--now"}, unit.name},
+                    {},
+                    Follow_Up::restart_primgr});
+    return;
+  }
+  const bool is_replaced = agent.is_packaged && has_action(plan, "unit");
+  if (!unit.enabled || is_replaced) {
+    plan.add(Action{"Start primgr at each boot", {}, Control_Unit{{"enable"}, unit.name}});
+  }
+  if (plan.is_due(Follow_Up::restart_primgr) || agent.runs_old_program) {
+    plan.add(Action{
+        "Restart primgr", {}, Control_Unit{{"restart"}, unit.name}, {}, Follow_Up::restart_primgr});
+  }
+}
+
+void compare_database_login(const Inputs& inputs, Plan& plan) {
+  // The login was tried before the changes that are planned.
+  if (!plan.actions().empty() || !plan.tasks().empty()) return;
+  const Daemon_Login& login = inputs.probes.daemon_login;
+  const std::optional<std::string> database = peer_database(inputs.host);
+  const std::vector<Typed_Command> commands = {setup_command(inputs.host)};
+  if (!login.was_tried) {
+    plan.add(Unchecked{login.error});
+  } else if (login.role.empty()) {
+    plan.add(
+        Task{.description = "primgr cannot log in anew, so this node will be Down after the next "
+                            "restart of PostgreSQL or primgr: " +
+                            and_then(login.error, "Check pg_hba.conf."),
+             .commands = commands});
+  } else if (login.role == primgr_name && database &&
+             !admits_daemon(inputs, find_local_rule(inputs.database().hba, *database))) {
+    plan.add(Task{.description = inputs.database().setting("hba_file") +
+                                 " no longer lets primgr in, so this node will be Down after the "
+                                 "next restart of PostgreSQL.",
+                  .commands = commands});
+  }
+}
+
+void compare_event_command(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  const std::string present = host.repmgr.conf.value("event_notification_command");
+  const std::string look = look_command(host, host.agent.program);
+  if (present.empty()) {
+    plan.set_repmgr_keys("Let repmgr tell primgr of each event",
+                         {{"event_notification_command", look}});
+  } else if (present.find("--look", present.find(primgr_name)) == present.npos) {
+    plan.note(host.repmgr.conf_path +
+              " has an event_notification_command. Let that run this, too: " + look);
+  }
+}
+
+}  // namespace
+
+Requirements primgr_requirements() {
+  return {
+      {"system-user", "the system user primgr exists",
+       "the daemon would need another user's privileges", Severity::none, compare_system_user},
+      {"program", "this version of primgr is installed", "the service would run another one",
+       Severity::none, compare_program},
+      {"unit", "systemd has a unit for this cluster's primgr", "nothing would start the daemon",
+       Severity::none, compare_unit},
+      {"database-role", "the database role primgr has the privileges that it needs",
+       "the database role primgr is missing, or its privileges differ from those of this version",
+       Severity::warning, compare_database_role},
+      {"peer-rule", "pg_hba.conf lets the role primgr in",
+       "pg_hba.conf does not let the role primgr in", Severity::warning, compare_peer_rule},
+      {"configuration", "primgr's configuration leads to this node and its server",
+       "the daemon would not find them", Severity::none, compare_configuration},
+      {"service", "primgr runs, and starts at boot", "nothing would answer the health checks",
+       Severity::none, compare_service},
+      {"database-login", "primgr can log in to PostgreSQL anew",
+       "the node would be Down after the next restart", Severity::problem, compare_database_login},
+      {"event-command", "repmgr tells primgr of each event",
+       "primgr would notice a promotion up to refresh_interval later", Severity::none,
+       compare_event_command},
+  };
+}
+
+}  // namespace primgr::ops

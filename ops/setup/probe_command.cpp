@@ -1,0 +1,110 @@
+// Whether the server's owner can run a command of repmgr.conf, found out without running it.
+
+#include <algorithm>
+#include <filesystem>
+#include <set>
+
+#include "base/text.hpp"
+#include "ops/host/shell_words.hpp"
+#include "ops/setup/probes.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+using Verdict = Command_Probe::Verdict;
+
+struct Judgement {
+  Verdict verdict = Verdict::runs;
+  std::string reason = {};
+};
+
+bool has_word(const Strings& words, const std::string& word) {
+  return std::ranges::count(words, word) > 0;
+}
+
+// The path of the program that the owner would run; empty: there is none that it may run.
+std::string find_owners_program(const Host& host, const std::string& name) {
+  const auto path = host.repmgrd.environment.find("PATH");
+  const std::string directories =
+      path == host.repmgrd.environment.end() ? search_path() : path->second;
+  return call_as(host.postgres.owner,
+                 [&] { return Strings{find_program(name, false, directories)}; })
+      .at(0);
+}
+
+// With --list, sudo only says whether the command is allowed.
+Judgement judge_sudo(const Host& host, const std::string& sudo, const Strings& words) {
+  Strings arguments = {sudo, "-n", "-l"};
+  std::copy_if(words.begin() + 1, words.end(), std::back_inserter(arguments),
+               [](const std::string& word) { return word != "-n" && word != "--non-interactive"; });
+  if (run_program(host.postgres.owner, arguments).succeeded()) return {};
+  return {Verdict::fails, "sudo does not allow it without a password"};
+}
+
+// polkit may let the owner control a unit without sudo. Starting a unit that is already active
+// tries that and does nothing; the job mode keeps it from cancelling a stop.
+Judgement judge_systemctl(const Host& host, const std::string& systemctl, const Strings& words) {
+  const Unit& unit = host.postgres.unit;
+  const bool is_for_server = has_word(words, unit.name) || has_word(words, unit.name + ".service");
+  const Judgement refused{Verdict::fails, "systemctl needs root, so put sudo before it"};
+  if (has_word(words, "--user")) return {};
+  if (find_program("pkcheck", false).empty()) return refused;
+  if (!is_for_server || !inspect_unit(unit.name).active) {
+    return {Verdict::unknown, "without sudo, it works only if polkit allows it"};
+  }
+  const Strings start = {systemctl, "--no-ask-password", "--job-mode=fail", "start", unit.name};
+  return run_program(host.postgres.owner, start).succeeded() ? Judgement() : refused;
+}
+
+Judgement judge_repmgr(const Host& host, const Strings& words) {
+  constexpr std::string_view long_option = "--config-file=";
+  for (std::size_t i = 1; i < words.size(); ++i) {
+    std::string path;
+    if (words[i - 1] == "-f" || words[i - 1] == "--config-file") path = words[i];
+    if (words[i].starts_with(long_option)) path = words[i].substr(long_option.size());
+    if (!path.starts_with('/') || host.file(host.postgres.owner, path).text) continue;
+    return {Verdict::fails, "it names " + path + ", which is missing or not readable"};
+  }
+  return {};
+}
+
+Judgement judge_simple_command(const Host& host, Strings words) {
+  static const std::set<std::string> harmless = {":",   "cd",   "exit", "export",
+                                                 "set", "true", "umask"};
+  static const std::set<std::string> compound = {"!",   ".",  "case",   "eval",  "exec",
+                                                 "for", "if", "source", "until", "while"};
+  const auto is_assignment = [](const std::string& word) { return word.find('=') != word.npos; };
+  words.erase(words.begin(), std::ranges::find_if_not(words, is_assignment));
+  if (words.empty() || harmless.contains(words[0])) return {};
+  const bool is_relative = words[0].find('/') != words[0].npos && !words[0].starts_with('/');
+  if (compound.contains(words[0]) || is_relative) {
+    return {Verdict::unknown, "only a shell can tell what it runs"};
+  }
+  const std::string program = find_owners_program(host, words[0]);
+  if (program.empty()) return {Verdict::fails, words[0] + " is missing or not executable"};
+  const std::string name = std::filesystem::path(program).filename();
+  if (name == "sudo") return judge_sudo(host, program, words);
+  if (name == "systemctl") return judge_systemctl(host, program, words);
+  if (name == "repmgr") return judge_repmgr(host, words);
+  if (name == "service") return {Verdict::fails, "service needs root, so put sudo before it"};
+  if (name == "pg_ctlcluster" && has_word(words, "restart") && host.postgres.unit.active &&
+      !has_word(words, "--skip-systemctl-redirect")) {
+    return {Verdict::fails, "pg_ctlcluster needs sudo to restart a server that systemd started"};
+  }
+  return {};
+}
+
+}  // namespace
+
+Command_Probe probe_command(const Host& host, const std::string& key, const std::string& command) {
+  const auto commands = split_commands(command);
+  if (!commands) return {key, Verdict::unknown, "only a shell can tell what it runs"};
+  for (const Strings& words : *commands) {
+    const Judgement judgement = judge_simple_command(host, words);
+    if (judgement.verdict != Verdict::runs) return {key, judgement.verdict, judgement.reason};
+  }
+  return {key};
+}
+
+}  // namespace primgr::ops

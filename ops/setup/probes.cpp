@@ -1,0 +1,142 @@
+#include "ops/setup/probes.hpp"
+
+#include <unistd.h>
+
+#include <algorithm>
+
+#include "base/text.hpp"
+#include "ops/host/apply.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+// repmgrd reads the row of its upstream node when it starts, and when it gets another upstream.
+// The primary stamps all events with its own clock.
+constexpr const char* registrations_sql = R"(
+SELECT node.node_id, node.conninfo,
+  CASE WHEN registered > coalesce(changed, '-infinity')
+    THEN (extract(epoch FROM now() - registered) * 1000)::bigint END,
+  started < registered
+FROM repmgr.nodes AS node, LATERAL (
+  SELECT
+    max(event_timestamp) FILTER (WHERE node_id = node.upstream_node_id
+      AND event IN ('primary_register', 'standby_register')) AS registered,
+    max(event_timestamp) FILTER (WHERE node_id = node.node_id AND event = 'repmgrd_start')
+      AS started,
+    max(event_timestamp) FILTER (WHERE node_id = node.upstream_node_id AND event = 'standby_promote'
+      OR node_id = node.node_id AND event IN
+        ('repmgrd_shutdown', 'repmgrd_failover_follow', 'standby_follow', 'node_rejoin')) AS changed
+  FROM repmgr.events WHERE successful) AS latest
+WHERE NOT pg_is_in_recovery())";
+
+Daemon_Login probe_daemon_login(const Host& host) {
+  const std::optional<User>& user = host.agent.daemon_user;
+  if (!user) return {.error = "the user that runs primgr is not known"};
+  if (geteuid() != 0 && geteuid() != user->uid) {
+    return {.error = "only root can try the login of the user " + user->name};
+  }
+  const auto read_logins = [&] {
+    const Config config = load_config(host.agent.config.file);
+    Strings found = {config.node.conninfo};
+    found.insert(found.end(), config.node.other_users.begin(), config.node.other_users.end());
+    return found;
+  };
+  const Call_Result configured = call_all({{*user, read_logins}}).front();
+  Daemon_Login result{.was_tried = true, .error = configured.error};
+  for (std::size_t i = 0; i < configured.values.size(); ++i) {
+    Login login{*user, conninfo_values(configured.values.front())};
+    if (i > 0) login.conninfo["user"] = configured.values[i];
+    const Query_Result answer = run_queries({{login, "SELECT session_user"}}).front();
+    if (!answer.rows.empty()) return {.was_tried = true, .role = answer.rows.front().at(0)};
+    if (i == 0) result.error = answer.error;
+  }
+  return result;
+}
+
+Login repmgr_login(const Host& host, const Registered_Node& node) {
+  Login login{host.postgres.owner, conninfo_values(node.conninfo), host.repmgrd.environment};
+  login.conninfo["connect_timeout"] = "3";
+  return login;
+}
+
+// As in `repmgr standby follow`, which does not use the password in conninfo for this login.
+Login replication_login(const Host& host, const Registered_Node& node) {
+  Login login = repmgr_login(host, node);
+  login.conninfo.erase("password");
+  login.conninfo["user"] = node.replication_user;
+  login.conninfo["dbname"] = "replication";
+  login.conninfo["replication"] = "1";
+  return login;
+}
+
+void read_registrations(const Query_Result& result, Probes& probes) {
+  for (const Strings& row : result.rows) {
+    Registration& registration = probes.registrations[whole_number(row.at(0)).value_or(0)];
+    registration.conninfo = row.at(1);
+    // Limited, so that a wrong clock cannot make the duration overflow.
+    constexpr long long ten_years = 10LL * 365 * 24 * 3600 * 1000;
+    if (const auto milliseconds = whole_number<long long>(row.at(2))) {
+      registration.upstream_registered =
+          std::chrono::milliseconds(std::clamp(*milliseconds, 0LL, ten_years));
+    }
+    registration.repmgrd_started_before = row.at(3) == "t";
+  }
+  if (!result.rows.empty()) return;
+  probes.primary_error = result.error.empty()
+                             ? "the node that repmgr.nodes lists as the primary is a standby"
+                             : without_passwords(result.error);
+}
+
+void probe_nodes(const Host& host, Probes& probes) {
+  const Database_Facts& database = *host.postgres.database;
+  const Registered_Node* const self = host.row();
+  const bool replicates = self && self->type != "witness";
+  // The queries run in parallel, and each has a function that takes its result.
+  std::vector<Query> queries;
+  std::vector<std::function<void(const Query_Result&)>> takers;
+  const auto ask = [&](Query query, std::function<void(const Query_Result&)> take) {
+    queries.push_back(std::move(query));
+    takers.push_back(std::move(take));
+  };
+  probes.primary_error = "repmgr.nodes lists no active primary";
+  probes.nodes.reserve(database.nodes.size());  // the takers keep references
+  for (const Registered_Node& node : database.nodes) {
+    if (!node.active) continue;
+    if (node.type == "primary") {
+      ask({&node == self ? database.superuser : repmgr_login(host, node), registrations_sql},
+          [&](const Query_Result& result) { read_registrations(result, probes); });
+    }
+    if (&node == self) continue;
+    Node_Probe& probe = probes.nodes.emplace_back(Node_Probe{node});
+    ask(hba_query(repmgr_login(host, node), primgr_name), [&probe](const Query_Result& result) {
+      if (!result.logged_in) probe.login_error = without_passwords(result.error);
+      if (result.error.empty()) probe.hba = read_hba(result.rows, primgr_name);
+    });
+    if (!replicates || node.type == "witness") continue;
+    ask({replication_login(host, node)}, [&probe](const Query_Result& result) {
+      probe.replication_error = without_passwords(result.error);
+    });
+  }
+  const std::vector<Query_Result> results = run_queries(queries);
+  for (std::size_t i = 0; i < results.size(); ++i) takers[i](results[i]);
+}
+
+}  // namespace
+
+Probes probe_host(const Host& host) {
+  Probes probes{probe_daemon_login(host)};
+  probe_nodes(host, probes);
+  Strings keys = {"service_start_command", "service_stop_command", "service_restart_command",
+                  "service_reload_command", "service_promote_command"};
+  if (host.repmgr.conf.value("failover") == "automatic") {
+    keys.insert(keys.begin(), {"promote_command", "follow_command"});
+  }
+  for (const std::string& key : keys) {
+    const std::string command = host.repmgr.conf.value(key);
+    if (!command.empty()) probes.commands.push_back(probe_command(host, key, command));
+  }
+  return probes;
+}
+
+}  // namespace primgr::ops

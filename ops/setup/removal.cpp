@@ -1,0 +1,110 @@
+// --setup --remove: takes primgr off this host. What repmgr needs stays.
+
+#include "ops/host/shell_words.hpp"
+#include "ops/setup/primgr_unit.hpp"
+#include "ops/setup/repmgrd_service.hpp"
+#include "ops/setup/requirements.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+void remove_event_command(const Host& host, Plan& plan) {
+  const std::string key = "event_notification_command", command = host.repmgr.conf.value(key);
+  if (command == look_command(host, host.agent.program) ||
+      command == look_command(host, copied_program)) {
+    plan.add(Action{"Remove the setting with which repmgr tells primgr of events",
+                    host.repmgr.editor,
+                    Remove_Key{host.repmgr.conf.files.at(key), Syntax::repmgr, key},
+                    {Follow_Up::restart_repmgrd}});
+  } else if (command.find("--look", command.find(primgr_name)) != command.npos) {
+    plan.add(Task{"The " + key + " in " + host.repmgr.conf_path +
+                  " runs primgr --look: take that out."});
+  }
+}
+
+// The files that the clusters of a host share are removed with the last of them.
+void remove_service(const Host& host, Plan& plan) {
+  const Agent& agent = host.agent;
+  const bool is_last = agent.other_units.empty(), is_instance = !agent.instance.empty();
+  const auto remove = [&](const std::string& what, const std::string& path, Follow_Ups needs = {}) {
+    plan.add(Action{"Remove " + what, {}, Remove_Path{path}, std::move(needs)});
+  };
+  // Purging the package stops its primgr.service.
+  const bool is_left_to_package = agent.is_packaged && is_last && !is_instance;
+  if (!is_left_to_package && (agent.unit.active || agent.unit.enabled)) {
+    plan.add(Action{"Stop primgr for good",
+                    {},
+                    Control_Unit{{"disable", "--now"}, agent.unit.name},
+                    {},
+                    Follow_Up::restart_primgr});
+  }
+  if (!is_left_to_package) {
+    remove("the unit's drop-ins", drop_in_directory(agent), {Follow_Up::reload_systemd});
+    for (const std::string directory : {"/run/primgr", "/var/lib/primgr"}) {
+      if (is_last && !agent.is_packaged) {
+        remove("primgr's state", directory);
+      } else if (is_instance) {
+        remove("this cluster's state", directory + "/" + agent.instance);
+      }
+    }
+  }
+  if (is_last && !agent.is_packaged) {
+    remove("the unit", "/etc/systemd/system/primgr.service", {Follow_Up::reload_systemd});
+    remove("the unit for several clusters", "/etc/systemd/system/primgr@.service",
+           {Follow_Up::reload_systemd});
+    remove("the program", copied_program);
+  } else if (is_last) {
+    if (!host.file({}, copied_program).link.empty())
+      remove("the link to the program", copied_program);
+    plan.add(
+        Task{.description = "Remove the package.",
+             .commands = {{"root", host.has_dpkg ? "apt-get purge primgr" : "dnf remove primgr"}}});
+  }
+  plan.reload_systemd();
+}
+
+void note_what_stays(const Host& host, Plan& plan) {
+  const Agent& agent = host.agent;
+  const bool is_last = agent.other_units.empty();
+  if (!agent.is_packaged || !agent.instance.empty()) {
+    const std::string remove = quote_command({"rm", "-f", agent.config_path});
+    plan.add(Task{.description = "If primgr will not come back, remove what is left of it.",
+                  .commands = {{"root", remove + (is_last && !agent.is_packaged ? "; userdel primgr"
+                                                                                : "")}}});
+  }
+  if (!host.postgres.database->in_recovery) {
+    plan.add(Task{.description = "When primgr runs on no other node, drop its database role.",
+                  .commands = {psql_command(host, "DROP OWNED BY primgr; DROP ROLE primgr")}});
+  }
+  plan.note(
+      "What --setup did for repmgr stays: the settings in " + host.repmgr.conf_path +
+      " (with automatic failover), the service of repmgrd, the rule in /etc/sudoers.d/repmgr, "
+      "wal_keep_size, and the postgresql.conf for pg_rewind in the data directory.");
+  if (!is_last)
+    plan.note("The program, its units and its user stay, because other clusters use them.");
+}
+
+}  // namespace
+
+void plan_removal(const Host& host, Plan& plan) {
+  plan.begin("event-command");
+  remove_event_command(host, plan);
+  // repmgrd would run the program that is about to be removed.
+  if (plan.is_due(Follow_Up::restart_repmgrd) && host.repmgrd.pid) {
+    plan_repmgrd_restart(host, plan, host.repmgrd.unit.exists && !host.repmgrd.is_stray);
+  }
+  plan.begin("service");
+  remove_service(host, plan);
+  plan.begin("peer-rule");
+  plan.add(Action{"Remove primgr's rule from pg_hba.conf",
+                  host.postgres.hba_editor,
+                  Remove_Peer_Rule{host.postgres.database->setting("hba_file"),
+                                   host.repmgr.database, primgr_name},
+                  {Follow_Up::reload_postgres}});
+  plan.reload_postgres();
+  plan.begin("removal");
+  note_what_stays(host, plan);
+}
+
+}  // namespace primgr::ops

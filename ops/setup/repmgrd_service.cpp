@@ -1,0 +1,146 @@
+#include "ops/setup/repmgrd_service.hpp"
+
+#include <algorithm>
+#include <filesystem>
+
+#include "ops/host/shell_words.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+const std::string unit_directory = "/etc/systemd/system/";
+
+// The manual and --status call the service repmgrd, so PGDG's unit gets that name, too.
+bool plan_pgdg_unit(const Host& host, Plan& plan) {
+  const std::string& name = host.repmgrd.unit.name;
+  const std::string usual_conf =
+      "/etc/repmgr/" + std::to_string(host.postgres.version) + "/repmgr.conf";
+  const std::string drop_in = unit_directory + name + ".service.d/primgr.conf";
+  bool is_ready = true;
+  if (host.repmgr.conf_path != usual_conf && !host.file({}, drop_in).exists) {
+    is_ready = is_safe_path(host.repmgr.conf_path) &&
+               plan.add(Action{"Let repmgrd's service read " + host.repmgr.conf_path,
+                               {},
+                               Write_File{drop_in, "[Service]\nEnvironment=\"REPMGRDCONF=" +
+                                                       host.repmgr.conf_path + "\"\n"},
+                               {Follow_Up::reload_systemd, Follow_Up::restart_repmgrd}});
+  }
+  const std::string alias = unit_directory + "repmgrd.service";
+  const File_State present = host.file({}, alias);
+  const std::string previous = std::filesystem::path(present.link).stem();
+  const bool is_of_other_version = previous.starts_with("repmgr-") && previous != name;
+  if (!host.agent.instance.empty() || (present.exists && !is_of_other_version)) return is_ready;
+  if (is_of_other_version && present.text) {
+    plan.add(
+        Action{"Disable repmgrd of the previous version", {}, Control_Unit{{"disable"}, previous}});
+  }
+  plan.add(Action{"Give " + name + ".service the name repmgrd.service, too",
+                  {},
+                  Make_Link{alias, "/usr/lib/systemd/system/" + name + ".service"},
+                  {Follow_Up::reload_systemd}});
+  return is_ready;
+}
+
+bool plan_debian_defaults(const Host& host, Plan& plan) {
+  const std::string path = "/etc/default/repmgrd";
+  const std::string text = host.file({}, path).text.value_or("");
+  Set_Keys set{path, Syntax::shell, {}};
+  // A value that only a shell can work out is the administrator's.
+  const auto want = [&](const std::string& name, const std::string& value) {
+    if (shell_variable(text, name).value_or(value) != value) set.settings.emplace_back(name, value);
+  };
+  want("REPMGRD_ENABLED", "yes");
+  const std::string conf = shell_variable(text, "REPMGRD_CONF").value_or(host.repmgr.conf_path);
+  if (conf.empty() || !host.file(host.postgres.owner, conf).exists) {
+    want("REPMGRD_CONF", host.repmgr.conf_path);
+  }
+  if (host.postgres.owner.name != "postgres") want("REPMGRD_USER", host.postgres.owner.name);
+  // If repmgrd made itself a daemon, the init script would not know its process.
+  const std::string foreground = "--daemonize=false";
+  const std::string options = shell_variable(text, "REPMGRD_OPTS").value_or(foreground);
+  if (options.find(foreground) == options.npos) {
+    want("REPMGRD_OPTS", options + (options.empty() ? "" : " ") + foreground);
+  }
+  return set.settings.empty() ||
+         plan.add(Action{
+             "Switch Debian's service of repmgrd on", {}, set, {Follow_Up::restart_repmgrd}});
+}
+
+bool plan_new_unit(const Host& host, Plan& plan) {
+  const Repmgrd& repmgrd = host.repmgrd;
+  const std::string& user = host.postgres.owner.name;
+  if (repmgrd.unit.name.empty() || !is_safe_path(repmgrd.program) || !is_safe_user_name(user) ||
+      !is_safe_path(host.repmgr.conf_path)) {
+    return false;
+  }
+  const std::string& server = host.postgres.unit.name;
+  // repmgrd exits if its server does not answer yet.
+  const std::string text =
+      "[Unit]\nDescription=repmgrd for " + host.repmgr.conf_path + "\nAfter=network-online.target" +
+      (server.empty() ? "" : " " + server + ".service") +
+      "\nStartLimitIntervalSec=0\n\n[Service]\nUser=" + user + "\nExecStart=" + repmgrd.program +
+      " -f " + host.repmgr.conf_path +
+      " --daemonize=false --no-pid-file\nKillMode=process\nRestart=on-failure\n"
+      "RestartSec=5s\n\n[Install]\nWantedBy=multi-user.target\n";
+  return plan.add(Action{"Create a unit for this cluster's repmgrd",
+                         {},
+                         Write_File{unit_directory + repmgrd.unit.name + ".service", text},
+                         {Follow_Up::reload_systemd, Follow_Up::restart_repmgrd}});
+}
+
+}  // namespace
+
+bool plan_repmgrd_unit(const Host& host, Plan& plan, bool is_wanted) {
+  if (!host.has_systemd) return false;
+  switch (host.repmgrd.origin) {
+    case Repmgrd::Origin::pgdg:
+      return plan_pgdg_unit(host, plan);
+    case Repmgrd::Origin::debian:
+      return is_wanted ? plan_debian_defaults(host, plan) : !host.repmgrd.is_stray;
+    case Repmgrd::Origin::none:
+      return is_wanted && plan_new_unit(host, plan);
+    case Repmgrd::Origin::administrator:
+      break;
+  }
+  return true;
+}
+
+void plan_repmgrd_restart(const Host& host, Plan& plan, bool has_unit) {
+  const Repmgrd& repmgrd = host.repmgrd;
+  const User& owner = host.postgres.owner;
+  const auto restarts = [](const Action& action) {
+    return action.completes == Follow_Up::restart_repmgrd;
+  };
+  if (std::ranges::any_of(plan.actions(), restarts)) return;
+  if (!has_unit) {
+    const std::string pid = std::to_string(repmgrd.pid);
+    const std::string stop = "kill " + pid + " && tail -f /dev/null --pid=" + pid + "; ";
+    const std::string program =
+        repmgrd.program.empty() ? host.postgres.bindir + "/repmgrd" : repmgrd.program;
+    plan.add(Task{
+        .description = "No service runs repmgrd. Start it anew now, and whenever this host starts.",
+        .commands = {{owner.name,
+                      (repmgrd.pid ? stop : "") +
+                          quote_command({program, "-f", host.repmgr.conf_path, "--daemonize"})}}});
+    return;
+  }
+  if (repmgrd.is_stray) {
+    plan.add(Action{"End the repmgrd that its service does not know",
+                    owner,
+                    End_Process{repmgrd.pid},
+                    {Follow_Up::restart_repmgrd}});
+  }
+  plan.add(Action{repmgrd.pid ? "Restart repmgrd" : "Start repmgrd",
+                  {},
+                  Control_Unit{{"restart"}, repmgrd.unit.name},
+                  {},
+                  Follow_Up::restart_repmgrd});
+  plan.add(
+      Action{"Wait until repmgrd runs", owner,
+             Wait_For_Sql{{host.postgres.database->superuser, "SELECT repmgr.repmgrd_is_running()"},
+                          20s,
+                          "repmgrd does not start. Its log says why"}});
+}
+
+}  // namespace primgr::ops

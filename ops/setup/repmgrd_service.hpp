@@ -1,0 +1,16 @@
+// Plans the service of repmgrd, whichever package or administrator provides its unit.
+
+#pragma once
+
+#include "ops/host/plan.hpp"
+
+namespace primgr::ops {
+
+// Adds what makes the unit start repmgrd with this node's repmgr.conf. Returns whether there will
+// be such a unit. `is_wanted`: repmgrd is to run, so a unit is created or switched on for it.
+bool plan_repmgrd_unit(const Host& host, Plan& plan, bool is_wanted);
+
+// Adds a start or restart of repmgrd, unless the plan has one. Without a unit, that is a task.
+void plan_repmgrd_restart(const Host& host, Plan& plan, bool has_unit);
+
+}  // namespace primgr::ops

@@ -1,0 +1,65 @@
+#include "ops/setup/requirements.hpp"
+
+#include <algorithm>
+#include <stdexcept>
+
+#include "ops/host/shell_words.hpp"
+
+namespace primgr::ops {
+
+const std::string& Inputs::registered_conninfo(const Registered_Node& node) const {
+  const auto on_primary = probes.registrations.find(node.id);
+  return on_primary == probes.registrations.end() ? node.conninfo : on_primary->second.conninfo;
+}
+
+const Requirements& requirements() {
+  static const Requirements all = [] {
+    Requirements rows;
+    for (const Requirements& part : {primgr_requirements(), postgres_requirements(),
+                                     repmgr_requirements(), cluster_requirements()}) {
+      rows.insert(rows.end(), part.begin(), part.end());
+    }
+    return rows;
+  }();
+  return all;
+}
+
+void require_database(const Host& host) {
+  const Postgres& postgres = host.postgres;
+  if (postgres.database) return;
+  if (postgres.pid != 0) throw std::runtime_error(postgres.database_error);
+  if (postgres.has_standby_signal) {
+    throw std::runtime_error(postgres.database_error + ". It is a standby, so start it first");
+  }
+  throw std::runtime_error(postgres.database_error +
+                           ". If another node has become the primary, this server would accept "
+                           "writes beside it, and must rejoin instead. See primgr --status, or "
+                           "repmgr cluster show on another node");
+}
+
+Inputs gather_inputs(Host host) {
+  require_database(host);
+  if (!host.row()) {
+    throw std::runtime_error(host.name() + " (node_id " + std::to_string(host.repmgr.conf.node_id) +
+                             ") is not in repmgr.nodes: register it in repmgr first");
+  }
+  Probes probes = probe_host(host);
+  return {std::move(host), std::move(probes)};
+}
+
+void plan_setup(const Inputs& inputs, Plan& plan) {
+  for (const Requirement& requirement : requirements()) {
+    plan.begin(requirement.name);
+    requirement.compare(inputs, plan);
+  }
+}
+
+bool has_action(const Plan& plan, const std::string& requirement) {
+  return std::ranges::count(plan.actions(), requirement, &Action::requirement) > 0;
+}
+
+Typed_Command setup_command(const Host& host) {
+  return {"root", quote_command(host.primgr_command({"--setup"}))};
+}
+
+}  // namespace primgr::ops

@@ -1,0 +1,77 @@
+// What must hold on a node, as one table. --setup applies its rows, --check-cluster reports them,
+// and doc/setup.md lists them. A new requirement is one row, with its function, in one of the files
+// *_requirements.cpp.
+
+#pragma once
+
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "ops/host/plan.hpp"
+#include "ops/setup/probes.hpp"
+
+namespace primgr::ops {
+
+// All that a requirement may look at. The host has a database, and this node is registered in it.
+struct Inputs {
+  Host host = {};
+  Probes probes = {};
+  std::optional<Time> outage = {};  // of --outage
+  // What the daemons report, which only --check-cluster knows:
+  std::set<std::string> balancer_addresses = {};
+  std::set<std::string> socket_logins = {};  // the nodes that log in as primgr over the Unix socket
+
+  const Database_Facts& database() const { return *host.postgres.database; }
+  // The conninfo in a node's row on the primary; if that does not answer, in the local copy.
+  const std::string& registered_conninfo(const Registered_Node& node) const;
+  bool is_witness() const { return host.row()->type == "witness"; }
+};
+
+// How --check-cluster reports a requirement that does not hold.
+enum class Severity {
+  none,     // not at all: it is a matter of installation, or the daemons report it themselves
+  warning,  // without changing the exit status
+  problem,  // the next restart or failover would end in an outage
+};
+
+struct Requirement {
+  const char* name;  // for programs, and in the manual; it must not change
+  const char* what;  // what must hold, as a statement
+  const char* why;   // what happens if it does not
+  Severity severity;
+  // Adds nothing to the plan if the requirement holds. It does no I/O, except through Host::file
+  // and Host::query. Throws Input_Error if the configuration rules the set-up out.
+  void (*compare)(const Inputs& inputs, Plan& plan);
+};
+
+using Requirements = std::vector<Requirement>;
+
+// All rows, in the order in which they are applied: those of the four functions below.
+const Requirements& requirements();
+Requirements primgr_requirements();
+Requirements postgres_requirements();
+Requirements repmgr_requirements();
+Requirements cluster_requirements();
+
+// Inspects and probes this host. Throws std::runtime_error if the server does not answer or the
+// node is not registered, and what inspect_host() throws.
+Inputs gather_inputs(Host host);
+
+// Throws std::runtime_error, with advice, if the host has no database.
+void require_database(const Host& host);
+
+// Adds what is missing for all requirements.
+void plan_setup(const Inputs& inputs, Plan& plan);
+
+// Adds what takes primgr off this host, and notes what stays.
+void plan_removal(const Host& host, Plan& plan);
+
+// Whether the plan has an action for that requirement.
+bool has_action(const Plan& plan, const std::string& requirement);
+
+// The command that sets this cluster up, for the operator to type.
+Typed_Command setup_command(const Host& host);
+
+}  // namespace primgr::ops
