@@ -1,0 +1,19 @@
+# What to install, as a path on the control node: a .deb or .rpm file, or else the static program.
+primgr_package: ""
+primgr_binary: ""
+# Where that file is copied to on each node.
+primgr_staging_directory: /var/cache/primgr
+
+# The inventory's hosts.
+primgr_nodes: "{{ groups['postgresql'] }}"
+primgr_load_balancers: "{{ groups['haproxy'] | default([]) }}"
+
+# Further arguments of primgr --setup, such as ["--outage", "15s", "--keep", "pg_hba.conf"].
+primgr_setup_arguments: []
+
+# Where a load balancer gets its configuration, and the file that this replaces.
+primgr_url: "http://{{ hostvars[primgr_nodes[0]].ansible_host | default(primgr_nodes[0]) }}:5999"
+primgr_haproxy_file: /etc/haproxy/haproxy.cfg
+
+# Whether to run primgr --check-cluster on each node in the end. It takes 12 s.
+primgr_check: true

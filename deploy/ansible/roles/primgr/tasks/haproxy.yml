@@ -1,0 +1,27 @@
+# In check mode, primgr may not run yet.
+- name: Get haproxy.cfg from a node
+  ansible.builtin.uri:
+    url: "{{ primgr_url }}/haproxy.cfg"
+    return_content: true
+  register: primgr_haproxy
+  until: primgr_haproxy.status == 200 or ansible_check_mode
+  retries: 20
+  delay: 1
+  failed_when: primgr_haproxy.status != 200 and not ansible_check_mode
+  check_mode: false
+
+- name: Install haproxy.cfg
+  ansible.builtin.copy:
+    content: "{{ primgr_haproxy.content }}"
+    dest: "{{ primgr_haproxy_file }}"
+    mode: "0644"
+    backup: true
+    validate: haproxy -c -f %s
+  register: primgr_haproxy_copy
+  when: primgr_haproxy.status == 200
+
+- name: Start or reload HAProxy
+  ansible.builtin.systemd:
+    name: haproxy
+    state: "{{ 'reloaded' if primgr_haproxy_copy is changed else 'started' }}"
+    enabled: true

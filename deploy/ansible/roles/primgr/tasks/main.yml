@@ -1,0 +1,52 @@
+- name: Prepare the nodes
+  when: inventory_hostname in primgr_nodes
+  block:
+    - name: Require one source
+      ansible.builtin.assert:
+        that: (primgr_package | length > 0) != (primgr_binary | length > 0)
+        fail_msg: Set either primgr_package or primgr_binary.
+        quiet: true
+
+    - name: Copy the package or the program
+      ansible.builtin.copy:
+        src: "{{ primgr_package or primgr_binary }}"
+        dest: "{{ primgr_staging_directory }}/"
+        mode: "0755"
+      register: primgr_copy
+
+    # The status is 0 only on the primary. Where primgr is not installed yet, the order does not matter.
+    - name: Ask for the state of the node
+      ansible.builtin.shell: primgr --once
+      register: primgr_state
+      changed_when: false
+      failed_when: false
+      check_mode: false
+
+    - name: Decide the position of the node
+      ansible.builtin.set_fact:
+        primgr_staged: "{{ primgr_staging_directory }}/{{ (primgr_package or primgr_binary) | basename }}"
+        primgr_position: "{{ 1 if primgr_state.rc == 0 else 0 }}"
+
+- name: Install or upgrade one node at a time, the primary last
+  ansible.builtin.include_tasks: node.yml
+  loop: "{{ primgr_nodes | map('extract', hostvars) | sort(attribute='primgr_position') | map(attribute='inventory_hostname') | list }}"
+  loop_control:
+    loop_var: primgr_node
+
+# If the primary was registered anew after a standby, that standby's repmgrd has to be restarted.
+- name: Finish the set-up
+  ansible.builtin.include_tasks: setup.yml
+  when: inventory_hostname in primgr_nodes and not ansible_check_mode
+
+- name: Configure HAProxy
+  ansible.builtin.include_tasks: haproxy.yml
+  when: inventory_hostname in primgr_load_balancers
+
+- name: Check the cluster from each node
+  ansible.builtin.command: primgr --check-cluster
+  register: primgr_checked
+  until: primgr_checked.rc == 0
+  retries: 2
+  delay: 1
+  changed_when: false
+  when: inventory_hostname in primgr_nodes and primgr_check | bool and not ansible_check_mode

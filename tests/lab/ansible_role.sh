@@ -1,0 +1,22 @@
+#!/bin/bash
+# ansible_role.sh debian|redhat: applies the Ansible role to a lab of its own: in check mode, for real, and once more, which must
+# change nothing. Ansible runs on lb, and reaches the nodes by ssh. As root, in a built checkout. Errors: status 1.
+set -euo pipefail
+export LAB=${LAB:-ansible-$$}
+trap 'lab/lab down' EXIT
+lab/lab up --hosts "$1" --bare --ssh >/dev/null
+for node in $(lab/lab nodes); do lab/lab on "$node" root 'install -D -m 600 /run/lab/ssh/key.pub .ssh/authorized_keys'; done
+lab/lab on lb root "echo $(tar -C deploy -cz ansible | base64 -w 0) | base64 -d | tar -xz
+  printf '[postgresql]\nn1\nn2\nn3\n[haproxy]\nlb ansible_connection=local\n' >inventory"
+# play OPTION…: prints the recap, or all output if the play fails.
+play() {
+  lab/lab on lb root "LC_ALL=C.UTF-8 ANSIBLE_HOST_KEY_CHECKING=no ANSIBLE_PIPELINING=yes ansible-playbook -i inventory \
+    --private-key /run/lab/ssh/key -e ansible_python_interpreter=/usr/bin/python3 -e primgr_binary=/run/lab/primgr $* \
+    ansible/site.yml >log 2>&1 && grep ' changed=' log || { tail -n 40 log >&2; exit 1; }"
+}
+play --check
+lab/lab on n1 root '! test -e /usr/local/bin/primgr'
+play
+again=$(play -e primgr_check=false)
+echo "$again"
+[[ $(grep -c ' changed=0 ' <<<"$again") == 4 ]]
