@@ -112,8 +112,9 @@ constexpr Endpoints::Endpoint Endpoints::table[] = {
 Answer get_reported_state(const Repmgr_Node& node, const Params& params) {
   if (!params.contains("node")) return state_answer(node.get_state());
   const State_Report report = node.read(&Core::state_report);
-  return is_state_question(params, node.name()) ? state_answer(report)
-                                                : state_answer(report.state, report.id);
+  const std::string name = node.name();
+  return is_state_question(params, name) ? state_answer(report)
+                                         : state_answer(report.state, report.id, name);
 }
 
 Answer get_reported_primary(Repmgr_Node& node, const Params& params) {

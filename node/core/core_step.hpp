@@ -47,7 +47,8 @@ class Core_Step {
   lists::Members supporters(const lists::Scope& of) const;
   void vote_for_itself(const Turn& turn);
   void vote(Core::Awaited&& asked);
-  void refuse(const Core::Awaited& asked, bool lost_wal);
+  void verify_candidate(int id);
+  void refuse(const Core::Awaited& asked);
   void give_ballot(Ballot&& ballot, const Core::Awaited& asked);
   void own_ballot(const Ballot& ballot, const Core::Awaited& asked);
   void ask_votes(const Voter_List& voters, const std::optional<Candidacy>& lists);

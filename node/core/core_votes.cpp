@@ -53,11 +53,7 @@ void Core_Step::operator()(const Asked& event) {
   // here in that direction alone, as by a firewall. The promise is still to one of the two.
   const std::string& seen = core_.members[asks].instance;
   if (!seen.empty() && !question.instance.empty() && seen != question.instance) {
-    Known_Node::Poll& poll = core_.members.all[asks].poll(Question_Kind::state);
-    if (!poll.under_way) poll.asked_at.reset();
-    effects.turn = true;
-    effects.ballot.emplace();
-    return;
+    return verify_candidate(asks);
   }
   if (must_wait()) return;
   Core::Awaited asked{event, named ? named->name : "", now_.time};
@@ -66,10 +62,26 @@ void Core_Step::operator()(const Asked& event) {
     // The asking process has the token of the promise, and is the node that is named, by its
     // node_id. One of the two nodes has just read a new name of it. The node_id alone is not
     // enough, as it could come from another process.
+    //
+    // The token does not show that the name is right: any client obtains a token by asking in the
+    // primary's name. If it could choose the new name, the primary itself would be refused from
+    // then on. So the name must come from this node's database, or from the primary's own address.
+    const bool is_its_name = names_equal(candidate, named->name) ||
+                             names_equal(candidate, core_.members[asks].report().name);
+    if (!is_its_name) return verify_candidate(asks);
     asked.named = candidate;
     core_.promise.rename(candidate);
   }
   vote(std::move(asked));
+}
+
+// The request contradicts what the node last reported at its own address, so that address is asked
+// again at once. The response names nobody, which leaves an earlier vote of this node in force.
+void Core_Step::verify_candidate(int id) {
+  Known_Node::Poll& poll = core_.members.all[id].poll(Question_Kind::state);
+  if (!poll.under_way) poll.asked_at.reset();
+  effects.turn = true;
+  effects.ballot.emplace();
 }
 
 // Votes for this node or for another. The promise and the lists of voters are one decision: neither
@@ -104,7 +116,7 @@ void Core_Step::vote(Core::Awaited&& asked) {
     if (votes && (newer || lost)) {
       ballot->newer_timeline = voted.number;
       ballot->lost_wal = lost || numbers.candidate == voted.lost;
-      refuse(asked, ballot->lost_wal);
+      refuse(asked);
     }
   } else if (const lists::Participant* own = core_.part();
              named && own && (own->held.current.number.round.maker || own->held.pending.number)) {
@@ -118,12 +130,18 @@ void Core_Step::vote(Core::Awaited&& asked) {
   effects.store = promise.to_store();
 }
 
-void Core_Step::refuse(const Core::Awaited& asked, bool lost_wal) {
+// Logs why a candidate gets no vote. Any client can claim an old timeline or WAL position in its
+// name, so only what the candidate has reported at its own address is logged.
+void Core_Step::refuse(const Core::Awaited& asked) {
+  const int candidate = asked.question.lists->numbers.candidate;
+  const bool lost_wal = candidate == core_.voted.last.lost;
+  const int timeline =
+      asked.own ? core_.timeline : core_.members[candidate].report().timeline.value_or(0);
+  if (!lost_wal && (timeline == 0 || timeline >= core_.voted.last.number)) return;
   const std::string why =
       lost_wal ? " gets no vote: its server has lost WAL that a standby has, as after its machine "
                  "was restored from a snapshot. primgr --status says how to go on"
-               : " gets no vote: its WAL is on timeline " +
-                     std::to_string(asked.question.lists->timeline) +
+               : " gets no vote: its WAL is on timeline " + std::to_string(timeline) +
                      ", and this node has voted for a Primary on timeline " +
                      std::to_string(core_.voted.last.number);
   std::string line = asked.named + why +

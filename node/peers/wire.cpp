@@ -293,9 +293,10 @@ Answer state_answer(const State_Report& report) {
   return {status_of(report.state), dump(body)};
 }
 
-Answer state_answer(State state, int id) {
+Answer state_answer(State state, int id, const std::string& name) {
   Json body = {{"state", to_string(state)}};
   if (id) body["id"] = id;
+  if (id && !name.empty() && dump(name).size() <= max_reply_size / 2) body["name"] = name;
   return {status_of(state), dump(body)};
 }
 
@@ -356,6 +357,7 @@ State_Report http_node_reports_state(const Http_Reply& reply) {
   if (!state || reply.status != status_of(*state)) return report;
   report.state = *state;
   report.id = positive_at(body, "id").value_or(0);
+  report.name = string_at(body, "name");
   report.detailed = body.contains("unbound");
   if (!report.detailed) return report;
   if (body["unbound"].is_number_integer()) report.unbound = milliseconds_at(body, "unbound");

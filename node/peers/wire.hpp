@@ -118,6 +118,8 @@ struct State_Report {
   std::optional<Time> late;
   // it reports the values above where they apply; false: an earlier version
   bool detailed = false;
+  // The name of the node that answers, if it was asked under another name; else empty.
+  std::string name = {};
 };
 
 // ---- questions
@@ -173,9 +175,9 @@ std::optional<lists::Scope> read_lists_question(const Params& params, std::strin
 // also receives the terms of the promise. `down`: the state of the node is Down.
 Answer primary_answer(const Ballot& ballot, bool tokens, bool down);
 Answer state_answer(const State_Report& report);
-// For all clients but other nodes. `id`: this node's node_id, for a node that asked for another
-// node; 0: left out.
-Answer state_answer(State state, int id = 0);
+// For all clients but other nodes. `id` and `name`: of this node, for a node that asked for another
+// node; `id` 0: both are left out.
+Answer state_answer(State state, int id = 0, const std::string& name = "");
 Answer standby_answer(const Sync_Report& report);
 // Of the addresses, those of the lists' members are sent.
 Answer lists_answer(const Served_Lists& lists);

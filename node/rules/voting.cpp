@@ -28,8 +28,9 @@ Ballot cast_vote(const Grant& last, std::string_view named, const Caller& candid
 
 Grant promise_vote(const Grant& last, const Caller& candidate, std::string_view shown,
                    const std::string& fresh, Time until) {
-  const auto& [name, instance] = candidate;
-  if (!is_promised_to(last, candidate)) return {name, until, fresh, Time{}, instance};
+  const std::string& name = candidate.name;
+  if (!is_promised_to(last, candidate)) return {name, until, fresh, Time{}, candidate.instance};
+  const std::string& instance = candidate.instance.empty() ? last.instance : candidate.instance;
   // A promise is never shortened: the voter may have had a longer vote_lease before.
   const Time later = std::max(until, last.until);
   if (!last.token.empty() && shown == last.token) {

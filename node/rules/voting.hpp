@@ -117,6 +117,10 @@ Ballot cast_vote(const Grant& last, std::string_view named, const Caller& candid
 // promise continues under it. If not, `fresh` is its token. The earlier promise then lasts until
 // its end, even if `fresh` is shown: another process may have asked in the candidate's name. With
 // an empty `fresh`, nobody can end the promise.
+//
+// A request without an instance leaves the instance of the promise as it is. Otherwise any client
+// could erase the instance with one request, set its own with the next, and so lock the candidate
+// out.
 Grant promise_vote(const Grant& last, const Caller& candidate, std::string_view shown,
                    const std::string& fresh, Time until);
 

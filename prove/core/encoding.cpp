@@ -172,6 +172,7 @@ class Encoder {
     until(until_time);
     token(its_token);
     until(kept_until);
+    text(instance);
   }
   void voter_lists(const Voter_Lists& lists) {
     const auto& [each, addresses, lost, voted, vote_lease, unreadable] = lists;
@@ -239,10 +240,14 @@ class Encoder {
                                      Question_Kind::lists, Question_Kind::hand_back}) {
       const auto& [asked_at, under_way, missed_before, content, answered] =
           polls[static_cast<int>(kind)];
+      // A node with an instance is not Primary before it has asked its own address.
+      const bool asks_itself = kind == Question_Kind::state && id == host_.core.id &&
+                               !host_.core.settings.instance.empty();
+      if (asks_itself) flag(answered);
       // Where a scope does not need these questions, they are always lost.
       const bool never = (kind == Question_Kind::lists && !settings_.lists) ||
                          (kind == Question_Kind::state && !settings_.lists && !settings_.reads);
-      if (never) continue;
+      if (never && !asks_itself) continue;
       flag(under_way != 0);
       // The same question is not sent twice at one time.
       const bool again = host_.core.settings.refresh_interval == Time::zero() &&
@@ -280,7 +285,7 @@ class Encoder {
     flag(reported.has_value());
     if (reported) {
       const auto& [state, unbound_for, idle_ago, list, position, on, wal, system, instance, node_id,
-                   late, detailed] = reported->first;
+                   late, detailed, name] = reported->first;
       byte(static_cast<unsigned>(state));
       number(static_cast<std::int64_t>(position.value_or(0)));
       number(on.value_or(0));

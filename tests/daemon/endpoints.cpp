@@ -357,7 +357,7 @@ TEST_CASE("a node that asks another by its name learns what its staleness rests 
   // To HAProxy it reports its state alone; to a node that means another, who it is besides.
   for (const char* query : {"", "?frob=n1"}) CHECK(state(query) == R"({"state":"Primary"})");
   for (const char* query : {"?node=n2", "?node="}) {
-    CHECK(state(query) == R"({"state":"Primary","id":1})");
+    CHECK(state(query) == R"({"state":"Primary","id":1,"name":"n1"})");
   }
   CHECK(served.ask("GET", "/?node=n1").body == R"({"state":"Primary"})");
   // A position that may be older than two looks is not reported.
