@@ -304,7 +304,17 @@ Http_Reply Host::serve_vote(const std::string& target, const std::string& fresh,
     if (left_out == Left_Out::token_shown && question.token) {
       question.token = at(Promise_Grant{}, core.promise).token;
     }
+    const Node* primary = core.primary_at(moment());
+    if (left_out == Left_Out::name_verified && primary) {
+      core.members.all[primary->id].reported.emplace().first.name = question.candidate;
+    }
     ballot = in_turn(Asked{question, fresh}, store).ballot.value_or(no_vote());
+    if (left_out == Left_Out::name_verified && primary) {
+      core.members.all[primary->id].reported.reset();
+    }
+    if (left_out == Left_Out::instance_kept && ballot.granted) {
+      at(Promise_Grant{}, core.promise).instance = question.instance;
+    }
     ballot.before.clear();  // only for users, like the next one
     ballot.newer_timeline = 0;
     ballot.lost_wal = false;

@@ -48,6 +48,8 @@ enum class Left_Out {
   lists_lost,            // a promoted server without a list begins as one that never was
   lost_wal,              // a server that has lost WAL gets votes
   lost_remembered,       // it gets them when it has written as much again
+  name_verified,         // whoever shows the token of a lease can rename it
+  instance_kept,         // a request without an instance erases that of the lease
 };
 
 // The result of a store. fails_written: it fails for the caller, but the data is on the disk.
@@ -129,6 +131,7 @@ class Host {
   bool serves_reads(Time delay) const;
 
   static std::string name(int node) { return "n" + std::to_string(node + 1); }
+  static std::string instance(int node) { return "i" + std::to_string(node + 1); }
 
   const Host_Settings* settings;
   int self = 0;

@@ -30,6 +30,8 @@ struct Core_Scope {
   bool answers_lost = false;  // a question may arrive while its answer is lost
   bool copies = false;        // a question, or a hand-back, may arrive twice
   bool forged = false;        // anybody may ask, and hand back, in the name of another node
+  int stranger = 0;           // a non-member sends these nodes any requests, see stranger.cpp
+  bool healthy = false;       // no message is lost, n1 renews its leases, and it must stay Primary
   int stores_fail = 0;        // the stores of these nodes may fail
   int clocks_stop = 0;        // the clocks of these nodes may stop
   int rates[4] = {1000, 1000, 1000, 1000};  // the speed of the clocks, in 0.1 %

@@ -57,6 +57,25 @@ void Core_Search::turns(const State& state, int k, Go go) const {
   }
 }
 
+// Whether the step can happen in a healthy cluster: no message is lost, except between nodes that
+// are cut off from each other, and a late message arrives within the same step of time.
+bool Core_Search::is_healthy(const State& state, const Action& action) const {
+  switch (action.kind) {
+    case Action::turns:
+      for (int peer = 0; peer < scope_.nodes; ++peer) {
+        if (action.fates[peer] == is_lost && !is_cut(action.a, peer)) return false;
+      }
+      return true;
+    case Action::passes:
+      return !state.late[0].used;
+    case Action::delivers:
+    case Action::copies:
+      return action.how != is_lost;
+    default:
+      return action.kind != Action::loses && action.kind != Action::gives_up;
+  }
+}
+
 template <class Go>
 void Core_Search::successors(const State& state, Go go) {
   Action action;
@@ -116,6 +135,9 @@ void Core_Search::successors(const State& state, Go go) {
     }
     for (int voter = 0; scope_.forged && voter < scope_.nodes; ++voter) {
       if (voter != k && scope_.candidates >> k & 1) step(Action::forges, k, voter);
+    }
+    for (int request = 0; scope_.stranger >> k & 1 && request < stranger_requests(); ++request) {
+      step(Action::intrudes, k, request & 0xff, request >> 8);
     }
   }
   for (int i = 0; i < scope_.late; ++i) {
@@ -250,6 +272,7 @@ Core_Search::State Core_Search::first_state() {
   for (int k = 0; k < scope_.nodes; ++k) {
     Core_Settings settings;
     settings.node_name = n(k);
+    if (scope_.stranger) settings.instance = Host::instance(k);
     settings.vote_lease = scope_.vote_lease;
     settings.consensus_cluster = scope_.cluster;
     if (scope_.longer_lease >> k & 1) settings.vote_lease += scope_.unit;
@@ -342,7 +365,7 @@ bool Core_Search::run(double seconds) {
       }
     }
     successors(state, [&](const Action& action) {
-      if (found) return;
+      if (found || (scope_.healthy && !is_healthy(state, action))) return;
       State after = state;
       next_token_ = 100;
       act(after, action);

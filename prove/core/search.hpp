@@ -51,6 +51,7 @@ class Core_Search {
     // Time since its last 200, in ms. check_delay stands for check_delay or longer.
     std::uint16_t ago[most_nodes];
     Late late[most_late];
+    Token obtained[most_nodes];   // the token that the stranger last got from each node
     std::uint8_t changes, units;  // how many are left
     std::uint8_t gone;            // nodes that were declared lost
     // For the WAL: the node that was Primary last, and the position of the last promotion.
@@ -86,7 +87,8 @@ class Core_Search {
       names,
       declares,
       replicates,
-      loses_wal
+      loses_wal,
+      intrudes
     } kind{};
     std::uint8_t a = 0, b = 0, how = 0;
     Store store{};
@@ -118,11 +120,16 @@ class Core_Search {
   void fail(State& state, int asker, int peer, Question_Kind kind);
   void turn(State& state, int k, const std::uint8_t* fates, Store store);
   void pass(State& state, int standing);
+  void pass_healthily(State& state);
   void look(State& state, int k, const Database_State& database);
   void act(State& state, const Action& action);
   void lose_wal(State& state, int k, bool writes_on);
+  // In prove/core/stranger.cpp: the number of different requests, and one of them to a node.
+  static int stranger_requests();
+  void intrude(State& state, int voter, int request);
   void rename_tokens(State& state);
   void check(const State& state, int k, bool was_primary);
+  void check_quorum(const State& state);
   void check_reads(const State& state);
   bool may(const State& state) const;
 
@@ -130,6 +137,7 @@ class Core_Search {
   void successors(const State& state, Go go);
   template <class Go>
   void turns(const State& state, int k, Go go) const;
+  bool is_healthy(const State& state, const Action& action) const;
   Database_State database_of(int k, int role, int rows) const;
 
   bool heals(const State& state, int k);

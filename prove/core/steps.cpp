@@ -271,6 +271,15 @@ void Core_Search::pass(State& state, int standing) {
   }
 }
 
+// A step of time, before and after which n1 renews its leases.
+void Core_Search::pass_healthily(State& state) {
+  std::uint8_t fates[most_nodes] = {};
+  for (int peer = 0; peer < scope_.nodes; ++peer) fates[peer] = is_cut(0, peer) ? is_lost : arrives;
+  turn(state, 0, fates, Store::works);
+  pass(state, -1);
+  if (primary(state, 0)) turn(state, 0, fates, Store::works);
+}
+
 void Core_Search::look(State& state, int k, const Database_State& database) {
   Operation operation;
   operation.kind = Operation::looks;
@@ -319,6 +328,8 @@ void Core_Search::rename_tokens(State& state) {
   for (auto& tokens : state.tokens) {
     for (Token& token : tokens) rename(token);
   }
+  // A token that no node holds any more is as good as none.
+  for (Token& token : state.obtained) token = names[token];
   // The order of messages that are under way does not matter, so they are sorted.
   if (state.late[0].used && state.late[1].used &&
       std::memcmp(&state.late[1], &state.late[0], offsetof(Late, tokens)) < 0) {
@@ -436,7 +447,7 @@ void Core_Search::act(State& state, const Action& action) {
     case Action::passes:
       say(describe(scope_.unit) + " pass");
       if (state.units) --state.units;
-      pass(state, -1);
+      scope_.healthy ? pass_healthily(state) : pass(state, -1);
       break;
     case Action::stands_still:
       say(describe(scope_.unit) + " pass, in which the machine of " + n(k) + " is stopped");
@@ -504,6 +515,9 @@ void Core_Search::act(State& state, const Action& action) {
       serve(state, k, action.b, question, Store::works);
       break;
     }
+    case Action::intrudes:
+      intrude(state, k, action.b | action.how << 8);
+      break;
     case Action::declares:
       say(n(action.b) + " is gone for good, and the operator of " + n(k) + " says so by --lost");
       state.gone |= static_cast<std::uint8_t>(1U << action.b | 0x80);
@@ -526,6 +540,7 @@ void Core_Search::act(State& state, const Action& action) {
     }
   }
   rename_tokens(state);
+  if (scope_.healthy && result.empty()) check_quorum(state);
   if (scope_.reads && !scope_.snapshots) check_reads(state);
 }
 

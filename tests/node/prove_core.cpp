@@ -234,7 +234,8 @@ TEST_CASE("the search over step() exhausts small scopes, and finds what is left 
 TEST_CASE(
     "each rule is needed: without it the search over step() finds a violation; with all, none") {
   bool exhausted = false;
-  for (const char* name : {"takeover", "restart", "leases", "rates", "list", "list-old"}) {
+  for (const char* name :
+       {"takeover", "restart", "leases", "rates", "list", "list-old", "stranger"}) {
     CAPTURE(std::string(name));
     CHECK(search(scope_named(name), Left_Out::nothing, exhausted).empty());
     CHECK(exhausted);
