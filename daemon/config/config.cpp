@@ -12,6 +12,7 @@
 #include "base/text.hpp"
 #include "daemon/config/repmgr_conf.hpp"
 #include "node/database/conninfo.hpp"
+#include "node/database/libpq_versions.hpp"
 #include "node/rules/voting.hpp"
 
 namespace primgr {
@@ -248,7 +249,9 @@ void complete_node_name(Config& config) {
   if (!is_own) node.host_name = host;
   if (config.has_conninfo) return;
   // Who configures nothing has meant no password for primgr, not even one in ~/.pgpass.
-  node.conninfo = local_conninfo(conf.conninfo) + (config.file.empty() ? " require_auth=none" : "");
+  const char* const no_password =
+      libpq_has_keyword("require_auth") ? " require_auth=none" : " passfile=/nonexistent";
+  node.conninfo = local_conninfo(conf.conninfo) + (config.file.empty() ? no_password : "");
   node.data_directory = conf.data_directory;
 }
 
