@@ -18,20 +18,6 @@ std::string print_status(const Json& cluster, bool colour);
 // order of time. Below it are the nodes whose changes are missing.
 std::string print_changes(const Json& cluster, bool colour);
 
-// --check-cluster: whether a cluster is set up well, and whether a failover would work. One line of
-// the answer:
-struct Cluster_Check {
-  std::string what;                   // that is as it should be if there are no problems
-  std::vector<std::string> problems;  // each with what to do
-};
-
-// `before`, `after`: two answers to /cluster, some seconds apart, to compare how fast the clocks
-// of the nodes run.
-std::vector<Cluster_Check> check_cluster(const Json& before, const Json& after);
-
-// A line for each check without problems, and one for each problem.
-std::string print_checks(const std::vector<Cluster_Check>& checks, bool colour);
-
 // The text with its sentences in lines of at most `width`. Tables and commands stay as they are.
 std::string wrapped(const std::string& text, std::size_t width);
 

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text.hpp"
+#include "daemon/cli/cluster_checks.hpp"
 #include "daemon/cli/status.hpp"
 #include "ops/advice/outlook.hpp"
 #include "tests/world.hpp"
@@ -529,8 +530,8 @@ std::string checked(const Json& cluster, double rate_of_n2 = 1) {
   nodes[0]["uptimeSeconds"] = 110.0;
   nodes[1]["uptimeSeconds"] = 5 + 10 * rate_of_n2;
   std::string problems;
-  for (const Cluster_Check& check : check_cluster(cluster, after)) {
-    for (const std::string& problem : check.problems) problems += problem + "\n";
+  for (const checks::Finding& finding : checks::check_answers(cluster, after, std::nullopt)) {
+    if (finding.level == checks::Level::problem) problems += finding.text + "\n";
   }
   return problems;
 }
@@ -583,11 +584,6 @@ TEST_CASE("--check-cluster finds what a first set-up gets wrong") {
     CHECK(problems.find(expected) != std::string::npos);
     CHECK(count(problems, "\n") == 1);
   }
-}
-
-TEST_CASE("--check-cluster prints a line for each check, and one for each problem") {
-  CHECK(print_checks({{"all is well", {}}, {"not that", {"mend a", "mend b"}}}, false) ==
-        "ok       all is well\nPROBLEM  mend a\nPROBLEM  mend b\n");
 }
 
 TEST_SUITE_END();
