@@ -295,7 +295,7 @@ class Watchdog {
 // Sends `GET target`, and reads a body of at most max_body bytes. Throws Input_Error if TLS cannot
 // be set up.
 Http_Reply get(Watchdog::Call& call, const Tls& tls, const Target& from, Time connect_timeout,
-               std::size_t max_body) {
+               std::size_t max_body, const std::string& authentication = "") {
   const auto client = make_client(tls, from);
   const Deadline began = std::chrono::steady_clock::now();
   client->set_connection_timeout(std::max<Time>(connect_timeout, 1ms));
@@ -304,7 +304,9 @@ Http_Reply get(Watchdog::Call& call, const Tls& tls, const Target& from, Time co
   Http_Reply reply;
   reply.sent_at = boottime();
   bool too_long = false;
-  const auto response = client->Get(call.target, [&](const char* data, std::size_t size) {
+  httplib::Headers headers;
+  if (!authentication.empty()) headers.emplace(authentication_header, authentication);
+  const auto response = client->Get(call.target, headers, [&](const char* data, std::size_t size) {
     too_long = reply.body.size() + size > max_body;
     if (!too_long) reply.body.append(data, size);
     return !too_long;
@@ -314,6 +316,7 @@ Http_Reply get(Watchdog::Call& call, const Tls& tls, const Target& from, Time co
   const bool aborted = call.aborted;
   if (response && !aborted) {
     reply.status = response->status;
+    reply.authentication = response->get_header_value(authentication_header);
     return reply;
   }
   const httplib::Error error = response.error();
@@ -334,8 +337,12 @@ Http_Reply get(Watchdog::Call& call, const Tls& tls, const Target& from, Time co
 // Each request has a separate thread, because cpp-httplib's client blocks.
 class Httplib_Client : public Http_Client {
  public:
-  Httplib_Client(Peer_Addresses addresses, const Tls& tls, Resolve resolve)
-      : tls_(tls), resolver_(std::move(resolve)), places_(std::move(addresses)) {
+  Httplib_Client(Peer_Addresses addresses, const Tls& tls, Resolve resolve,
+                 std::shared_ptr<Authenticator> authenticator)
+      : tls_(tls),
+        resolver_(std::move(resolve)),
+        authenticator_(std::move(authenticator)),
+        places_(std::move(addresses)) {
     // cpp-httplib compiles a std::regex in each thread, and libstdc++ fills the locale's cache for
     // narrow() without a lock. So the cache is filled before requests are sent.
     for (int c = 0; c < 256; ++c) {
@@ -410,9 +417,12 @@ class Httplib_Client : public Http_Client {
       for (std::size_t i = 0; i < ips.size() && left(until) > 0ns; ++i) {
         // The certificate must be for the host as configured, not for the IP address.
         const Address& to = place.address;
-        reply = primgr::get(
-            call, tls_, {to, ips[i], tls_.enabled(), tls_.verifies() ? to.host : ""},
-            left(until) / static_cast<int>(ips.size() - i), most_reply_bytes(call.target));
+        reply = authenticator_->request(peer, call.target, [&](const std::string& authentication) {
+          return primgr::get(call, tls_,
+                             {to, ips[i], tls_.enabled(), tls_.verifies() ? to.host : ""},
+                             left(until) / static_cast<int>(ips.size() - i),
+                             most_reply_bytes(call.target), authentication);
+        });
         if (reply.status != 0) {
           place.answered = ips[i];
           if (!identifies || is_from_peer(place, reply)) return reply;
@@ -437,6 +447,7 @@ class Httplib_Client : public Http_Client {
 
   const Tls& tls_;
   const Resolve resolver_;
+  const std::shared_ptr<Authenticator> authenticator_;
   Peer_Places places_;
   Watchdog watchdog_;
   // The last member, because its threads use the members above.
@@ -460,8 +471,10 @@ Http_Reply ask_daemon(const Tls& tls, const Url& url, bool own, const std::strin
 }
 
 std::unique_ptr<Http_Client> make_http_client(Peer_Addresses addresses, const Tls& tls,
-                                              Resolve resolve) {
-  return std::make_unique<Httplib_Client>(std::move(addresses), tls, std::move(resolve));
+                                              Resolve resolve,
+                                              std::shared_ptr<Authenticator> authenticator) {
+  return std::make_unique<Httplib_Client>(std::move(addresses), tls, std::move(resolve),
+                                          std::move(authenticator));
 }
 
 // ---- the HTTP server ----------------------------------------------------------------------------
@@ -692,7 +705,8 @@ class Httplib_Server : public Http_Server, private httplib::Server {
     const std::string state = request.get_header_value("X-Haproxy-Server-State");
     Answer answer = handler_({request.method, path_of(request), params_of(request),
                               request.remote_addr, wants_page(request.get_header_value("Accept")),
-                              state, !state.empty() && request.is_connection_closed()});
+                              state, !state.empty() && request.is_connection_closed(),
+                              request.get_header_value(authentication_header)});
     to.status = answer.status;
     for (const auto& [name, value] : answer.headers) to.set_header(name, value);
     to.set_content(std::move(answer.body), answer.type);

@@ -1,13 +1,12 @@
 #include "repmgr_node.hpp"
 
 #include <poll.h>
-#include <sys/random.h>
 
 #include <algorithm>
 #include <new>
 #include <utility>
 
-#include "base/text.hpp"
+#include "node/auth/signature.hpp"
 #include "node/rules/voting.hpp"
 
 namespace primgr {
@@ -30,20 +29,14 @@ Promise load_promise(const Node_Environment& environment, const Node_Settings& s
   return {{settings.vote_lease, settings.check_delay}, std::move(last), std::move(saved)};
 }
 
-// 128 random bits, in hexadecimal; empty if the kernel has none available.
-std::string random_token() {
-  unsigned char bytes[16];
-  if (getrandom(bytes, sizeof bytes, GRND_NONBLOCK) != sizeof bytes) return {};
-  return hexadecimal({reinterpret_cast<const char*>(bytes), sizeof bytes});
-}
-
 }  // namespace
 
 Repmgr_Node::Repmgr_Node(Node_Settings settings, Node_Environment environment)
     : settings_(std::move(settings)),
       environment_(std::move(environment)),
       refreshed_at_(environment_.clock()),
-      database_(settings_, environment_.resolve, environment_.log),
+      database_(settings_, environment_.resolve, environment_.log,
+                std::bind_front(&Authenticator::use_database_keys, environment_.authenticator)),
       core_(settings_, load_promise(environment_, settings_, environment_.clock()),
             std::move(environment_.voters)),
       journal_(std::move(environment_.history)),
@@ -153,8 +146,24 @@ Time Repmgr_Node::refresh() {
   }
   write_log(&Journal::lines);
   pass(Turn{Phase::hand_back});
+  review_keys();
   const Mutex_Lock lock(mutex_);
   return core_.turn_due(environment_.clock());
+}
+
+// Voters that the operator has declared lost are not waited for.
+void Repmgr_Node::review_keys() {
+  if (!authenticator().has_keys()) return;
+  const auto [id, peers] = read([](const Core& core, Now) {
+    std::optional<Voter_List> others;
+    if (core.self()) others = core.others();
+    for (const Lost_Voter& lost : others ? core.lost.voters : std::vector<Lost_Voter>()) {
+      std::erase_if(*others, [&](const Node& node) { return node.id == lost.node.id; });
+    }
+    return std::pair(core.id ? core.id : core.settings.node_id, std::move(others));
+  });
+  const std::optional<Saved_Keys> changed = authenticator().review(id, peers, environment_.log);
+  if (changed && environment_.store_keys) environment_.store_keys(*changed);
 }
 
 void Repmgr_Node::notice_stop() {
@@ -337,8 +346,10 @@ Sync_Report Repmgr_Node::request_synchrony() {
 }
 
 Report Repmgr_Node::get_report() const {
+  Authentication authentication = authenticator().status();
   const Mutex_Lock lock(mutex_);
   Report report = journal_.report(core_, now());
+  report.authentication = std::move(authentication);
   report.drain = drain_;
   report.connections = database_.connections();
   return report;

@@ -14,12 +14,14 @@
 #include <cstddef>
 #include <functional>
 #include <list>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "base/file.hpp"
 #include "base/mutex.hpp"
+#include "node/auth/authenticator.hpp"
 #include "node/core/core.hpp"
 #include "node/core/journal.hpp"
 #include "node/database/database.hpp"
@@ -53,6 +55,10 @@ struct Node_Environment {
   History history = {};
   std::function<void(const History&)> on_change = nullptr;
   Wall_Clock wall_clock = std::chrono::system_clock::now;
+  // Shared with the HTTP client behind `ask`. The node passes it the keys of its database, and
+  // calls store_keys, which is optional and must not block, when there is something to save.
+  std::shared_ptr<Authenticator> authenticator = std::make_shared<Authenticator>();
+  std::function<void(const Saved_Keys&)> store_keys = nullptr;
 };
 
 // The shell around the core (node/core/core.hpp). The core decides. The shell passes it the results
@@ -130,6 +136,7 @@ class Repmgr_Node {
   // Core::max_peer_age() is not used.
   Sync_Report request_synchrony();
   Report get_report() const;
+  Authenticator& authenticator() const { return *environment_.authenticator; }
   // Stops this node from serving reads, or lets it serve them again; logs a change.
   void set_drain(std::optional<Drain> drain);
   // Also none while the node is Primary: a drain has no effect then.
@@ -179,6 +186,7 @@ class Repmgr_Node {
   // Phase::clock.
   void notice_stop();
   void decide();
+  void review_keys();
   // Passes an event to the core, with the present time, and sends and drops questions.
   void pass(const Event& event);
   // Passes an event to the core. Begins a query of the database or a turn if that is an effect; the

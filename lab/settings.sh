@@ -109,8 +109,8 @@ get_haproxy_cfg() {
   haproxy_cfg "$answer" >"$DIR/haproxy.cfg"
 }
 
-# The role primgr, as an operator makes it.
-shipped_role() { psql_on "$1" -q -f "$DIR/primgr.sql" >>"$DIR/lab.log" 2>&1; }
+# The role primgr, as an operator makes it. PRIMGR may be any release, so older nodes are allowed.
+shipped_role() { psql_on "$1" -q -f "$DIR/primgr.sql" -c 'SELECT primgr.allow_older_nodes()' >>"$DIR/lab.log" 2>&1; }
 
 ### The files of deploy/
 
@@ -130,7 +130,11 @@ verb_shipped() {
   primary=$(only_primary shipped)
   twin=$(sed -E '/^COMMIT;$/d; s/\<primgr\>/primgr_shipped/g' "$DEPLOY/primgr.sql")
   [[ $(grep -cx 'COMMIT;' "$DEPLOY/primgr.sql") == 1 && $twin == *$'\nBEGIN;\n'* ]] || fail 'deploy/primgr.sql is no transaction'
-  shipped=$(psql_on "$primary" -q -At -v role=primgr_shipped -f - < <(say "$twin"; cat "$HERE/rights.sql"))
+  shipped=$(psql_on "$primary" -q -At -v role=primgr_shipped -f - < <(
+    say "$twin"
+    is_hosts || say 'DO $$ BEGIN PERFORM primgr_shipped.allow_older_nodes(); END $$;'
+    cat "$HERE/rights.sql"
+  ) | sed 's/primgr_shipped/primgr/g')
   there=$(psql_on "$primary" -q -At -v role=primgr -f - <"$HERE/rights.sql")
   diff -u --label deploy/primgr.sql --label 'what is there' <(say "$shipped") <(say "$there") ||
     fail "the role primgr is not what deploy/primgr.sql makes: the differences are above"

@@ -13,6 +13,7 @@
 #include "node/rules/report.hpp"
 #include "ops/advice/diagnosis.hpp"
 #include "ops/advice/outlook.hpp"
+#include "ops/status/authentication.hpp"
 
 namespace primgr {
 
@@ -110,6 +111,10 @@ class Document {
                  {"at", print_time()},
                  {"realPrimary", claimants_.size() == 1 ? Json(claimants_[0]) : Json(nullptr)}};
     if (claimants_.size() > 1) head["claimants"] = claimants_;
+    const Cluster_Authentication authentication = summarize_authentication(nodes_);
+    head["authentication"] = {{"enforced", authentication.enforced},
+                              {"settled", authentication.settled},
+                              {"summary", authentication.summary}};
     head["loadBalancers"] = balancers_.list();
     // `steps` has the step and its alternatives in a row, as in version 2.1.
     head["steps"] = Json::array();

@@ -173,7 +173,7 @@ Answer Endpoints::answer(const Request& request) {
       allowed ? std::ranges::find(table, request.path, &Endpoint::path) : std::end(table);
   Answer answer;
   if (endpoint != std::end(table)) {
-    answer = (this->*endpoint->get)(request);
+    answer = authenticated(*endpoint, request);
     // GET shows a name, so it is 200 on standbys, too.
     const bool shows_name = request.path == "/primary" && method == "GET";
     if (endpoint->check) {
@@ -190,6 +190,18 @@ Answer Endpoints::answer(const Request& request) {
   const Mutex_Lock lock(counts_mutex_);
   ++counts_[{endpoint, answer.status}];
   return answer;
+}
+
+// Only a request for a vote and the release of a lease change anything, so all other requests are
+// answered for any client. Health checks do not involve the Authenticator.
+Answer Endpoints::authenticated(const Endpoint& endpoint, const Request& request) {
+  const auto respond = [&] { return (this->*endpoint.get)(request); };
+  const bool changes_state = request.path == "/primary" && (request.params.contains("candidate") ||
+                                                            request.params.contains("handback"));
+  if (request.method != "GET" || (request.authentication.empty() && !changes_state))
+    return respond();
+  return node_.authenticator().serve(
+      {request.path, request.params, request.authentication, changes_state}, respond);
 }
 
 // Other nodes ask with a parameter that no health check has.

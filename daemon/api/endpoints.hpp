@@ -94,6 +94,7 @@ class Endpoints {
   Answer cluster(const Request& request);
   Answer metrics(const Request& request);
   Answer haproxy(const Request& request);
+  Answer authenticated(const Endpoint& endpoint, const Request& request);
   void note_check(const Request& request, Check_For purpose, int status);
 
   Repmgr_Node& node_;

@@ -41,6 +41,8 @@ void write_state(Metrics& m, const Report& report, const Process& process, const
   m.gauge("state_seconds", "How long it has been in that state.", report.time_in_state);
   m.gauge("drained", "1 if an operator has taken it out of the service of reads.",
           report.drain.has_value());
+  m.gauge("authentication_enforced", "1 if it refuses peers that do not have the cluster key.",
+          report.authentication && report.authentication->enforced);
   m.gauge("cache_age_seconds", "How old the look at the database is that answers rest on.",
           report.cache_age);
   m.gauge("nodes_age_seconds", "How old the list of nodes in use is.", report.nodes_age);

@@ -184,6 +184,19 @@ void check_clocks(const Json& before, const Json& after, Findings& findings) {
   add_check(findings, "clocks", "the clocks of the nodes run at the same rate", problems);
 }
 
+void check_authentication(const Json& cluster, Findings& findings) {
+  const Json& authentication = at(cluster, "authentication");
+  const std::string summary = text_at(authentication, "summary");
+  if (summary.empty()) {
+    findings.push_back({Level::warning, "authentication",
+                        "The nodes do not authenticate each other: upgrade primgr on " +
+                            text_at(cluster, "from")});
+    return;
+  }
+  const bool is_settled = at(authentication, "settled") == true;
+  findings.push_back({is_settled ? Level::ok : Level::warning, "authentication", summary});
+}
+
 }  // namespace
 
 Findings check_answers(const Json& before, const Json& after, std::optional<bool> is_automatic) {
@@ -191,6 +204,7 @@ Findings check_answers(const Json& before, const Json& after, std::optional<bool
   check_nodes(after, findings);
   const Json& sites = list_at(after, "sites");
   for (const Json& site : sites) check_failover(site, sites.size() > 1, is_automatic, findings);
+  check_authentication(after, findings);
   check_balancers(before, after, findings);
   check_clocks(before, after, findings);
   return findings;

@@ -24,6 +24,7 @@
 #include "daemon/cli/setup.hpp"
 #include "daemon/cli/state_access.hpp"
 #include "daemon/cli/status.hpp"
+#include "daemon/config/key_file.hpp"
 #include "daemon/hook/change_hook.hpp"
 #include "daemon/http/http.hpp"
 #include "daemon/run/daemon.hpp"
@@ -99,6 +100,7 @@ int run_check_config(const Config& config, const Stderr_Log& log) {
     if (!config.state_file.empty()) Grant_File::check_writable(config.state_file);
     if (!config.state_directory.empty()) State_Directory::check(config.state_directory);
     Change_Hook::check(config.on_change);
+    read_key_file(config.cluster_key_file);
   } catch (const Input_Error& error) {
     if (!changed) throw;
     throw Input_Error(std::string(error.what()) + " (for the user " + user->pw_name + ")");
@@ -240,6 +242,15 @@ struct Asked_Daemon {
   std::string text;
   Json cluster;
 };
+
+// The answer of this host's daemon to /cluster. Null: there is none.
+Json ask_own_cluster(const Config& config) try {
+  const Stderr_Log silent(Log_Level::none);
+  Asked_Daemon daemon(config, Options(), silent);
+  return daemon.ask().empty() ? daemon.cluster : Json();
+} catch (const Input_Error&) {
+  return nullptr;  // its TLS files cannot be used
+}
 
 // Whether the output is for a terminal that shows colours.
 bool wants_colour() {
@@ -531,7 +542,7 @@ int run_drain(const Config& config, const Tls& tls, const Options& options) {
 // Throws Input_Error if the status is to be exit_config.
 int run_command(const Options& options, const char* httplib_version) {
   const Mode mode = options.mode;
-  if (mode == Mode::setup) return run_setup(options);
+  if (mode == Mode::setup) return run_setup(options, ask_own_cluster);
   if (mode == Mode::look) return run_look(options);
   if (mode == Mode::help) return print_result(usage);
   if (mode == Mode::example_config) return print_result(example_file);

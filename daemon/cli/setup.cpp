@@ -18,11 +18,26 @@ namespace primgr {
 
 namespace {
 
+// The registered nodes whose status in /cluster has no field of this version. That includes those
+// that do not answer.
+std::optional<ops::Strings> find_older_nodes(const ops::Inputs& inputs, const Json& cluster) {
+  if (cluster.is_null()) return std::nullopt;
+  ops::Strings older;
+  for (const ops::Registered_Node& node : inputs.database().nodes) older.push_back(node.name);
+  for (const Json& site : list_at(cluster, "sites")) {
+    for (const Json& node : list_at(site, "nodes")) {
+      if (at(node, "authentication").is_object()) std::erase(older, text_at(node, "name"));
+    }
+  }
+  return older;
+}
+
 // One run of --setup. As text, each action is shown before it is applied; as JSON, all is printed
 // at the end.
 class Setup_Run {
  public:
-  explicit Setup_Run(const Options& options) : options_(options) {}
+  Setup_Run(const Options& options, const std::function<Json(const Config&)>& ask_cluster)
+      : options_(options), ask_cluster_(ask_cluster) {}
 
   void run() {
     if (geteuid() != 0) throw std::runtime_error("run this command as root");
@@ -91,6 +106,9 @@ class Setup_Run {
       return;
     }
     inputs_ = ops::gather_inputs(inputs_.host);
+    inputs_.find_older_nodes = [this] {
+      return find_older_nodes(inputs_, ask_cluster_(inputs_.host.agent.config));
+    };
     if (!options_.outage.empty()) {
       inputs_.outage = parse_duration(options_.outage, shortest_outage, longest_outage);
     }
@@ -122,6 +140,7 @@ class Setup_Run {
   }
 
   const Options& options_;
+  const std::function<Json(const Config&)>& ask_cluster_;
   ops::Inputs inputs_;
   std::optional<ops::Plan> plan_;  // refers to `inputs_`
   std::size_t started_ = 0, applied_ = 0;
@@ -129,8 +148,8 @@ class Setup_Run {
 
 }  // namespace
 
-int run_setup(const Options& options) {
-  Setup_Run setup(options);
+int run_setup(const Options& options, const std::function<Json(const Config&)>& ask_cluster) {
+  Setup_Run setup(options, ask_cluster);
   const auto report_failure = [&](const std::exception& error) {
     if (options.json) std::cout << dump(setup.to_json(error.what())) << std::endl;
     return std::string("--setup: ") + error.what();

@@ -214,6 +214,8 @@ std::string print_status(const Json& cluster, bool colour) {
     const std::string summary = text_at(failover, "summary");
     if (!summary.empty()) lines.push_back(prefix + summary);
   }
+  const std::string authentication = text_at(at(cluster, "authentication"), "summary");
+  if (!authentication.empty()) lines.insert(lines.begin(), authentication);
   lines.push_back(print_verdict(cluster, colour) + " (seen from " + text_at(cluster, "from") +
                   " at " + text_at(cluster, "at") + ")\n");
   return print_table(rows, colour) + "\n" + print_balancers(cluster, colour) + joined(lines, "\n") +

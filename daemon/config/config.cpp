@@ -154,13 +154,13 @@ void check_combinations(Config& config, const Places& places) {
 }
 
 // The names of this process's user, of the role of version 1.0.0, which was the default then, and
-// no other.
+// no other. The installed service has a role of its own. If that is refused, it must not try
+// repmgr's role, which is a superuser.
 std::vector<std::string> other_users() {
   const passwd* self = getpwuid(geteuid());
+  if (self && self->pw_name == std::string_view("primgr")) return {};
   std::vector<std::string> users = {"repmgr"};
-  if (self && self->pw_name != users[0] && self->pw_name != std::string_view("primgr")) {
-    users.insert(users.begin(), self->pw_name);
-  }
+  if (self && self->pw_name != users[0]) users.insert(users.begin(), self->pw_name);
   return users;
 }
 
@@ -193,10 +193,14 @@ std::string quote(const std::string& value) {
 
 Config parse_config(std::string text, const std::string& file) {
   // A line ends with LF, CR LF or CR. No-break spaces, which come from web pages, are spaces.
+  std::size_t size = 0;
   for (std::size_t i = 0; i < text.size(); ++i) {
-    if (text[i] == '\r') text[i] = i + 1 < text.size() && text[i + 1] == '\n' ? ' ' : '\n';
+    const std::string_view rest = std::string_view(text).substr(i);
+    const bool is_no_break = rest.starts_with("\xC2\xA0");
+    text[size++] = is_no_break || rest.starts_with("\r\n") ? ' ' : rest[0] == '\r' ? '\n' : rest[0];
+    i += is_no_break;
   }
-  for (std::size_t at; (at = text.find("\xC2\xA0")) != text.npos;) text.replace(at, 2, " ");
+  text.resize(size);
   Config config;
   Places places;
   const std::vector<std::string> lines = split(text, '\n');

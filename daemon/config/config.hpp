@@ -29,6 +29,7 @@ struct Config {
   Time on_change_timeout = 10s;
   std::size_t max_clients = 256;  // connections at a time
   Tls_Files tls;
+  std::string cluster_key_file;
   Log_Level log_level = Log_Level::info;
   std::string file;                   // the file that it was read from; empty: none
   std::vector<std::string> warnings;  // what is not in force as it was set

@@ -74,6 +74,7 @@ const Config_Key keys[] = {
     {"tls_cert", text([](auto& c) { return &c.tls.cert; })},
     {"tls_key", text([](auto& c) { return &c.tls.key; })},
     {"tls_ca", text([](auto& c) { return &c.tls.ca; })},
+    {"cluster_key_file", text([](auto& c) { return &c.cluster_key_file; }), on_reload},
     {"peer_port", integer(1, 65535, [](auto& c) { return &c.peers.port; }), on_reload},
     {"peer.<name>", {}, on_reload},
     {"peer_timeout", duration(10ms, 1min, [](auto& c) { return &c.node.peer_timeout; })},

@@ -12,6 +12,7 @@
 
 #include "base/address.hpp"
 #include "base/file.hpp"
+#include "node/auth/authenticator.hpp"
 #include "node/peers/places.hpp"
 #include "node/peers/wire.hpp"
 
@@ -55,6 +56,7 @@ struct Request {
   bool wants_page;                    // the client prefers HTML to JSON
   std::string server_state = {};      // the field X-Haproxy-Server-State; empty: it has none
   bool abandoned = false;             // the client has closed its side: it waits no longer
+  std::string authentication = {};    // the value of its authentication_header
 };
 
 // Whether an Accept field is a browser's, which names text/html first. Those of load balancers do
@@ -97,8 +99,9 @@ Resolve make_resolver();
 // references must outlive the object that is made.
 
 // Throws std::system_error if no thread can be started.
-std::unique_ptr<Http_Client> make_http_client(Peer_Addresses addresses, const Tls& tls,
-                                              Resolve resolve = make_resolver());
+std::unique_ptr<Http_Client> make_http_client(
+    Peer_Addresses addresses, const Tls& tls, Resolve resolve = make_resolver(),
+    std::shared_ptr<Authenticator> authenticator = std::make_shared<Authenticator>());
 // Throws std::system_error if no thread can be started.
 std::unique_ptr<Http_Server> make_http_server(const Connection_Limits& limits, Http_Handler handler,
                                               const Tls& tls, const Stderr_Log& log);

@@ -25,6 +25,7 @@
 #include "base/file.hpp"
 #include "base/text.hpp"
 #include "base/time.hpp"
+#include "daemon/config/key_file.hpp"
 #include "daemon/hook/change_hook.hpp"
 #include "daemon/http/connections.hpp"
 #include "daemon/state/persistent_state.hpp"
@@ -259,7 +260,7 @@ void limit_shutdown_time() {
 
 Connected_Node::Connected_Node(const Config& config, const Tls& tls, const Stderr_Log& log,
                                Node_Environment known)
-    : client(make_http_client(config.peers, tls, resolve)),
+    : client(make_http_client(config.peers, tls, resolve, known.authenticator)),
       node(with_instance(config), with_network(std::move(known), *this, log)) {}
 
 Service::Service(const Config& config, Repmgr_Node& node, const Tls& tls, const Stderr_Log& log,
@@ -349,7 +350,13 @@ int run_daemon(const Config& config, const std::function<Config()>& read_again, 
     server.use_addresses(read.peers);
     hook.configure(read.on_change, read.on_change_timeout);
   };
-  Reload reload{config, read_again, apply, std::cref(log)};
+  // An error in the key file fails the reload, like an error in the configuration.
+  const auto load = [&] {
+    Config read = read_again();
+    connected.node.authenticator().use_file_keys(read_key_file(read.cluster_key_file));
+    return read;
+  };
+  Reload reload{config, load, apply, std::cref(log)};
   Main_Loop loop{tls, connected.node, saved, log, config.listen.port};
   int signal = 0;
   while (signal != SIGTERM && signal != SIGINT) {

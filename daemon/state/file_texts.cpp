@@ -44,6 +44,29 @@ std::optional<Lost_Declaration> parse_lost_note(const std::string& text) {
   return note;
 }
 
+std::string print_saved_keys(const Saved_Keys& keys) {
+  Json encoded = Json::array();
+  for (const std::string& key : keys.database.keys) encoded.push_back(url_encoded(key));
+  return dump({{"format", 1},
+               {"keys", encoded},
+               {"olderNodesAllowed", keys.database.older_nodes_allowed},
+               {"oldestAccepted", keys.oldest_accepted}}) +
+         "\n";
+}
+
+std::optional<Saved_Keys> parse_saved_keys(const std::string& text) {
+  const Json json = parse_json(text, 2);
+  const Json& keys = at(json, "keys");
+  if (at(json, "format") != 1 || !keys.is_array() || keys.size() > most_keys) return std::nullopt;
+  Saved_Keys saved{{{}, at(json, "olderNodesAllowed") == true}, text_at(json, "oldestAccepted")};
+  for (const Json& key : keys) {
+    const auto decoded = key.is_string() ? url_decoded(key.get<std::string>()) : std::nullopt;
+    if (!decoded || decoded->size() < shortest_key) return std::nullopt;
+    saved.database.keys.push_back(*decoded);
+  }
+  return saved;
+}
+
 namespace {
 
 constexpr const char* version = "primgr 1";

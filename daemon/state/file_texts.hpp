@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "node/auth/authenticator.hpp"
 #include "node/rules/model.hpp"
 #include "node/rules/report.hpp"
 
@@ -21,6 +22,11 @@ Drain parse_drain(const std::string& text);
 std::string print_lost_note(const Lost_Declaration& note);
 // None if print_lost_note() did not write it.
 std::optional<Lost_Declaration> parse_lost_note(const std::string& text);
+
+// The cluster keys of the database, as last read.
+std::string print_saved_keys(const Saved_Keys& keys);
+// None if print_saved_keys() did not write it.
+std::optional<Saved_Keys> parse_saved_keys(const std::string& text);
 
 // The last changes of state. `node` and `other`: the names of the node that has this history;
 // empty: none.

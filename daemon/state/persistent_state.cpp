@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/error.hpp"
+#include "daemon/config/key_file.hpp"
 #include "daemon/state/file_texts.hpp"
 #include "node/peers/wire.hpp"
 
@@ -16,6 +17,12 @@ int Persistent_State::open(const Config& config) {
   // Version 2.0 searches for no repmgr.conf. So it knows the node_id only if repmgr_conf is set,
   // and must find its files after the way back.
   if (config.repmgr_id && !config.found_repmgr_conf) std::swap(owner_, other_name_);
+  try {
+    saved_.authenticator->use_file_keys(read_key_file(config.cluster_key_file));
+  } catch (const Input_Error& error) {
+    log_(Log_Level::error, error.what());
+    return exit_config;
+  }
   if (const int status = open_state_file(config)) return status;
   return open_state_directory(config);
 }
@@ -50,11 +57,15 @@ int Persistent_State::open_state_directory(const Config& config) {
   if (lock.in_use) return exit_unavailable;
   load_voters(config.node.consensus_cluster);
   load_history();
+  load_keys();
   directory_->read(drain_file, 2s);
   end_run(saved_.history, lock.last_alive,
           "primgr stopped unexpectedly: it was killed, or the host stopped");
   saved_.store_voters = [this](const Voter_Lists& lists, Deadline until) {
     return directory_->save(voters_file, print_held(lists), until);
+  };
+  saved_.store_keys = [this](const Saved_Keys& keys) {
+    directory_->save(keys_file, print_saved_keys(keys));
   };
   saved_.on_change = [this](const History& history) {
     directory_->save(history_file, print_history(history, owner_, other_name_));
@@ -89,6 +100,16 @@ void Persistent_State::load_history() {
   log_(Log_Level::warning,
        std::string("state_directory: ") + history_file + (text ? " " + why : " cannot be read") +
            ": this node starts a new history; the old file is now " + history_file + ".set-aside");
+}
+
+void Persistent_State::load_keys() {
+  const auto [text, why] = directory_->read(keys_file, 2s);
+  const std::optional<Saved_Keys> keys = text ? parse_saved_keys(*text) : std::nullopt;
+  if (keys) return saved_.authenticator->restore(*keys);
+  if (!text && why.empty()) return;
+  log_(Log_Level::warning, std::string("state_directory: ") + keys_file +
+                               " cannot be read: this node has no cluster key until its database "
+                               "answers, and then writes the file again");
 }
 
 std::optional<std::string> Persistent_State::read(const char* file) {

@@ -1,5 +1,5 @@
 // What the daemon saves for the time after a restart. Its promise is in state_file. The lists of
-// voters that count, and its history, are in state_directory.
+// voters that count, its history and the cluster keys are in state_directory.
 
 #pragma once
 
@@ -41,6 +41,7 @@ class Persistent_State {
   int open_state_directory(const Config& config);
   void load_voters(bool whole_cluster);
   void load_history();
+  void load_keys();
   // What a command has left in a file.
   std::optional<std::string> read(const char* file);
 

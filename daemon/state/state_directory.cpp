@@ -32,6 +32,7 @@ State_Directory::State_Directory(const std::string& path, Logger log) : log_(std
   shared_.path = path + "/";
   shared_.files = {{voters_file, {}},
                    {history_file, {}},
+                   {keys_file, {}},
                    {drain_file, {File::drain}},
                    {lost_note_file, {File::note}},
                    {forget_timeline_note_file, {File::note}}};

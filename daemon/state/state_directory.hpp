@@ -19,6 +19,7 @@ namespace primgr {
 // last alive.
 inline constexpr const char* voters_file = "voters";
 inline constexpr const char* history_file = "history";
+inline constexpr const char* keys_file = "keys";
 inline constexpr const char* alive_file = "alive";
 // `primgr --drain` writes this one, and `primgr --undrain` removes it.
 inline constexpr const char* drain_file = "drained";

@@ -21,7 +21,7 @@
 -- have, and would make its WAL diverge. No limit that an operator has set has to be put back, either.
 
 BEGIN;
-CREATE SCHEMA primgr;
+CREATE SCHEMA IF NOT EXISTS primgr;
 GRANT USAGE ON SCHEMA primgr TO primgr;
 
 -- Closes this server to clients and ends their sessions, or opens it. A standby is always opened: it

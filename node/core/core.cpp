@@ -130,6 +130,7 @@ void Core_Step::operator()(const Looked& event) {
     // Without a WAL receiver, what was received may be of an older timeline than what is replayed.
     reads.staleness.holds(*r.position, r.receiving ? r.received : std::nullopt, r.timeline);
   }
+  if (facts.nodes_known) limit_rows();
   if (!facts.nodes_known) return;
   keep_working_rows(before);
   leave_out_namesakes();

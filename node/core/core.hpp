@@ -259,8 +259,9 @@ struct Core {
   // Its database.
   Facts facts;              // of the last query
   std::vector<Node> nodes;  // the rows of repmgr.nodes as last read, also when the database is down
-  std::vector<int> namesakes;  // node_ids that are left out, see leave_out_namesakes()
-  int timeline = 0;            // of the server's WAL, as last read; 0: not known
+  std::vector<int> namesakes;    // node_ids that are left out, see leave_out_namesakes()
+  std::size_t ignored_rows = 0;  // see limit_rows()
+  int timeline = 0;              // of the server's WAL, as last read; 0: not known
   struct Looks {
     std::optional<Time> first_over;   // when the first query was over
     std::optional<Time> answered_at;  // when the last query that the database answered began

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "node/core/core_step.hpp"
+#include "node/rules/report.hpp"
 
 namespace primgr {
 
@@ -123,6 +124,38 @@ lists::Participant& Core_Step::part_of(std::vector<lists::Participant>& parts,
 }
 
 // ---- the rows of the database -------------------------------------------------------------------
+
+// Each row costs threads and requests, so there is a limit. Above it, this node keeps the rows that
+// votes depend on: its own, the primary's and those of the voters. It also keeps those that it knew
+// before. So a healthy Primary is not affected, and a failover works. Leaving rows out is safe,
+// because the rows are only a wish for the next membership. A node that has no membership and no
+// earlier rows would make the first membership from them, so it uses none.
+void Core_Step::limit_rows() {
+  Facts& facts = core_.facts;
+  const std::size_t registered = facts.nodes.size();
+  const std::size_t ignored_before = std::exchange(core_.ignored_rows, 0);
+  if (registered <= max_nodes) return;
+  lists::Members voters;
+  for (const lists::Participant& part : core_.parts)
+    voters = lists::to_ask(part, std::move(voters));
+  if (voters.empty() && core_.nodes.empty()) {
+    facts.nodes.clear();
+    facts.nodes_known = false;
+    facts.problem = describe_too_many_rows(registered);
+    return;
+  }
+  const Node* primary = named_primary(facts.nodes);
+  const int primary_id = primary ? primary->id : 0;
+  std::erase_if(facts.nodes, [&](const Node& row) {
+    const bool is_own =
+        row.id == core_.settings.node_id || names_equal(row.name, core_.settings.node_name);
+    return !is_own && row.id != primary_id && !lists::has(voters, row.id) &&
+           !find_node(core_.nodes, row.id);
+  });
+  core_.ignored_rows = registered - facts.nodes.size();
+  if (core_.ignored_rows && !ignored_before)
+    log(Log_Level::error, describe_too_many_rows(registered));
+}
 
 // Rows that name one primary stay until there are others that do. Rows that name none, or several,
 // come from a mistake: repmgr exchanges the primary in one transaction. They would take a healthy

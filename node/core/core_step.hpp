@@ -66,6 +66,7 @@ class Core_Step {
   lists::Participant& part_of(std::vector<lists::Participant>& parts, const lists::Scope& scope);
   Voter_List wished_voters() const;
   void decide_list(lists::Participant& part, const Voter_List& wished);
+  void limit_rows();
   void keep_working_rows(const Facts& before);
   void leave_out_namesakes();
   void take_names();

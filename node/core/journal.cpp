@@ -329,7 +329,7 @@ Report Journal::report(const Core& core, Now at) const {
     report.position = std::max(report.position, report.replication.received);
   }
   report.nodes = core.nodes;
-  if (report.nodes.size() > max_listed) report.nodes.resize(max_listed);
+  report.ignored_rows = core.ignored_rows;
   if (report.in_recovery) report.lag = core.lag_at(now);
   if (report.decision.state == State::standby) report.failover = failover_votes(core, at);
   for (const Node& node : core.nodes) {

@@ -204,10 +204,12 @@ bool is_refusal(const std::set<std::string>& sqlstates) {
 
 }  // namespace
 
-Database::Database(Database_Settings settings, Resolve resolve, Logger log)
+Database::Database(Database_Settings settings, Resolve resolve, Logger log,
+                   std::function<void(Database_Keys)> use_keys)
     : settings_(std::move(settings)),
       resolve_(std::move(resolve)),
       log_(std::move(log)),
+      use_keys_(std::move(use_keys)),
       pool_(settings_.max_connections_in_pool) {}
 
 void Database::close() {
@@ -241,7 +243,7 @@ std::optional<Facts> Database::advance(Time now) {
     if (again && pulse_.connection) {  // it was answered
       answered_at_ = now;
       if (survey_.phase == Phase::idle) {
-        survey_ = {Phase::waiting, replication, now, now + settings_.db_timeout};
+        survey_ = {Phase::waiting, schema, now, now + settings_.db_timeout};
       }
       // The survey takes a connection before the pulse returns its own, so that the survey opens a
       // second one if it may. The first survey uses that of the pulse, which saves a login.
@@ -435,7 +437,7 @@ void Database::send(Exchange& exchange) {
   exchange.phase = Phase::asking;
   exchange.events = POLLIN | POLLOUT;
   const std::string before = exchange.prepared ? "" : preparation(exchange.connection);
-  PQsendQuery(exchange.connection, (before + statements[exchange.statement].sql).c_str());
+  PQsendQuery(exchange.connection, (before + sql_of(exchange.statement)).c_str());
 }
 
 // The connection failed. If it was established, another connection is tried, since the server may
@@ -633,7 +635,7 @@ bool Database::take_answer(Exchange& exchange) {
       const Replication& known = facts_.replication;
       const bool from_archive = facts_.in_recovery && known.known && !known.receiving;
       return due_[statement] - exchange.asked_at > (urgent_ ? blocked_interval : Time::zero()) ||
-             (statement == timeline && !from_archive) ||
+             (statement == keys && !has_schema_) || (statement == timeline && !from_archive) ||
              (statement == nodes && PQdb(exchange.connection) != own_database_);
     };
     const int end = is_pulse ? pulse + 1 : statement_end;

@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -121,8 +122,10 @@ struct Database_Settings {
 class Database {
  public:
   // `resolve` may be empty: then libpq looks host names up, and blocks. `log` is told who was let
-  // in, if there are other_users; may be empty.
-  Database(Database_Settings settings, Resolve resolve, Logger log = nullptr);
+  // in, if there are other_users; may be empty. `use_keys` gets the cluster keys each time that
+  // they are read, before repmgr.nodes is; may be empty.
+  Database(Database_Settings settings, Resolve resolve, Logger log = nullptr,
+           std::function<void(Database_Keys)> use_keys = nullptr);
   ~Database() { close(); }
 
   // Starts a query of the database. `urgent`: also runs statements that were blocked less than 5 s
@@ -172,8 +175,22 @@ class Database {
     Time every = {}, failing = {};
   };
   // The pulse's, and those of the survey, in the order in which they are sent.
-  enum { pulse, replication, timeline, system, standbys, notes, nodes, oldest_wal, statement_end };
+  enum {
+    pulse,
+    schema,
+    keys,
+    replication,
+    timeline,
+    system,
+    standbys,
+    notes,
+    nodes,
+    oldest_wal,
+    statement_end
+  };
   static const Statement statements[statement_end];
+  // The text of a statement, for the privileges that the role has.
+  std::string sql_of(int statement) const;
   enum class Phase { idle, waiting, connecting, checking, asking };
   // Statements that are sent one after the other on one connection. Phase::waiting: waits for a
   // connection. Phase::checking: checks whether the connection is to the server itself.
@@ -219,8 +236,10 @@ class Database {
   const Database_Settings settings_;
   const Resolve resolve_;
   const Logger log_;
-  std::size_t user_ = 0;                      // 0: that of conninfo; n: the nth of other_users
-  std::string let_in_;                        // whom the server let in last, as logged
+  const std::function<void(Database_Keys)> use_keys_;
+  bool has_schema_ = false;  // the role may use the schema primgr (deploy/primgr.sql)
+  std::size_t user_ = 0;     // 0: that of conninfo; n: the nth of other_users
+  std::string let_in_;       // whom the server let in last, as logged
   std::map<std::string, std::string> place_;  // see server_place(); empty: as in conninfo
   Connection_Pool pool_;
   Exchange pulse_, survey_;

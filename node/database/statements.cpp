@@ -21,6 +21,18 @@ constexpr Time notes_interval = 2s;
 constexpr Time oldest_wal_interval = 10s;
 constexpr Time always = 0s, never = 24h * 365 * 100;
 
+// What the statements read with the privileges of version 2.2 and earlier, or as a superuser, and
+// the functions of deploy/primgr.sql that return the same without any secret.
+constexpr std::pair<std::string_view, std::string_view> schema_functions[] = {
+    {"repmgr.nodes", "primgr.nodes()"},
+    {"repmgr.repmgrd_is_running()", "primgr.repmgrd_is_running()"},
+    {"repmgr.repmgrd_is_paused()", "primgr.repmgrd_is_paused()"},
+    {"repmgr.get_repmgrd_pid()", "primgr.get_repmgrd_pid()"},
+    {"repmgr.get_upstream_last_seen()", "primgr.get_upstream_last_seen()"},
+    {"pg_stat_wal_receiver", "primgr.stat_wal_receiver()"},
+    {"pg_stat_replication", "primgr.stat_replication()"},
+    {"pg_stat_activity", "primgr.stat_activity()"}};
+
 // A number from 0 to 1e9; none otherwise.
 std::optional<double> number(std::string_view text) {
   const auto value = take_number(text);
@@ -90,6 +102,29 @@ const Database::Statement Database::statements[] = {
        facts.in_recovery = answer == "t";
        facts.superuser = superuser && superuser == std::string_view("on");
      }},
+    // Asked in each survey, because --setup revokes the direct privileges while the daemon runs. A
+    // schema that another role has created under that name is not used.
+    {"SELECT EXISTS (SELECT FROM pg_namespace AS n JOIN pg_roles AS r ON r.oid = n.nspowner"
+     " JOIN pg_proc AS p ON p.pronamespace = n.oid"
+     " WHERE n.nspname = 'primgr' AND r.rolsuper AND p.proname = 'nodes'"
+     " AND has_schema_privilege(n.oid, 'USAGE') AND has_function_privilege(p.oid, 'EXECUTE'))",
+     [](Database& database, Result& result) {
+       if (result.problem.empty()) database.has_schema_ = result.text(0) == "t";
+     }},
+    {"SELECT s.allow_older_nodes, left(k.key, 256)"
+     " FROM primgr.settings AS s LEFT JOIN primgr.cluster_keys AS k ON true"
+     " ORDER BY k.generation DESC LIMIT 3",
+     [](Database& database, Result& result) {
+       if (PQntuples(result.rows) == 0 || !database.use_keys_) return;
+       Database_Keys read;
+       for (int r = 0; r < PQntuples(result.rows) && read.keys.size() < most_keys; ++r) {
+         std::string key;
+         result.read_row(r, read.older_nodes_allowed, key);
+         if (key.size() >= shortest_key) read.keys.push_back(std::move(key));
+       }
+       database.use_keys_(std::move(read));
+     },
+     always, blocked_interval},
     {"SELECT CASE WHEN r THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END,"
      " CASE WHEN NOT r THEN pg_walfile_name(pg_current_wal_lsn()) END, w.pid, w.status,"
      " CASE WHEN r THEN"
@@ -166,7 +201,7 @@ const Database::Statement Database::statements[] = {
      " WHERE s.active_pid = r.pid AND s.slot_type = 'logical') THEN 'logical' ELSE state END,"
      " sync_state, replay_lsn, extract(epoch FROM replay_lag),"
      " extract(epoch FROM clock_timestamp() - reply_time)"
-     " FROM pg_stat_replication AS r ORDER BY application_name, pid LIMIT 32",
+     " FROM pg_stat_replication AS r ORDER BY application_name, pid LIMIT 256",
      [](Database& database, Result& result) {
        Replication& known = database.facts_.replication;
        known.standbys.clear();
@@ -267,5 +302,16 @@ const Database::Statement Database::statements[] = {
      },
      oldest_wal_interval, 1h},
 };
+
+std::string Database::sql_of(int statement) const {
+  std::string sql = statements[statement].sql;
+  if (!has_schema_) return sql;
+  for (const auto& [direct, function] : schema_functions) {
+    for (std::size_t at = 0; (at = sql.find(direct, at)) != sql.npos; at += function.size()) {
+      sql.replace(at, direct.size(), function);
+    }
+  }
+  return sql;
+}
 
 }  // namespace primgr

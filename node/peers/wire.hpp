@@ -35,11 +35,12 @@ inline std::string param(const Params& params, const std::string& name) {
 
 // What a peer sent back over HTTP.
 struct Http_Reply {
-  int status = 0;                  // 0: no valid reply (late, too long, unreachable, …)
-  std::string body;                // at most max_reply_size bytes
-  Reason error;                    // why there is no reply
-  Time sent_at{};                  // when the request was sent, or earlier, on the asker's clock
-  bool something_answers = false;  // there is no valid reply, but something answers there
+  int status = 0;                   // 0: no valid reply (late, too long, unreachable, …)
+  std::string body;                 // at most max_reply_size bytes
+  Reason error;                     // why there is no reply
+  Time sent_at{};                   // when the request was sent, or earlier, on the asker's clock
+  bool something_answers = false;   // there is no valid reply, but something answers there
+  std::string authentication = {};  // the value of its authentication_header
 };
 
 // Sends `GET target` to a peer, and returns at once. Calls `done` with the reply, once, within
@@ -49,8 +50,8 @@ using Http_Get = std::function<void(const Node& peer, const std::string& target,
 
 // In bytes. A longer body from a peer counts as no reply.
 inline constexpr std::size_t max_reply_size = 1024;
-// The same for /node: it lists max_listed voters and standbys at most.
-inline constexpr std::size_t max_node_size = 64 * 1024;
+// The same for /node, whose lists are complete for max_nodes.
+inline constexpr std::size_t max_node_size = 1024 * 1024;
 // The same for /lists: two lists of most_members, with names and hosts of the greatest length.
 inline constexpr std::size_t most_list_bytes = 256 * 1024;
 // The limit for the reply to `GET target`.

@@ -168,6 +168,21 @@ constexpr const char* standby_limits[] = {"max_connections", "max_worker_process
                                           "max_wal_senders", "max_prepared_transactions",
                                           "max_locks_per_transaction"};
 
+// The highest number of nodes in repmgr.nodes that primgr supports, see Core_Step::limit_rows().
+inline constexpr std::size_t max_nodes = lists::most_members;
+
+// The cluster keys in the schema primgr. They are secrets, so they are not part of Facts, which is
+// reported.
+struct Database_Keys {
+  std::vector<std::string> keys = {};  // the newest first
+  bool older_nodes_allowed = false;    // by primgr.allow_older_nodes()
+
+  bool operator==(const Database_Keys&) const = default;
+};
+
+// The limits for the keys of one source: the length of each, and their number.
+inline constexpr std::size_t shortest_key = 32, most_keys = 3;
+
 // The result of one query of the local database.
 struct Facts {
   Time asked_at{};         // when the query began

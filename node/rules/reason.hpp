@@ -29,6 +29,13 @@ enum class Cause {
   no_database,     // it names no primary, and its state is Down
   newer_timeline,  // it has voted for a Primary on a newer timeline
   lost_wal,        // it knows that the candidate has lost WAL
+  // It did not sign its response with an accepted cluster key:
+  unauthenticated,  // it does not know the protocol
+  no_key,
+  wrong_key,
+  bad_signature,
+  key_required,  // it refused this node, which has no key
+  older_key,     // it signed, but not with the newest key
   // The local server:
   stopped,         // nothing listens there
   starting,        // it starts, recovers or stops (SQLSTATE 57P03)

@@ -25,7 +25,7 @@ void add_primary_problems(const Report& report, std::vector<std::string>& proble
     std::string text =
         missing == 1 ? "a vote is missing" : std::to_string(missing) + " votes are missing";
     const char* separator = ": ";
-    for (const Voter& voter : listed_voters(report.voters)) {
+    for (const Voter& voter : report.voters) {
       if (voter.counts) continue;
       text += std::exchange(separator, ", ") + voter.name + ": " +
               (voter.names.empty() ? std::string(voter.why) : "names " + voter.names);
@@ -78,7 +78,7 @@ Failover_Votes foresee_votes(const std::vector<Voter_List>& lists, std::string_v
 std::string describe_checks(const std::vector<std::vector<Voter>>& lists) {
   std::vector<std::pair<std::string_view, std::vector<std::string>>> checks;  // and their voters
   for (const auto& voters : lists) {
-    for (const Voter& voter : listed_voters(voters)) {
+    for (const Voter& voter : voters) {
       const std::string_view check =
           voter.names.empty() ? what_to_check(voter.why.cause()) : std::string_view();
       if (check.empty()) continue;
@@ -100,11 +100,6 @@ Vote_Count count_votes(const std::vector<Voter>& voters) {
   return {counted, votes_needed(voters.size()), voters.size()};
 }
 
-std::vector<Voter> listed_voters(std::vector<Voter> voters) {
-  return shortened(std::move(voters), max_listed, 0,
-                   [](const Voter& voter) { return !voter.counts; });
-}
-
 std::string describe_decision(const Report& report) {
   if (report.lists.empty()) return report.decision.reason;
   return report.decision.reason + " (" + describe_lists(report.lists) + ")";
@@ -123,7 +118,7 @@ std::string describe_lists(const std::vector<std::vector<Voter>>& lists) {
     text += std::to_string(counted) + " of " + std::to_string(of) + " votes, " +
             std::to_string(needed) + " needed: ";
     const char* separator = "";
-    for (const Voter& voter : listed_voters(voters)) {
+    for (const Voter& voter : voters) {
       text += std::exchange(separator, ", ") + voter.name;
       if (voter.self) text += " (this node)";
       text += voter.names.empty() ? ": " + voter.why : " names " + voter.names;
@@ -136,6 +131,11 @@ std::string describe_lists(const std::vector<std::vector<Voter>>& lists) {
 std::string describe_old_list(const std::string& problem, Time age) {
   return "repmgr.nodes cannot be used (" + problem + "): the list of " + describe_duration(age) +
          " ago is still used";
+}
+
+std::string describe_too_many_rows(std::size_t rows) {
+  return "repmgr.nodes has " + std::to_string(rows) + " rows, and primgr supports at most " +
+         std::to_string(max_nodes) + " nodes: unregister the nodes that do not exist";
 }
 
 std::string describe_drain(const Drain& drain) {
@@ -167,6 +167,11 @@ std::vector<std::string> find_problems(const Report& report) {
         "the node with node_id " + std::to_string(id) +
         " is left out: its name differs from that of another node only in case, or in "
         "- and _. Give it another node_name");
+  }
+  if (report.ignored_rows) {
+    problems.push_back(describe_too_many_rows(report.nodes.size() + report.ignored_rows) +
+                       ". Until then, primgr ignores " + std::to_string(report.ignored_rows) +
+                       " of them");
   }
   for (const auto& [name, at, listed] : report.elsewhere) {
     problems.push_back(name + " answers at " + at + ", and not at " +

@@ -79,8 +79,13 @@ struct Poll_Count {
   Reason error;       // why the last question had no reply; empty: it had one
 };
 
-// How many voters and standbys /node and the log list at most.
-constexpr std::size_t max_listed = 32;
+// Whether a node authenticates its peers, see node/rules/key_policy.hpp.
+struct Authentication {
+  bool enforced = false;
+  bool older_nodes_allowed = false;
+  std::string key = {};                    // the fingerprint of its newest key; empty: it has none
+  std::vector<Missing_Vote> lacking = {};  // registered nodes that have not shown that key
+};
 
 // What the local server does, as far as this process can tell.
 enum class Server { unknown, up, starting, stopped, refuses, silent };
@@ -112,7 +117,7 @@ struct Report {
   // The same when the server took writes the last time; none: not since this process started.
   std::optional<Lsn> last_position;
   std::optional<Time> streamed;  // how long ago a standby streamed; none: not since it started
-  std::vector<Node> nodes;       // the first max_listed rows of repmgr.nodes as last read
+  std::vector<Node> nodes;       // the rows of repmgr.nodes as last read
   Replication replication;
   Lag lag;
   // since the start of the database query that the cache rests on
@@ -127,10 +132,12 @@ struct Report {
   // The node_ids of rows of repmgr.nodes that are left out, since each has the name of another
   // node.
   std::vector<int> namesakes;
+  std::size_t ignored_rows = 0;  // of repmgr.nodes, because it has more than max_nodes
   std::vector<Elsewhere> elsewhere;
-  std::optional<Drain> drain;              // it has no effect on a Primary
-  std::optional<Failover_Votes> failover;  // for a standby: its votes if it were promoted
-  std::vector<Missing_Vote> unanswered;    // registered nodes that do not answer this node
+  std::optional<Authentication> authentication;  // none: the node is of an older version
+  std::optional<Drain> drain;                    // it has no effect on a Primary
+  std::optional<Failover_Votes> failover;        // for a standby: its votes if it were promoted
+  std::vector<Missing_Vote> unanswered;          // registered nodes that do not answer this node
   std::string lost_wal;  // the node whose server has lost WAL, as this voter knows; empty: none
   // for a Primary: other nodes of its site that are Primary, too
   std::vector<std::string> other_primaries;
@@ -145,10 +152,6 @@ struct Report {
 };
 
 Vote_Count count_votes(const std::vector<Voter>& voters);
-
-// At most max_listed of these voters. If there are more, the voters whose votes do not count come
-// first, as these are what an operator looks for.
-std::vector<Voter> listed_voters(std::vector<Voter> voters);
 
 // The first of these lists, and at most two of the others. Those without a majority come first.
 std::vector<std::vector<Voter>> listed_lists(std::vector<std::vector<Voter>> lists);
@@ -165,6 +168,9 @@ std::string describe_decision(const Report& report);
 
 // The message that an old list of nodes is in use. `problem`: why there is no newer list.
 std::string describe_old_list(const std::string& problem, Time age);
+
+// The message that repmgr.nodes has that many rows, which is more than max_nodes.
+std::string describe_too_many_rows(std::size_t rows);
 
 // What is wrong with the node, one text for each problem. Empty: nothing is wrong. Only this
 // function decides it: /node lists the result, and the page and --status print that.

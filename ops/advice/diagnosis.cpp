@@ -912,8 +912,11 @@ Advices unlisted(const View& view) {
       return {{action::follow, because::not_following, node, &primary}};
   }
   for (const Attached_Standby& standby : primary.replication.standbys) {
-    const bool is_listed =
-        find_node(primary.nodes, standby.name) || primary.nodes.size() >= max_listed;
+    // A version that reports no authentication also cuts its rows off, at about 28.
+    constexpr std::size_t complete_in_older_versions = 16;
+    const bool may_be_cut =
+        !primary.authentication && primary.nodes.size() > complete_in_older_versions;
+    const bool is_listed = find_node(primary.nodes, standby.name) || may_be_cut;
     if (is_listed || !standby.behind || standby.state == "logical") continue;
     for (const Told_Node* node : view.standbys) {
       if (node->lag.streaming && node->row.upstream == primary.row.id && !view.streams(*node))

@@ -86,6 +86,10 @@ Operation_Summary describe(const Run_Sql& run) {
   return {"run-sql", {}, lines};
 }
 
+Operation_Summary describe(const Copy_Value& copy) {
+  return {"copy-value", {}, {copy.from.sql, copy.to.sql}};
+}
+
 Operation_Summary describe(const Alter_System& alter) {
   return {"alter-system",
           alter.data_directory + "/postgresql.auto.conf",

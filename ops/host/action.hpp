@@ -73,6 +73,12 @@ struct Run_Sql {
   Query query;
 };
 
+// Runs `to` with the one value that `from` returns as its parameter. The value may be a secret: it
+// is not shown, and the server does not log it.
+struct Copy_Value {
+  Query from, to;
+};
+
 struct Alter_System {
   Login superuser;
   std::string data_directory, name, value;
@@ -106,8 +112,8 @@ struct End_Process {
 
 using Operation =
     std::variant<Set_Keys, Remove_Key, Add_Peer_Rule, Remove_Peer_Rule, Allow_Unit_Control,
-                 Write_File, Install_Program, Make_Link, Remove_Path, Run_Sql, Alter_System,
-                 Wait_For_Sql, Control_Unit, Run_Program, End_Process>;
+                 Write_File, Install_Program, Make_Link, Remove_Path, Run_Sql, Copy_Value,
+                 Alter_System, Wait_For_Sql, Control_Unit, Run_Program, End_Process>;
 
 // What a change needs in order to take effect.
 enum class Follow_Up { reload_systemd, reload_postgres, restart_primgr, restart_repmgrd };

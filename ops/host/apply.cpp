@@ -94,6 +94,14 @@ void perform(const User& /*of the login*/, const Run_Sql& run) {
   run_query(run.query, statement_limit);
 }
 
+void perform(const User& /*of the logins*/, const Copy_Value& copy) {
+  Query to = copy.to;
+  to.parameters = {run_query(copy.from, statement_limit).at(0).at(0)};
+  to.login.conninfo["options"] +=
+      " -c log_parameter_max_length=0 -c log_parameter_max_length_on_error=0";
+  run_query(to, statement_limit);
+}
+
 void perform(const User& /*of the login*/, const Alter_System& alter) {
   const Rows statement = run_query({alter.superuser,
                                     "SELECT format('ALTER SYSTEM SET %I = %L', $1::text, $2::text)",

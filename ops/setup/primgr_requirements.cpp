@@ -3,25 +3,13 @@
 #include "base/error.hpp"
 #include "base/text.hpp"
 #include "ops/host/shell_words.hpp"
+#include "ops/setup/database_access.hpp"
 #include "ops/setup/primgr_unit.hpp"
 #include "ops/setup/requirements.hpp"
 
 namespace primgr::ops {
 
 namespace {
-
-constexpr const char* role_script =
-#include "primgr.sql.inc"
-    ;
-
-// Whether the role has all that deploy/primgr.sql gives it.
-constexpr const char* role_is_complete_sql = R"(
-SELECT has_database_privilege(oid, current_database(), 'CONNECT')
-  AND has_schema_privilege(oid, 'repmgr', 'USAGE')
-  AND has_table_privilege(oid, 'repmgr.nodes', 'SELECT')
-  AND pg_has_role(oid, 'pg_read_all_stats', 'USAGE')
-  AND has_function_privilege(oid, 'pg_ls_waldir()', 'EXECUTE')
-FROM pg_roles WHERE rolname = 'primgr')";
 
 void compare_system_user(const Inputs& inputs, Plan& plan) {
   if (inputs.host.agent.has_system_user) return;
@@ -107,24 +95,6 @@ void compare_unit(const Inputs& inputs, Plan& plan) {
                     restart});
   }
   plan.reload_systemd();
-}
-
-void compare_database_role(const Inputs& inputs, Plan& plan) {
-  const Host& host = inputs.host;
-  const Database_Facts& database = inputs.database();
-  if (host.query({database.superuser, role_is_complete_sql}) == Rows{{"t"}}) return;
-  if (!database.in_recovery) {
-    plan.add(Action{"Create the database role primgr, and grant its privileges",
-                    host.postgres.owner, Run_Sql{{database.superuser, role_script}}});
-    return;
-  }
-  Task task{.description = "The database role primgr, or one of its privileges, is missing on " +
-                           host.name() + ". It comes from the primary: run primgr --setup there.",
-            .commands = {setup_command(host)}};
-  for (const Registered_Node& node : database.nodes) {
-    if (node.type == "primary" && node.active) task.nodes = {node.name};
-  }
-  plan.add(std::move(task));
 }
 
 // The database to which the daemon logs in as primgr over the Unix socket. None: its configuration
@@ -285,6 +255,8 @@ Requirements primgr_requirements() {
       {"database-role", "the database role primgr has the privileges that it needs",
        "the database role primgr is missing, or its privileges differ from those of this version",
        Severity::warning, compare_database_role},
+      {"cluster-key", "this node's database has the cluster key",
+       "the nodes would not authenticate each other", Severity::warning, compare_cluster_key},
       {"peer-rule", "pg_hba.conf lets the role primgr in",
        "pg_hba.conf does not let the role primgr in", Severity::warning, compare_peer_rule},
       {"configuration", "primgr's configuration leads to this node and its server",
@@ -293,6 +265,9 @@ Requirements primgr_requirements() {
        Severity::none, compare_service},
       {"database-login", "primgr can log in to PostgreSQL anew",
        "the node would be Down after the next restart", Severity::problem, compare_database_login},
+      {"older-nodes", "the role primgr has none of the privileges that only older versions need",
+       "it could read repmgr's passwords, and control repmgrd", Severity::warning,
+       compare_older_privileges},
       {"event-command", "repmgr tells primgr of each event",
        "primgr would notice a promotion up to refresh_interval later", Severity::none,
        compare_event_command},

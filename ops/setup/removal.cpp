@@ -74,8 +74,11 @@ void note_what_stays(const Host& host, Plan& plan) {
                                                                                 : "")}}});
   }
   if (!host.postgres.database->in_recovery) {
-    plan.add(Task{.description = "When primgr runs on no other node, drop its database role.",
-                  .commands = {psql_command(host, "DROP OWNED BY primgr; DROP ROLE primgr")}});
+    plan.add(
+        Task{.description = "When primgr runs on no other node, drop its role and its schema.",
+             .commands = {psql_command(
+                 host,
+                 "DROP SCHEMA IF EXISTS primgr CASCADE; DROP OWNED BY primgr; DROP ROLE primgr")}});
   }
   plan.note(
       "What --setup did for repmgr stays: the settings in " + host.repmgr.conf_path +

@@ -4,6 +4,7 @@
 
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <set>
 #include <string>
@@ -19,6 +20,9 @@ struct Inputs {
   Host host = {};
   Probes probes = {};
   std::optional<Time> outage = {};  // of --outage
+  // Asks this host's daemon which registered nodes do not answer with this version or a later one.
+  // None: that is not known.
+  std::function<std::optional<Strings>()> find_older_nodes = [] { return std::nullopt; };
   // What the daemons report, which only --check-cluster knows:
   std::set<std::string> balancer_addresses = {};
   std::set<std::string> socket_logins = {};  // the nodes that log in as primgr over the Unix socket

@@ -47,6 +47,11 @@ void fields(Fields& f, Missing_Vote& voter) {
   f("name", voter.name).reason("error", "cause", voter.why);
 }
 
+void fields(Fields& f, Authentication& authentication) {
+  f("enforced", authentication.enforced)("olderNodesAllowed", authentication.older_nodes_allowed);
+  f("key", authentication.key)("lacking", authentication.lacking);
+}
+
 void fields(Fields& f, Failover_Votes& votes) {
   count_fields(f, votes);
   f("missing", votes.missing);
@@ -184,6 +189,7 @@ void fields(Fields& f, Told_Node& told) {
     c("overTcp", told.uses_tcp);
   });
   f("stateFile", told.state_file)("stateDirectory", told.state_directory);
+  f("authentication", told.authentication);
   f("consensus", told.consensus)("version", told.version)("uptimeSeconds", told.uptime);
 
   for (const auto& [value, word] : servers) {
@@ -372,7 +378,7 @@ std::vector<Told_Change> last_changes(const History& history, std::size_t most) 
     changes.push_back({*change, std::max<Time>(now - change->at, 0s)});
     constexpr std::size_t keys = 200;  // with the numbers
     size += keys + dump(change->reason).size() + dump(change->primary).size();
-    if (size > max_node_size / 2) break;
+    if (size > max_history_size) break;
   }
   std::reverse(changes.begin(), changes.end());
   return changes;
@@ -380,15 +386,13 @@ std::vector<Told_Change> last_changes(const History& history, std::size_t most) 
 
 namespace {
 
-// As many of the rows as fit into an eighth of the document.
-void limit_rows(std::vector<Node>& rows) {
-  std::size_t size = 0;
-  const auto end = std::ranges::find_if(rows, [&](const Node& row) {
-    constexpr std::size_t keys = 200;
-    size += keys + dump({row.name, row.site, row.conf, row.reached_by}).size();
-    return size > max_node_size / 8;
-  });
-  rows.erase(end, rows.end());
+// Every row is listed, because the advice takes a node without a row for unregistered. To bound the
+// document, a row of an absurd size loses the values that only commands need.
+void shorten_rows(std::vector<Node>& rows) {
+  constexpr std::size_t longest = 2048;
+  for (Node& row : rows) {
+    if (dump({row.conf, row.reached_by}).size() > longest) row.conf = row.reached_by = "";
+  }
 }
 
 }  // namespace
@@ -406,26 +410,21 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   for (auto& problem : find_balancer_problems(told.balancers, config.node.check_delay, now)) {
     told.problems.push_back(std::move(problem));
   }
-  const auto limit = [](auto& list, std::size_t most) {
-    if (list.size() > most) list.resize(most);
-  };
-  limit(told.balancers, 16);
+  constexpr std::size_t most_balancers = 16;
+  if (told.balancers.size() > most_balancers) told.balancers.resize(most_balancers);
   // In words, for people.
   told.decision.reason = {describe_decision(told), told.decision.reason.cause()};
   told.conf_path = conf_path(told, process);
   told.conf = look_up_conf(process.repmgr_confs, told.conf_path, now);
-  limit_rows(told.nodes);
-  limit(told.unanswered, max_listed);
-  if (told.failover) limit(told.failover->missing, max_listed);
+  shorten_rows(told.nodes);
   // The lists of voters that count in addition to the list of repmgr.nodes.
   for (const auto& voters : listed_lists(told.lists)) {
     Former_List& list = told.former_lists.emplace_back(Former_List{count_votes(voters), {}});
-    for (const Voter& voter : listed_voters(voters)) {
+    for (const Voter& voter : voters) {
       if (!voter.counts) list.missing.push_back(voter.name);
     }
   }
   if (!told.former_lists.empty()) told.former_lists.erase(told.former_lists.begin());
-  told.voters = listed_voters(told.voters);
   for (Attached_Standby& standby : told.replication.standbys) {
     const auto& written = told.replication.position;
     if (standby.replayed && written) {

@@ -113,8 +113,9 @@ struct Process {
 Conf_Notes look_up_conf(Look_Ups<Conf_Notes>& known, const std::string& path, Time now);
 std::string conf_path(const Report& report, const Process& process);
 
-// The last changes of state, oldest first: `most` at most, and only as many as fit into half of
-// max_node_size.
+// The last changes of state, oldest first: `most` at most, and only as many as fit into
+// max_history_size, in bytes.
+inline constexpr std::size_t max_history_size = 32 * 1024;
 std::vector<Told_Change> last_changes(const History& history, std::size_t most);
 
 // What this node tells, with the last `changes` changes of state. Thread-safe; reads the cache, and

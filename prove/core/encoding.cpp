@@ -324,9 +324,10 @@ class Encoder {
   }
 
   void core(const Core& core) {
-    const auto& [settings, id, its_facts, its_nodes, namesakes, its_timeline, looks, reads, members,
-                 parts, scope, list_changed_at, sites, lost, voted, saved, store_again_at, storing,
-                 its_promise, awaited, bound_until, freed_at, last_200, decision, complete] = core;
+    const auto& [settings, id, its_facts, its_nodes, namesakes, ignored_rows, its_timeline, looks,
+                 reads, members, parts, scope, list_changed_at, sites, lost, voted, saved,
+                 store_again_at, storing, its_promise, awaited, bound_until, freed_at, last_200,
+                 decision, complete] = core;
     const auto& [first_over, answered_at, decided_on] = looks;
     const auto& [server_started, replay, paused_since, its_staleness, followed_site, wanted_at] =
         reads;

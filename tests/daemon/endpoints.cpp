@@ -521,7 +521,7 @@ TEST_CASE("/node and /metrics read repmgr.conf every three seconds at most") {
   CHECK(tells(0, 1006s));
 }
 
-TEST_CASE("/node is limited in size, and lists voters with a problem first") {
+TEST_CASE("/node is limited in size, and its lists are complete for the largest cluster") {
   World world{World::named("n1"), {[] { return Grant{}; }, nullptr}, {}, known_site(100)};
   const Served served(world);
   for (int i = 2; i <= 99; ++i) world.names("n" + std::to_string(i), "n1");
@@ -530,8 +530,8 @@ TEST_CASE("/node is limited in size, and lists voters with a problem first") {
   CHECK(response.body.size() < max_node_size / 2);
   const Json told = Json::parse(response.body);
   CHECK(told["votes"]["counted"] == 99);
-  CHECK(told["votes"]["voters"].size() == max_listed);
-  CHECK(told["votes"]["voters"][0]["name"] == "n100");
+  CHECK(told["votes"]["voters"].size() == max_nodes);
+  CHECK(told["nodes"].size() == max_nodes);
 }
 
 TEST_CASE("/node is limited in size when two lists of voters count") {
@@ -544,7 +544,7 @@ TEST_CASE("/node is limited in size when two lists of voters count") {
   CHECK(response.body.size() < max_node_size / 2);
   const Json told = Json::parse(response.body);
   CHECK(told["votes"]["before"].size() == 1);
-  CHECK(told["votes"]["before"][0]["missing"].size() == max_listed);
+  CHECK(told["votes"]["before"][0]["missing"].size() == 98);
   CHECK(told["problems"][0].get<std::string>().size() < max_node_size / 8);
 }
 

@@ -196,7 +196,7 @@ TEST_CASE("/node tells as many changes as were asked for, and as have room") {
   for (State_Change& entry : history) entry.reason = std::string(max_reason, '\1');
   const auto fit = last_changes(history, 1000);
   CHECK(fit.size() > 10);
-  CHECK(fit.size() * 6 * max_reason < max_node_size / 2);  // an escape has six characters
+  CHECK(fit.size() * 6 * max_reason < max_history_size);  // an escape has six characters
 }
 
 TEST_CASE("--history: in order of time, with what is missing") {

@@ -258,6 +258,14 @@ struct Situations {
       call();
     }
     world.node.set_drain(std::nullopt);
+    // It has a cluster key. n2 responds without one, and n3 has not responded.
+    Authenticator& authenticator = world.node.authenticator();
+    authenticator.use_database_keys({{std::string(shortest_key, 'k')}});
+    authenticator.request(make_node(2, "n2"), "/state", [](const std::string&) {
+      return Http_Reply{202, "", {}};
+    });
+    world.pass(1ms);
+    call();
     unregister();
     call();
     world.states.erase("n2");

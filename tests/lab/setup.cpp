@@ -171,7 +171,8 @@ TEST_CASE("--setup shows what it does, misses each right, and --remove leads bac
 
   // Each right that the role needs is missed. By default everybody may connect.
   lab.sql("n1", "REVOKE CONNECT ON DATABASE repmgr FROM PUBLIC");
-  for (const char* right : {"USAGE ON SCHEMA repmgr", "SELECT ON repmgr.nodes", "pg_read_all_stats",
+  for (const char* right : {"USAGE ON SCHEMA primgr", "SELECT ON primgr.cluster_keys",
+                            "EXECUTE ON FUNCTION primgr.nodes()",
                             "EXECUTE ON FUNCTION pg_ls_waldir()", "CONNECT ON DATABASE repmgr"}) {
     CAPTURE(right);
     lab.sql("n1", std::string("REVOKE ") + right + " FROM primgr");
@@ -180,7 +181,7 @@ TEST_CASE("--setup shows what it does, misses each right, and --remove leads bac
   }
   // The repmgrd of a witness fills its list anew, again and again: here until somebody waits for
   // it.
-  lab.sql("n1", "REVOKE SELECT ON repmgr.nodes FROM primgr");
+  lab.sql("n1", "REVOKE SELECT ON primgr.settings FROM primgr");
   std::jthread filling([&] {
     CHECK(lab.attempt(
                  "psql n1 -X -q -v ON_ERROR_STOP=1 -c BEGIN"
@@ -200,7 +201,9 @@ TEST_CASE("--setup shows what it does, misses each right, and --remove leads bac
   CHECK(set_up("n1").find("GRANT") != std::string::npos);
   filling.join();
   for (const char* node : {"n3", "n2", "n1"}) set_up(node, "--remove");
-  hosts.must("n1", "postgres", "psql -X -q -d repmgr -c 'DROP OWNED BY primgr; DROP ROLE primgr'");
+  hosts.must("n1", "postgres",
+             "psql -X -q -d repmgr -c 'DROP SCHEMA primgr CASCADE; DROP OWNED BY primgr; DROP ROLE "
+             "primgr'");
   hosts.must("n1", "root", "userdel primgr");
   // What was done for repmgr stays.
   const std::string again = set_up("n1", "--dry-run");

@@ -80,9 +80,9 @@ TEST_CASE("three nodes, one 200, two 202, and HAProxy follows") {
               "SELECT DISTINCT usename FROM pg_stat_activity WHERE application_name = 'primgr'") ==
       "primgr");
   CHECK(lab.sql("n1",
-                "SELECT string_agg(table_name || ' ' || privilege_type, ',')"
+                "SELECT string_agg(table_name || ' ' || privilege_type, ',' ORDER BY table_name)"
                 " FROM information_schema.role_table_grants WHERE grantee = 'primgr'") ==
-        "nodes SELECT");
+        "cluster_keys SELECT,nodes SELECT,settings SELECT");
   check_reload(lab);
 }
 
@@ -403,9 +403,11 @@ void rename_schema(const Disturbed& n1) {
 }
 
 void revoke_select(const Disturbed& n1) {
-  n1.lab.sql("n1", "REVOKE SELECT ON repmgr.nodes FROM primgr");
+  n1.lab.sql(
+      "n1", "REVOKE SELECT ON repmgr.nodes FROM primgr; REVOKE USAGE ON SCHEMA primgr FROM primgr");
   CHECK(n1.lab.answers("n1", 509));
-  n1.lab.sql("n1", "GRANT SELECT ON repmgr.nodes TO primgr");
+  n1.lab.sql("n1",
+             "GRANT SELECT ON repmgr.nodes TO primgr; GRANT USAGE ON SCHEMA primgr TO primgr");
   CHECK(n1.lab.answers("n1", 200));
 }
 
@@ -678,7 +680,7 @@ TEST_CASE("without pg_read_all_stats only the lag is unknown, and the reason say
   if (!lab_possible("pg_read_all_stats")) return;
   const Lab lab("--no-repmgrd --no-haproxy");
   CHECK(lab.answers("n2", 200, "/replica"));
-  lab.sql("n1", "REVOKE pg_read_all_stats FROM primgr");
+  lab.sql("n1", "REVOKE pg_read_all_stats FROM primgr; REVOKE USAGE ON SCHEMA primgr FROM primgr");
   CHECK(lab.answers("n2", 503, "/replica"));
   CHECK(Json::parse(lab.ask("n2", "/replica").body)["reason"] ==
         "primgr may not read the state of the WAL receiver: GRANT pg_read_all_stats TO primgr's "

@@ -73,6 +73,10 @@ class Upgrade {
         hosts_.follow(command);
     });
     hosts_.must("n1", "root", "primgr --check-cluster");
+    step("allow older nodes", [&] {
+      hosts_.follow(commands_of(text_below(page, "## Before a downgrade")).at(0), "n1");
+      hosts_.follow(wait);
+    });
     change_to(old_version_, back);
   }
 

@@ -1,0 +1,59 @@
+// Which cluster keys a node accepts, and whether it accepts messages without one. Pure functions of
+// their arguments: no I/O, no state. Thread-safe. They throw std::bad_alloc only.
+//
+// A node has a list of keys, the newest first. It signs each request with all the keys that it
+// accepts, and a peer signs its response with the newest of them that it accepts itself. At first a
+// node accepts all its keys, and unsigned messages too. From there the policy only becomes
+// stricter, in the same way for the first key and for a rotation:
+//
+// 1. Once every other registered node has responded with a key, the oldest of those keys becomes
+// the
+//    oldest accepted key, and unsigned messages are refused.
+// 2. A node adopts the oldest accepted key of an authenticated peer. So a node that is new, or has
+//    lost its state, does not wait for a peer that is down, in whose place anybody could answer.
+//
+// Why this never costs a vote: a key is retired only when every node has shown that it has a newer
+// one. That is rule 1 directly, and under rule 2 the peer has seen it. Keys are only added in
+// front, so any two nodes keep a key in common. Lists that an operator wrote can be in different
+// orders, so rule 2 never retires the key with which that peer has just responded.
+//
+// Only the database makes the policy less strict, by `older_nodes_allowed`. No message can: a node
+// that has been downgraded cannot be told from a process that listens on its port.
+//
+// tests/node/key_policy.cpp checks every order of upgrades, rotations and polls on three nodes, and
+// finds a violation for each of these conditions when it is left out.
+
+#pragma once
+
+#include <compare>
+#include <span>
+#include <string>
+#include <vector>
+
+namespace primgr {
+
+// Keys are identified by their fingerprints here.
+struct Key_Policy {
+  std::vector<std::string> keys = {};  // the newest first
+  bool older_nodes_allowed = false;    // the operator has suspended the enforcement
+  std::string oldest_accepted = {};    // one of `keys`; empty: unsigned messages are accepted too
+
+  bool is_enforced() const { return !oldest_accepted.empty(); }
+  std::span<const std::string> accepted() const;
+
+  auto operator<=>(const Key_Policy&) const = default;
+};
+
+// The policy after the node has read these keys. Enforcement continues if they replace all the keys
+// that it had before.
+Key_Policy with_keys(Key_Policy policy, std::vector<std::string> keys, bool older_nodes_allowed);
+
+// Rule 1. `shown` has an entry for every other registered node: the key of its last response, or an
+// empty string if that was unsigned or there has been none.
+Key_Policy with_shown_keys(Key_Policy policy, std::span<const std::string> shown);
+
+// Rule 2. A peer has responded with the key `shown`, and accepts none older than `its_oldest`.
+Key_Policy with_peer_policy(Key_Policy policy, const std::string& shown,
+                            const std::string& its_oldest);
+
+}  // namespace primgr

@@ -1,0 +1,164 @@
+#include "ops/setup/database_access.hpp"
+
+#include <algorithm>
+#include <stdexcept>
+
+#include "base/text.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+constexpr const char* role_script =
+#include "primgr.sql.inc"
+    ;
+
+// Whether the role has all that deploy/primgr.sql gives it.
+constexpr const char* role_is_complete_sql = R"(
+SELECT r.rolcanlogin AND obj_description(n.oid, 'pg_namespace') = 'primgr schema version 1'
+  AND has_database_privilege(r.oid, current_database(), 'CONNECT')
+  AND has_schema_privilege(r.oid, n.oid, 'USAGE')
+  AND has_function_privilege(r.oid, 'pg_ls_waldir()', 'EXECUTE')
+  AND (SELECT bool_and(has_function_privilege(r.oid, p.oid, 'EXECUTE'))
+       FROM pg_proc AS p WHERE p.pronamespace = n.oid AND p.prosecdef)
+  AND (SELECT bool_and(has_table_privilege(r.oid, c.oid, 'SELECT'))
+       FROM pg_class AS c WHERE c.relnamespace = n.oid AND c.relkind = 'r')
+FROM pg_roles AS r, pg_namespace AS n, pg_roles AS owner
+WHERE r.rolname = 'primgr' AND n.nspname = 'primgr' AND owner.oid = n.nspowner AND owner.rolsuper)";
+
+// Whether it has none of what primgr.allow_older_nodes() grants. No row: there is no such role.
+constexpr const char* role_is_restricted_sql = R"(
+SELECT NOT EXISTS (SELECT FROM pg_namespace, aclexplode(nspacl)
+                   WHERE nspname = 'repmgr' AND grantee = r.oid)
+  AND NOT EXISTS (SELECT FROM pg_auth_members
+                  WHERE roleid = 'pg_read_all_stats'::regrole AND member = r.oid)
+FROM pg_roles AS r WHERE rolname = 'primgr')";
+
+constexpr const char* can_create_key_sql =
+    "SELECT NOT pg_is_in_recovery() AND current_setting('is_superuser')::boolean";
+constexpr const char* has_key_sql = "SELECT EXISTS (SELECT FROM primgr.cluster_keys)";
+constexpr const char* create_key_sql = "SELECT primgr.create_key()";
+// Tells whether two databases have the same keys, without reading them.
+constexpr const char* key_digest_sql =
+    "SELECT sha256(convert_to(string_agg(key, ' ' ORDER BY generation), 'UTF8')) "
+    "FROM primgr.cluster_keys";
+constexpr const char* read_keys_sql = "SELECT json_agg(k) FROM primgr.cluster_keys AS k";
+// The subquery makes the old rows go before the new ones are inserted.
+constexpr const char* replace_keys_sql =
+    "WITH old AS (DELETE FROM primgr.cluster_keys RETURNING 1) INSERT INTO primgr.cluster_keys "
+    "SELECT * FROM json_populate_recordset(NULL::primgr.cluster_keys, $1) "
+    "WHERE (SELECT count(*) FROM old) >= 0";
+
+bool holds(const Host& host, const Login& login, const char* sql) {
+  return host.query({login, sql}) == Rows{{"t"}};
+}
+
+const Registered_Node* registered_primary(const Inputs& inputs) {
+  const std::vector<Registered_Node>& nodes = inputs.database().nodes;
+  const auto found = std::ranges::find_if(
+      nodes, [](const Registered_Node& node) { return node.type == "primary" && node.active; });
+  return found == nodes.end() ? nullptr : &*found;
+}
+
+// `missing`: a sentence without its end.
+Task task_for_primary(const Inputs& inputs, const std::string& missing) {
+  Task task{.description = missing + " is missing on " + inputs.host.name() +
+                           ". It comes from the primary: run primgr --setup there.",
+            .commands = {setup_command(inputs.host)}};
+  if (const Registered_Node* primary = registered_primary(inputs)) task.nodes = {primary->name};
+  return task;
+}
+
+// A witness has a database of its own, which replication does not reach. It logs in to the primary
+// as repmgr does. If the primary is not set up yet, the key is created there first, so that the
+// hosts can be set up in any order. Throws std::runtime_error if the primary cannot be used.
+void plan_key_copy(const Inputs& inputs, Plan& plan, bool has_schema) {
+  const Host& host = inputs.host;
+  const Login& local = inputs.database().superuser;
+  const Registered_Node* const primary = registered_primary(inputs);
+  if (!primary) throw std::runtime_error("repmgr.nodes has no active primary");
+  Login remote{host.postgres.owner, conninfo_values(primary->conninfo), host.repmgrd.environment};
+  remote.environment.insert(local.environment.begin(), local.environment.end());
+  if (!holds(host, remote, can_create_key_sql)) {
+    throw std::runtime_error(primary->name + " is in recovery, or repmgr's role is no superuser");
+  }
+  const bool primary_has_schema = holds(host, remote, role_is_complete_sql);
+  const bool primary_has_key = primary_has_schema && holds(host, remote, has_key_sql);
+  if (primary_has_key && has_schema &&
+      host.query({remote, key_digest_sql}) == host.query({local, key_digest_sql})) {
+    return;
+  }
+  if (!primary_has_schema) {
+    plan.add(Action{"Create the database role primgr and its schema on " + primary->name,
+                    host.postgres.owner, Run_Sql{{remote, role_script}}});
+  }
+  if (!primary_has_key) {
+    plan.add(Action{"Create the cluster key on " + primary->name, host.postgres.owner,
+                    Run_Sql{{remote, create_key_sql}}});
+  }
+  plan.add(Action{"Copy the cluster key from " + primary->name, host.postgres.owner,
+                  Copy_Value{{remote, read_keys_sql}, {local, replace_keys_sql}}});
+}
+
+}  // namespace
+
+void compare_database_role(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  const Database_Facts& database = inputs.database();
+  if (holds(host, database.superuser, role_is_complete_sql)) return;
+  if (database.in_recovery) {
+    plan.add(task_for_primary(inputs, "The database role primgr, or one of its privileges,"));
+    return;
+  }
+  plan.add(Action{"Create the database role primgr, and grant its privileges", host.postgres.owner,
+                  Run_Sql{{database.superuser, role_script}}});
+}
+
+void compare_cluster_key(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  const Database_Facts& database = inputs.database();
+  if (!host.agent.config.cluster_key_file.empty()) return;
+  const bool has_schema = holds(host, database.superuser, role_is_complete_sql);
+  if (inputs.is_witness()) {
+    try {
+      plan_key_copy(inputs, plan, has_schema);
+    } catch (const std::runtime_error& error) {
+      plan.add(Task{.description = "The cluster key cannot be compared with the primary's: " +
+                                   and_then(error.what(),
+                                            "Run primgr --setup here again when the primary can "
+                                            "be reached, or use cluster_key_file on all nodes."),
+                    .commands = {setup_command(host)}});
+    }
+  } else if (has_schema && holds(host, database.superuser, has_key_sql)) {
+    // The key is there.
+  } else if (!database.in_recovery) {
+    plan.add(Action{"Create the cluster key", host.postgres.owner,
+                    Run_Sql{{database.superuser, create_key_sql}}});
+  } else if (has_schema) {
+    plan.add(task_for_primary(inputs, "The cluster key"));
+  }
+}
+
+void compare_older_privileges(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  const Database_Facts& database = inputs.database();
+  if (database.in_recovery) return;  // the privileges are those of the primary
+  if (host.query({database.superuser, role_is_restricted_sql}) != Rows{{"f"}}) return;
+  std::optional<Strings> older = inputs.find_older_nodes();
+  if (older && has_action(plan, "service")) std::erase(*older, host.name());
+  if (older && older->empty()) {
+    plan.add(Action{"Revoke the privileges that only older versions of primgr need",
+                    host.postgres.owner,
+                    Run_Sql{{database.superuser, "SELECT primgr.disallow_older_nodes()"}}});
+    return;
+  }
+  plan.add(Task{.description =
+                    "The role primgr still has the privileges of older versions, with which it can "
+                    "read any password in repmgr.nodes and control repmgrd. When every node runs "
+                    "this version" +
+                    (older ? " (not yet: " + joined(*older) + ")" : "") + ", run --setup on " +
+                    host.name() + " again.",
+                .commands = {setup_command(host)}});
+}
+
+}  // namespace primgr::ops

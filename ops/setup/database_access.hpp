@@ -1,0 +1,15 @@
+// The requirements on what the role primgr finds in the database: its privileges and the cluster
+// key. Their rows are in primgr_requirements.cpp.
+
+#pragma once
+
+#include "ops/setup/requirements.hpp"
+
+namespace primgr::ops {
+
+void compare_database_role(const Inputs& inputs, Plan& plan);
+void compare_cluster_key(const Inputs& inputs, Plan& plan);
+// Must come after the daemon's restart: the privileges are revoked only from this version.
+void compare_older_privileges(const Inputs& inputs, Plan& plan);
+
+}  // namespace primgr::ops

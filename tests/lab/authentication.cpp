@@ -1,0 +1,134 @@
+// Authentication between the nodes and the privileges of the role primgr, on hosts that were set up
+// as README.md says.
+
+#include <doctest/doctest.h>
+
+#include <nlohmann/json.hpp>
+
+#include "tests/lab/hosts.hpp"
+
+TEST_SUITE_BEGIN("lab");
+
+namespace {
+
+// Two nodes and a witness.
+struct Authenticating_Hosts {
+  const Lab lab{"--hosts debian --nodes 2 --witness --no-repmgrd"};
+  const Hosts hosts{lab};
+
+  bool all_enforce(bool wanted) const {
+    return eventually(30, [&] {
+      return std::ranges::all_of(lab.nodes(), [&](const std::string& node) {
+        return lab.metric(node, "primgr_authentication_enforced") == (wanted ? 1 : 0);
+      });
+    });
+  }
+  bool has_votes(int votes) const {
+    return eventually(30, [&] { return lab.metric("n1", "primgr_votes") == votes; });
+  }
+  bool status_says(const std::string& text) const {
+    return eventually(30, [&] {
+      return hosts.run("n1", "root", "primgr --status").output.find(text) != std::string::npos;
+    });
+  }
+  bool role_may(const std::string& sql) const {
+    return hosts
+               .run("n1", "root",
+                    "cd /; runuser -u primgr -- psql -X -d repmgr -c " + shell_word(sql))
+               .status == 0;
+  }
+};
+
+void check_role(const Authenticating_Hosts& cluster) {
+  CHECK(cluster.role_may("SELECT conninfo FROM primgr.nodes()"));
+  for (const char* sql : {"SELECT conninfo FROM repmgr.nodes", "SELECT repmgr.repmgrd_pause(false)",
+                          "SELECT primgr.rotate_key()", "SELECT primgr.allow_older_nodes()"}) {
+    CAPTURE(sql);
+    CHECK(!cluster.role_may(sql));
+  }
+  const std::pair<std::string, std::string> conninfos[] = {
+      {"host=a password=secret port = 1", "host=a port=1"},
+      {R"(password='secret host=secret\'' host='a b' sslpassword=secret)", "host='a b'"},
+      {R"(password=secret\ host=secret user=u)", "user=u"},
+      {"password= host=secret user=u", "user=u"},
+      {"password='secret host=secret", ""},
+      {"postgresql://u:sec?ret@a:1/d?password=secret&sslmode=require",
+       "postgresql://u@a:1/d?sslmode=require"},
+      {"postgres://a/d?%70assword=secret", "postgres://a/d"},
+      {"postgres://u:sec@ret@a/d", ""}};
+  for (const auto& [conninfo, expected] : conninfos) {
+    CHECK(cluster.lab.sql("n1", "SELECT primgr.without_secrets($c$" + conninfo + "$c$)") ==
+          expected);
+  }
+}
+
+void check_rotation(const Authenticating_Hosts& cluster) {
+  cluster.lab.sql("n1", "SELECT primgr.rotate_key()");
+  CHECK(cluster.status_says("w3 does not have the newest cluster key yet"));
+  CHECK(cluster.has_votes(3));
+  const Ran copied = cluster.hosts.run("w3", "root", "primgr --setup");
+  const std::string key =
+      cluster.lab.sql("n1", "SELECT key FROM primgr.cluster_keys ORDER BY generation DESC LIMIT 1");
+  REQUIRE(key.size() == 64);
+  CHECK(copied.output.find(key) == std::string::npos);
+  for (const std::string& node : cluster.lab.nodes()) {
+    std::string log;
+    CHECK(eventually(30, [&] {
+      log = cluster.hosts.run(node, "root", "journalctl -u primgr").output;
+      return count(log, "the oldest accepted cluster key is ") >= 2;
+    }));
+    CHECK(log.find(key) == log.npos);
+  }
+  CHECK(cluster.has_votes(3));
+}
+
+// The witness gets a key of its own, as a process would have that listens in its place.
+void check_wrong_key(const Authenticating_Hosts& cluster) {
+  cluster.lab.sql("w3", "UPDATE primgr.cluster_keys SET key = reverse(key)");
+  CHECK(cluster.has_votes(2));
+  CHECK(cluster.status_says("has a different cluster key"));
+  cluster.hosts.must("w3", "root", "primgr --setup");
+  CHECK(cluster.has_votes(3));
+}
+
+void check_downgrade_and_back(const Authenticating_Hosts& cluster) {
+  for (const char* node : {"n1", "w3"}) cluster.lab.sql(node, "SELECT primgr.allow_older_nodes()");
+  CHECK(cluster.all_enforce(false));
+  CHECK(cluster.role_may("SELECT conninfo FROM repmgr.nodes"));
+  for (const char* node : {"n1", "w3"}) cluster.hosts.must(node, "root", "primgr --setup");
+  CHECK(cluster.all_enforce(true));
+  CHECK(!cluster.role_may("SELECT conninfo FROM repmgr.nodes"));
+}
+
+}  // namespace
+
+TEST_CASE("after --setup only nodes with the cluster key vote, and the role reads no secret") {
+  if (!hosts_possible("authentication between the nodes")) return;
+  const Authenticating_Hosts cluster;
+  REQUIRE(cluster.all_enforce(true));
+  CHECK(cluster.status_says("Authentication between the nodes is enforced"));
+  CHECK(cluster.lab.ask("n2", "/primary?candidate=n1").status == 403);
+  REQUIRE(cluster.has_votes(3));
+  {
+    const Watcher primary(cluster.lab, "n1");
+    check_role(cluster);
+    check_rotation(cluster);
+    check_wrong_key(cluster);
+    check_downgrade_and_back(cluster);
+    CHECK(!primary.ever(509));
+  }
+
+  // A node that starts while its database is down has the saved key.
+  cluster.lab.run("stop n2");
+  cluster.hosts.must("n2", "root", "systemctl restart primgr");
+  CHECK(cluster.lab.ask("n2", "/primary?candidate=n1").status == 403);
+
+  // The service does not log in as a superuser when its own role is refused.
+  cluster.lab.sql("w3", "ALTER ROLE primgr NOLOGIN");
+  cluster.hosts.must("w3", "root", "systemctl restart primgr");
+  CHECK(cluster.lab.answers("w3", 503));
+  cluster.hosts.must("w3", "root", "primgr --setup");
+  CHECK(cluster.lab.answers("w3", 509));
+}
+
+TEST_SUITE_END();
