@@ -1,7 +1,7 @@
 # What only developers need: the tests, the linters and the benchmarks. These targets install the packages that they
 # need, through sudo if necessary.
 
-.PHONY: need-root lab-deps test-deps check check-alone $(CROSS:%=check-%) check-build check-httplib check-deploy \
+.PHONY: need-root lab-deps test-deps check check-alone $(CROSS:%=check-%) check-build check-httplib check-deploy check-ansible \
         simulate prove faults robot forecasts harm fuzz sanitize sanitize-lab demo bench outage developer-programs \
         lint check-style tidy docs format
 
@@ -146,6 +146,9 @@ $(TOP)/promtool/promtool: | $(B)/packages.stamp
 
 check-deploy: primgr $(PROMTOOL) ## check the unit, its sandbox, the man page, the completion, the alerts, the list of libraries, install and uninstall
 	@tools/check-deploy primgr $(PROMTOOL)
+
+check-ansible: need-root primgr test-deps ## apply the Ansible role to both kinds of lab host: in check mode, for real, and again
+	for kind in debian redhat; do tests/lab/ansible_role.sh $$kind || exit; done
 
 # tools/check-httplib puts each version of the header into a directory $(B)/httplib-NAME.
 check-httplib: need-root primgr $(B)/tests $(addprefix $(B)/,bare hold) lab-deps ## run the HTTP tests and benchmarks with the oldest and newest cpp-httplib
