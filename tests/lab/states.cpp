@@ -638,7 +638,8 @@ TEST_CASE("a standby serves reads until it has missed a living primary for delay
   // The delay counts from when n3 was last known to be current, which is at most 1 s before `from`.
   REQUIRE(eventually(20, [&] {
     from = Steady::now();
-    return lab.ask("n3", "/replica?delay=1s").status == 200;
+    const primgr::Json answer = primgr::parse_json(lab.ask("n3", "/replica").body);
+    return primgr::number_at(answer, "staleSeconds").value_or(1e9) < 1;
   }));
   lab.run("cut n3 n1");
   lab.run("cut n3 n2");
