@@ -33,7 +33,7 @@ struct Page {
 std::vector<Page> pages() {
   std::vector<std::string> paths{"README.md", "CONTRIBUTING.md", "bench/results.md"};
   for (const auto& file : std::filesystem::directory_iterator("doc")) {
-    paths.push_back(file.path().string());
+    if (file.path().extension() == ".md") paths.push_back(file.path().string());
   }
   std::vector<Page> found;
   for (const std::string& path : paths) {
@@ -58,8 +58,10 @@ std::string anchor_of(const std::string& heading) {
   return anchor;
 }
 
+// Those of the headings, and the explicit ones that keep links to a former heading working.
 std::set<std::string> anchors(const std::string& text) {
-  std::set<std::string> found;
+  const std::vector<std::string> explicit_anchors = matches(text, "<a id=\"([^\"]+)\"></a>");
+  std::set<std::string> found(explicit_anchors.begin(), explicit_anchors.end());
   std::map<std::string, int> seen;
   for (const std::string& heading : matches(text, "(?:^|\n)#+ ([^\n]+)")) {
     const std::string anchor = anchor_of(heading);

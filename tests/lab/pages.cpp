@@ -105,7 +105,7 @@ TEST_CASE("each piece of a configuration file in a page is accepted by its progr
   std::map<std::string, int> checked;
   std::vector<std::string> pages{"README.md"};
   for (const auto& page : std::filesystem::directory_iterator("doc")) {
-    pages.push_back(page.path().string());
+    if (page.path().extension() == ".md") pages.push_back(page.path().string());
   }
   for (const std::string& page : pages) {
     for (const Piece& piece : pieces_of(page)) {
