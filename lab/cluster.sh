@@ -5,11 +5,12 @@
 
 declare -a OPT_NAMES=() OPT_SITES=() OPT_WITNESSES=() OPT_SET=() OPT_REPMGR_SET=() OPT_POSTGRES_SET=()
 OPT_NODES='' OPT_REPMGRD=yes OPT_HAPROXY=yes OPT_WAIT=yes OPT_STATE_FILE='' OPT_TLS='' OPT_SSH='' OPT_PRIMGR_USER='' OPT_HOSTS='' OPT_BARE=''
+OPT_WAL_SEGSIZE='' OPT_SYNCHRONOUS=''
 
 parse_up() {
   while (($#)); do
     case $1 in
-      --hosts | --nodes | --names | --site | --primgr-user | --set | --repmgr-set | --postgres-set)
+      --hosts | --nodes | --names | --site | --primgr-user | --set | --repmgr-set | --postgres-set | --wal-segsize)
         (($# > 1)) || wrong "$1 wants a value" ;;&
       --nodes) [[ $2 =~ ^[1-9][0-9]?$ ]] || wrong "--nodes: '$2' is no number of nodes"; OPT_NODES=$2; shift ;;
       --names) IFS=, read -r -a OPT_NAMES <<<"$2"; shift ;;
@@ -21,6 +22,7 @@ parse_up() {
       --postgres-set) [[ $2 == *=* ]] || wrong "--postgres-set: '$2' is not 'key = value'"; OPT_POSTGRES_SET+=("$2"); shift ;;
       --hosts) [[ $2 == debian || $2 == redhat ]] || wrong "--hosts: debian or redhat"; OPT_HOSTS=$2; shift ;;
       --bare) OPT_BARE=yes ;;
+      --wal-segsize) [[ $2 =~ ^[1-9][0-9]*$ ]] || wrong "--wal-segsize: '$2' is no number of megabytes"; OPT_WAL_SEGSIZE=$2; shift ;;
       --no-repmgrd) OPT_REPMGRD='' ;;
       --no-haproxy) OPT_HAPROXY='' ;;
       --no-wait) OPT_WAIT='' ;;
@@ -35,6 +37,18 @@ parse_up() {
     esac
     shift
   done
+  [[ -n $OPT_HOSTS || -z $OPT_WAL_SEGSIZE ]] || wrong '--wal-segsize goes with --hosts'
+  ! is_hosts || postpone_synchronous
+}
+
+# Moves synchronous_standby_names from OPT_POSTGRES_SET to OPT_SYNCHRONOUS, for set_late.
+postpone_synchronous() {
+  local line KEY others=()
+  for line in "${OPT_POSTGRES_SET[@]}"; do
+    key_of "$line"
+    if [[ $KEY == synchronous_standby_names ]]; then OPT_SYNCHRONOUS=$line; else others+=("$line"); fi
+  done
+  OPT_POSTGRES_SET=("${others[@]}")
 }
 
 check_name() {
@@ -165,7 +179,7 @@ describe_lab() {
   read -r _ PRIMARY _ <"$DIR/nodes"
   {
     for name in LAB_NET HUB_NS WRITE_HOST WRITE_PORT READ_PORT PORTS_LINK PGBIN \
-      OPT_REPMGRD OPT_HAPROXY OPT_STATE_FILE OPT_TLS OPT_SSH OPT_PRIMGR_USER OPT_HOSTS OPT_BARE; do
+      OPT_REPMGRD OPT_HAPROXY OPT_STATE_FILE OPT_TLS OPT_SSH OPT_PRIMGR_USER OPT_HOSTS OPT_BARE OPT_WAL_SEGSIZE; do
       say "$name=${!name}"
     done
     say "OPT_SET=(${OPT_SET[*]@Q}) OPT_REPMGR_SET=(${OPT_REPMGR_SET[*]@Q}) OPT_POSTGRES_SET=(${OPT_POSTGRES_SET[*]@Q})"
@@ -207,7 +221,7 @@ make_databases() {
 # What the databases of a lab depend on, as text: those of another lab with the same can be copied.
 made_from() {
   sed 's/ [^ ]*$//' "$DIR/nodes"  # without the namespace, which has the lab's name
-  printf '%s\n' "$PGBIN" "$OPT_HOSTS" "${OPT_POSTGRES_SET[@]}"
+  printf '%s\n' "$PGBIN" "$OPT_HOSTS$OPT_WAL_SEGSIZE" "${OPT_POSTGRES_SET[@]}"
   if is_hosts; then
     # Of repmgr.conf only what is registered. The rest is set in the copy.
     printf '%s\n' "${OPT_REPMGR_SET[@]}" | grep -E '^(conninfo|location|priority)' || true
@@ -256,15 +270,28 @@ start_all() {
 start_hosts() {
   local name saved=''
   need_netns --hosts
+  [[ -z ${LAB_CACHE:-} || $OPT_BARE ]] || LAB_SAVED=$LAB_CACHE/$(cache_key)
   ! is_saved bare || saved=bare
   [[ $OPT_BARE ]] || ! is_saved hosts || saved=hosts
   make_hosts "$saved"
-  [[ -z $OPT_BARE ]] || return 0
-  if [[ $saved != hosts ]]; then
+  if [[ -z $OPT_BARE && $saved != hosts ]]; then
     verb_install quickly >/dev/null
+    [[ -z ${LAB_CACHE:-} ]] || add_to_cache
     [[ -n $OPT_REPMGRD ]] || for name in "${NODES[@]}"; do daemon repmgrd "$name" stop; done
   fi
-  [[ -z $OPT_WAIT ]] || wait_until_settled
+  in_parallel set_late "${NODES[@]}"
+  [[ $OPT_BARE || -z $OPT_WAIT ]] || wait_until_settled
+}
+
+cache_key() {
+  { made_from hosts; printf '%s\n' "$OPT_SSH" "${OPT_REPMGR_SET[@]}"; cat "$HERE"/host* "$TEMPLATES"/quickstart/*; } | cksum | tr ' ' -
+}
+
+# Saves these hosts, and starts their services again. Another lab may be saving the same.
+add_to_cache() {
+  verb_save "$LAB_SAVED.$$"
+  mv -T "$LAB_SAVED.$$" "$LAB_SAVED" 2>/dev/null || rm -r "$LAB_SAVED.$$"
+  start_saved_hosts hosts
 }
 
 ### The cluster
@@ -276,6 +303,7 @@ start_hosts() {
 ##     --hosts debian|redhat [--bare]    each a host with a systemd, made as repmgr's quickstart has it, and primgr as README.md
 ##                                       has it. debian: by Debian's packages; redhat: all of a server in its data directory.
 ##                                       --bare: without primgr
+##     --wal-segsize MB                  with --hosts, instead of 16; other nodes always have 1
 ##     --no-repmgrd, --no-haproxy        without them
 ##     --no-wait                         not until all is as it should be
 ##     --state-file                      primgr has a state_file
@@ -303,7 +331,8 @@ verb_up() {
 }
 
 ## save FOLDER          end PostgreSQL everywhere, and keep the databases in FOLDER; with --hosts, the hosts. With
-##                      LAB_SAVED=FOLDER an `up` of the same nodes and settings starts from copies of them, in half of the time
+##                      LAB_SAVED=FOLDER an `up` of the same nodes and settings starts from copies of them, in half of the time.
+##                      With LAB_CACHE=FOLDER, an absolute path, `up --hosts` saves each kind of cluster there by itself
 verb_save() {
   local primary name what=nodes
   if is_hosts; then what=${OPT_BARE:+bare} what=${what:-hosts}; fi

@@ -3,6 +3,7 @@
 # in the node's network, and lb, the load balancer, is another one. The servers are made there as repmgr's quickstart has it.
 
 is_hosts() { [[ -n ${OPT_HOSTS:-} ]]; }
+need_hosts() { is_hosts || fail "$1: this lab was not brought up with --hosts"; }
 
 netns_of_host() { if [[ $1 == lb ]]; then say "$HUB_NS"; else say "${NETNS[$1]}"; fi; }
 
@@ -26,13 +27,16 @@ group_of() {
 # start_host NAME KIND [SAVED]
 start_host() {
   local group pid
+  # Each host has a range of process IDs of its own, so that a script can name a process by its ID alone.
+  local first_pid=$((${ID[$1]:-0} % 6 * 5000 + 300))
   group=$(group_of "$1")
   mkdir -p "$group" "$DIR/hosts"
   (
     close_files
     echo "$BASHPID" >"$group/cgroup.procs"
     exec nsenter --net="/run/netns/$(netns_of_host "$1")" unshare --mount --pid --fork --ipc --uts --cgroup --mount-proc --kill-child \
-      "$HERE/host" "$2" "$1" "$DIR" "$(known_hosts)" "${3:-}" </dev/null >"$DIR/hosts/$1.log" 2>&1
+      "$HERE/host" "$2" "$1" "$DIR" "$(known_hosts)" "${3:-}" "$first_pid" ${OPT_WAL_SEGSIZE:+"--wal-segsize=$OPT_WAL_SEGSIZE"} \
+      </dev/null >"$DIR/hosts/$1.log" 2>&1
   ) &
   pid=$!
   disown
@@ -73,9 +77,12 @@ is_booted() { [[ $(on_host "$1" root 'systemctl is-active basic.target' 2>/dev/n
 
 remove_groups() {
   local name
-  for name in "${NODES[@]}" lb; do
-    find "$(group_of "$name")" -depth -type d -exec rmdir {} \; 2>/dev/null
-  done
+  for name in "${NODES[@]}" lb; do remove_group "$name"; done
+}
+
+remove_group() {
+  find "$(group_of "$1")" -depth -type d -exec rmdir {} \; 2>/dev/null
+  [[ ! -e $(group_of "$1") ]]
 }
 
 # pids_on HOST NAME [--oldest]: of the processes there that have this name. The lowest need not be the oldest: pids begin
@@ -91,12 +98,14 @@ data_on_hosts() { if [[ $OPT_HOSTS == redhat ]]; then say "/var/lib/pgsql/$(vers
 conf_on_hosts() { if [[ $OPT_HOSTS == redhat ]]; then say "/etc/repmgr/$(version)/repmgr.conf"; else say /etc/repmgr.conf; fi; }
 repmgr_on_hosts() { if [[ $OPT_HOSTS == redhat ]]; then say "/usr/pgsql-$(version)/bin/repmgr -f $(conf_on_hosts)"; else say repmgr; fi; }
 
+# The directory of postgresql.conf and pg_hba.conf.
+settings_on_hosts() { if [[ $OPT_HOSTS == redhat ]]; then data_on_hosts; else say "/etc/postgresql/$(version)/main"; fi; }
+
 # The files of a host, with what was asked for.
 quickstart_files() {
   local name=$1 folder root more=()
   root=/proc/$(first_pid "$name")/root
-  folder=$root/etc/postgresql/$(version)/main
-  [[ $OPT_HOSTS != redhat ]] || folder=$root$(data_on_hosts)
+  folder=$root$(settings_on_hosts)
   fill quickstart/postgresql.conf "$name" >"$DIR/$name/settings"
   set_in "$DIR/$name/settings" "$name" "${OPT_POSTGRES_SET[@]}"
   cat "$DIR/$name/settings" >>"$folder/postgresql.conf"
@@ -114,9 +123,9 @@ link_files() {
   local root
   root=/proc/$(first_pid "$1")/root
   mkdir -p "$DIR/$1"
-  ln -s "$root$(conf_on_hosts)" "$DIR/$1/repmgr.conf"
-  ln -s "$root$(data_on_hosts)" "$DIR/$1/data"
-  ln -s "$root/etc/primgr.conf" "$DIR/$1/primgr.conf"
+  ln -sfn "$root$(conf_on_hosts)" "$DIR/$1/repmgr.conf"
+  ln -sfn "$root$(data_on_hosts)" "$DIR/$1/data"
+  ln -sfn "$root/etc/primgr.conf" "$DIR/$1/primgr.conf"
 }
 
 must_on() { on_host "$@" >>"$DIR/lab.log" 2>&1 || fail "$1: this failed: $3 (see the end of $DIR/lab.log)"; }
@@ -196,9 +205,23 @@ stop_services() {
 # save_hosts FOLDER: all that was written on them
 save_hosts() {
   local name
-  for name in "${NODES[@]}" lb; do
-    tar -C "/proc/$(first_pid "$name")/root/run/host" -cf "$1/$name" --xattrs --xattrs-include='trusted.*' etc root usr var
-  done
+  for name in "${NODES[@]}" lb; do save_host "$name" "$1/$name"; done
+}
+
+# save_host HOST FILE
+save_host() { tar -C "/proc/$(first_pid "$1")/root/run/host" -cf "$2" --xattrs --xattrs-include='trusted.*' etc root usr var; }
+
+# The settings that cannot be there while the hosts are made: primgr's own, and a synchronous standby, for which every commit
+# would wait.
+set_late() {
+  if [[ -n $OPT_SYNCHRONOUS ]]; then
+    set_lines "$1" "$OPT_SYNCHRONOUS" >>"/proc/$(first_pid "$1")/root$(settings_on_hosts)/postgresql.conf"
+    must_on "$1" root "systemctl reload $(unit)"
+  fi
+  if ((${#OPT_SET[@]})) && [[ -z $OPT_BARE ]]; then
+    set_lines "$1" "${OPT_SET[@]}" >>"$DIR/$1/primgr.conf"
+    must_on "$1" root 'systemctl restart primgr'
+  fi
 }
 
 # Between the users postgres, as `repmgr standby switchover` needs it. All hosts have the same keys.
@@ -211,11 +234,16 @@ let_in_by_ssh() {
     while read -r _ name; do echo "$name $(cut -d " " -f 1,2 /etc/ssh/ssh_host_ed25519_key.pub)"; done </etc/hosts >/etc/ssh/ssh_known_hosts'
 }
 
-# on_service HOST SERVICE start|stop|restart
+# on_service HOST SERVICE start|stop|restart|kill
 on_service() {
   local name=$2
   [[ $OPT_HOSTS-$2 != redhat-repmgrd ]] || name=repmgr-$(version)
-  must_on "$1" root "systemctl $3 $name"
+  if [[ $3 == kill ]]; then
+    # It stays down as it does on other nodes: systemd would restart it, or take it for running.
+    must_on "$1" root "systemctl kill --signal=KILL $name; systemctl stop $name"
+  else
+    must_on "$1" root "systemctl $3 $name"
+  fi
 }
 
 ### Hosts, as operators have them, in namespaces only
@@ -233,6 +261,35 @@ verb_on() {
     - <(known_hosts) "$DIR/$1" "$2" "$3" </dev/null
 }
 
+## poweroff NODE        its host loses power: nothing shuts down, and its network is gone. Its files are kept
+verb_poweroff() {
+  local group pid
+  need_node "${1:-}"
+  need_hosts poweroff
+  pid=$(first_pid "$1") || fail "poweroff: $1 is off already"
+  group=$(group_of "$1")
+  port "$1" 0
+  echo 1 >"$group/cgroup.freeze"
+  eventually grep -qx 'frozen 1' "$group/cgroup.events" || fail "poweroff: the processes of $1 do not stop"
+  save_host "$1" "$DIR/hosts/$1.disk" 2>>"$DIR/lab.log"
+  kill -s KILL "$pid"
+  echo 0 >"$group/cgroup.freeze"
+  eventually remove_group "$1" || fail "poweroff: the processes of $1 do not end"
+}
+
+## boot NODE            after poweroff: starts its host and the units that are enabled there, without waiting for them
+verb_boot() {
+  need_node "${1:-}"
+  [[ -e $DIR/hosts/$1.disk ]] || fail "boot: $1 is not off"
+  port "$1" 3
+  start_host "$1" "$OPT_HOSTS" "$DIR/hosts/$1.disk"
+  eventually is_booted "$1" || fail "no systemd on $1: see $DIR/hosts/$1.log"
+  rm "$DIR/hosts/$1.disk"
+  link_files "$1"
+  # multi-user.target itself would start a getty on this machine's console.
+  must_on "$1" root 'ls /etc/systemd/system/multi-user.target.wants | xargs -r systemctl start --no-block'
+}
+
 ## hosts                the lines that /etc/hosts has for them
 verb_hosts() { known_hosts; }
 
@@ -240,7 +297,7 @@ verb_hosts() { known_hosts; }
 ##                      --check-cluster, and without --outage, so that repmgr keeps the times of --repmgr-set
 verb_install() {
   local prompt command host
-  is_hosts || fail 'install: this lab was not brought up with --hosts'
+  need_hosts install
   for host in "${NODES[@]}"; do must_on "$host" root 'cp /run/lab/primgr .'; done
   # Its nodes have other names here, perhaps.
   while read -r prompt command; do

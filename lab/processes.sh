@@ -158,7 +158,7 @@ signal_all() {
 # daemon KIND NODE ACTION
 daemon() {
   local log=${2:+$2/}$1
-  if is_hosts && [[ ${3:-} =~ ^(start|stop|restart)$ ]]; then on_service "${2:-lb}" "$1" "$3"; return; fi
+  if is_hosts && [[ ${3:-} =~ ^(start|stop|restart|kill)$ ]]; then on_service "${2:-lb}" "$1" "$3"; return; fi
   case ${3:-} in
     start) start_daemon "$1" "$2" ;;
     stop) end TERM "$log" ;;
