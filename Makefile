@@ -44,7 +44,7 @@ STD      = -std=c++20 -pthread -ffile-prefix-map=$(CURDIR)=. -DPRIMGR_VERSION='"
 WARNINGS = -Wall -Wextra -Wpedantic -Wshadow -Wconversion $(if $(filter-out 0,$(WERROR)),-Werror)
 INCLUDES = -I. -I$(TOP) $(LIBRARY_INCLUDES) $(CPPFLAGS)
 # Code that no health check runs is optimized for size, unless CXXFLAGS was given.
-SMALL     = $(addprefix daemon/,cli/% config/% state/% hook/% run/%) $(addprefix ops/,advice/% host/% setup/%)
+SMALL     = $(addprefix daemon/,cli/% config/% state/% hook/% run/%) $(addprefix ops/,advice/% host/% repair/% setup/%)
 FLAGS_obj = $(WARNINGS) -ffunction-sections -fdata-sections $(CXXFLAGS) \
             $(and $(filter file,$(origin CXXFLAGS)),$(filter $(SMALL),$<),-Os)
 

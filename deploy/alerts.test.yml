@@ -335,6 +335,19 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="PrimgrNoRepmgrd", alertstate="firing", severity="warning", job="primgr", instance="n1"}', value: 1}
 
+  - name: replication slot
+    interval: 15s
+    input_series:
+      - {series: 'up{job="primgr", instance="n1"}', values: 1x80}
+      - {series: 'primgr_state{state="Primary", job="primgr", instance="n1"}', values: 1x80}
+      - {series: 'primgr_inactive_slot_retained_bytes{job="primgr", instance="n1"}', values: 1000 2000000000x80}
+    promql_expr_test:
+      - {eval_time: 5m, expr: 'ALERTS{alertstate="firing"}'}
+      - eval_time: 5m15s
+        expr: ALERTS{alertstate="firing"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PrimgrSlotRetainsWal", alertstate="firing", severity="warning", job="primgr", instance="n1"}', value: 1}
+
   - name: load balancer
     interval: 15s
     input_series:

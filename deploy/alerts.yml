@@ -231,6 +231,17 @@ groups:
             If the Primary fails, repmgrd there promotes nobody. `primgr --status` on a database host has the command
             that mends it. Who promotes by hand sets `failover = manual` in repmgr.conf, and hears no more of this.
 
+      - alert: PrimgrSlotRetainsWal
+        expr: primgr_inactive_slot_retained_bytes >= 1073741824
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          runbook: /usr/share/doc/primgr/doc/runbook.md#the-disk-fills-with-wal
+          summary: An inactive replication slot on {{ $labels.instance }} retains {{ $value | humanize1024 }}B of WAL
+          description: >-
+            The disk will fill up unless the standby or subscriber of that slot returns. `primgr --status` names
+            the slot, and the repair that drops it.
+
       - alert: PrimgrLoadBalancer
         expr: primgr_load_balancer_problems > 0
         for: 2m

@@ -25,6 +25,7 @@
 #include "node/peers/wire.hpp"
 #include "ops/advice/diagnosis.hpp"
 #include "ops/advice/outlook.hpp"
+#include "ops/advice/steps.hpp"
 #include "ops/status/load_balancers.hpp"
 #include "ops/status/told.hpp"
 #include "tests/fake_postgres.hpp"
@@ -118,7 +119,7 @@ void node(const std::string& bytes) {
   const std::vector<Told_Node> members = {read_told(peer, document)};
   balancers.add("n1", members[0].balancers);
   const Outlook found = find_outlook(members, &members[0], foresee_promotion(members, peer));
-  for (const Step& step : print_steps(diagnose(members)))
+  for (const Step& step : make_steps(diagnose(members)))
     require_harmless(step.command + step.why, false);
   require(found.candidates.size() <= 1, "no more candidates than nodes");
   for (const std::string& problem : found.problems) require_harmless(problem, false);

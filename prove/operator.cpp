@@ -9,6 +9,8 @@
 #include <utility>
 
 #include "ops/advice/diagnosis.hpp"
+#include "ops/advice/guards.hpp"
+#include "ops/advice/steps.hpp"
 
 namespace primgr::prove {
 
@@ -40,6 +42,8 @@ struct Host {
   bool wrote = false;      // its server took writes before it stopped
   bool counts = true;      // it was not declared lost
   unsigned rows = 1;       // a bit for each batch
+  Repair failed = Repair::wait;  // the repair that has just failed here; wait: none
+  int failed_towards = 0;
 
   auto operator<=>(const Host&) const = default;
   void name(int self) {  // as the primary
@@ -188,6 +192,10 @@ std::vector<Told_Node> tell(const Cluster& cluster, const Known& known) {
     told.conf.user = "postgres";
     told.conf.no_data = !host.has_data;
     told.consensus = "site";
+    told.can_repair = true;
+    if (const Repair_Definition* failed = find_repair(host.failed)) {
+      told.failed_repair = {failed->name, name_of(host.failed_towards), "pg_hba.conf refuses it."};
+    }
     if (host.drained) told.drain.emplace();
     if (host.remembers && (host.wrote || host.witness)) told.last_position = position_of(host.rows);
     // The history: who was Primary last, and has taken no role since.
@@ -256,8 +264,7 @@ void type(Cluster& cluster, const Advice& advice, const Known& known) {
   const int on = advice.on->row.id - 1, other = advice.other->row.id - 1;
   Host& host = cluster.hosts[on];
   Host& peer = cluster.hosts[other];
-  const Command* action = advice.action;
-  const auto is = [&](const Command& command) { return action == &command; };
+  const auto is = [&](Repair repair) { return advice.repair == repair; };
   const auto start = [&](Host& one) {
     if (one.server == Host::stopped && one.has_data) one.server = Host::running;
   };
@@ -265,39 +272,53 @@ void type(Cluster& cluster, const Advice& advice, const Known& known) {
     each.settled = true, each.slow = false;
     each.configured = each.configured == Host::now ? Host::since : Host::before;
   }
-  if (is(action::by_hand)) {
+  if (is(Repair::by_hand)) {
     for (Host& each : cluster.hosts) {
       if (each.on) continue;
       each.on = true;  // systemd starts what it has
       start(each);
     }
     if (!host.has_data) host.has_data = true;  // its disk is mounted
+    // The failed repair has named pg_hba.conf as the cause.
+    if (host.failed != Repair::wait) cluster.hosts[host.failed_towards].lets_in = true;
+    host.failed = Repair::wait;
+    host.failed_towards = 0;
     return;
   }
-  if (is(action::wait)) return;
+  if (is(Repair::wait)) return;
   if (!host.on) return;  // nobody can log in there
-  if (is(action::restart_primgr)) host.primgr = true;
-  if (is(action::restart_repmgrd)) host.repmgrd = host.server == Host::running;
-  if (is(action::undrain)) host.drained = false;
-  if (is(action::resume_replay)) host.paused = false;
-  if (is(action::allow_writes)) host.read_only = false, host.configured = Host::now;
-  if (is(action::register_node)) host.active = true;
-  if (is(action::register_witness) && cluster.is_up(on) && cluster.is_up(other)) host.named = other;
-  if (host.witness && (is(action::rejoin) || is(action::clone))) return;  // never that
-  if (is(action::let_standbys_in)) host.lets_in = true, host.configured = Host::now;
-  if (is(action::register_primary)) host.name(on);
-  if (is(action::forget_timeline)) host.voted = 1;
-  if (is(action::start)) start(host), host.settled = false;
-  if (is(action::stop)) host.server = Host::stopped;
-  if (is(action::restart) && host.server != Host::stopped) host.server = Host::running;
-  if (is(action::promote) && cluster.is_up(on) && host.standby) {
+  if (is(Repair::restart_primgr)) host.primgr = true;
+  if (is(Repair::restart_repmgrd)) host.repmgrd = host.server == Host::running;
+  if (is(Repair::undrain)) host.drained = false;
+  if (is(Repair::resume_replay)) host.paused = false;
+  if (is(Repair::allow_writes)) host.read_only = false, host.configured = Host::now;
+  if (is(Repair::register_node) && cluster.is_up(on)) {
+    host.active = true;
+    if (host.witness && on != other && cluster.is_up(other)) host.named = other;
+    if (cluster.takes_writes(on)) host.name(on);
+  }
+  if (host.witness && (is(Repair::rejoin) || is(Repair::clone))) return;  // never that
+  const bool logs_in = is(Repair::follow) || is(Repair::rejoin) || is(Repair::clone);
+  if (logs_in && cluster.is_up(other) && !peer.lets_in) {
+    if (!known.logs_in_first && !is(Repair::follow)) host.server = Host::stopped;
+    host.failed = advice.repair;
+    host.failed_towards = other;
+    return;
+  }
+  if (is(Repair::forget_timeline)) host.voted = 1;
+  if (is(Repair::start)) start(host), host.settled = false;
+  if (is(Repair::stop)) host.server = Host::stopped;
+  if (is(Repair::restart) && host.server != Host::stopped) host.server = Host::running;
+  if (is(Repair::promote) && cluster.is_up(on) && host.standby) {
     host.promote();
     host.name(on);
   }
-  if (is(action::follow) && peer.lets_in && cluster.fits(on, other)) host.follows = other;
-  if (is(action::rejoin) || is(action::clone)) {
-    if (!known.logs_in_first) host.server = Host::stopped;
-    if (!cluster.is_up(other) || !peer.lets_in) return;  // it has logged in before
+  if (is(Repair::follow) && peer.lets_in && cluster.fits(on, other)) host.follows = other;
+  // A standby with a history of its own falls back to a rewind.
+  const bool has_diverged =
+      is(Repair::follow) && host.timeline != peer.timeline && !cluster.fits(on, other);
+  if (is(Repair::rejoin) || is(Repair::clone) || has_diverged) {
+    if (!cluster.is_up(other)) return;  // its login is a precondition
     const auto [reign, voted] = std::pair(host.reign, host.voted);
     peer.primaries &= ~(1u << on);  // it is registered anew
     host.rows = peer.rows;
@@ -306,12 +327,12 @@ void type(Cluster& cluster, const Advice& advice, const Known& known) {
     host.primaries = peer.primaries;
     host.follows = other;
     host.standby = host.has_data = host.active = true;
-    if (is(action::clone)) host.lacks_wal = false;
+    if (is(Repair::clone)) host.lacks_wal = false;
     host.wrote = host.paused = false;
     host.server = Host::running;
     host.reign = reign, host.voted = voted;
   }
-  if (is(action::declare_lost) || is(action::unregister)) {
+  if (is(Repair::declare_lost) || is(Repair::unregister_node)) {
     for (Host& each : cluster.hosts) each.counts = each.on;
   }
 }
@@ -444,6 +465,30 @@ std::string describe(const Cluster& cluster) {
   return text;
 }
 
+// Runs on each host what may run there out of order: the unattended repair, and every rejoin and
+// clone that the host accepts. Returns what is wrong; empty: nothing.
+std::string run_out_of_order(const Cluster& cluster, const Known& known) {
+  const std::vector<Told_Node> told = tell(cluster, known);
+  const Cluster_View view(told);
+  for (const Told_Node& node : told) {
+    if (!node.answered) continue;
+    const Verdict unattended = find_unattended_repair(view, node);
+    if (cluster.primary < 0) {
+      if (unattended.approved) return "a repair runs unattended without a quorum";
+      continue;
+    }
+    for (const Verdict& verdict :
+         {unattended, judge_repair(view, node, Repair::clone, name_of(cluster.primary))}) {
+      if (!verdict.approved) continue;
+      Cluster after = cluster;
+      type(after, *verdict.approved, known);
+      after.settle();
+      if (after.primary != cluster.primary) return "a repair out of order ended running writes";
+    }
+  }
+  return "";
+}
+
 // Types the first line until all is well. Returns what is wrong; empty: nothing.
 std::string operate(Cluster cluster, const Known& known, std::string& story) {
   // What a Primary lacks was lost when it took over.
@@ -459,18 +504,23 @@ std::string operate(Cluster cluster, const Known& known, std::string& story) {
     const std::vector<Advice> advices = diagnose(told);
     if (advices.empty()) return "nothing is offered";
     const Advice& advice = advices[0];
-    const Step words = print_steps(advices)[0];
+    const Step words = make_steps(advices)[0];
+    const Repair_Definition* repair = find_repair(advice.repair);
+    if (repair && repair->is_planned_on_host() &&
+        !judge_repair(Cluster_View(told), *advice.on, advice.repair,
+                      words.targets.empty() ? "" : words.targets.front())
+             .approved) {
+      return "the host refuses the repair that was advised";
+    }
     const bool wrote = cluster.primary >= 0;
     const Cluster before = cluster;
     type(cluster, advice, known);
     cluster.settle();
-    // Who has waited in vain takes the alternatives; who reads that pg_hba.conf refuses a login,
-    // that.
-    for (std::size_t i = 1; i < advices.size(); ++i) {
+    // An operator who has waited in vain takes the alternatives.
+    for (std::size_t i = 1; i < advices.size() && words.command.empty(); ++i) {
       Cluster same = cluster;
       for (int h = 0; h < size; ++h) same.hosts[h].configured = before.hosts[h].configured;
       if (same != before) break;
-      if (!words.command.empty() && advices[i].action != &action::let_standbys_in) continue;
       type(cluster, advices[i], known);
       cluster.settle();
     }
@@ -523,7 +573,7 @@ Drawn_Faults draw_faults(unsigned seed) {
       const std::vector<Told_Node> told = tell(cluster, {.since = 8s});
       const std::vector<Advice> advices = diagnose(told);
       if (advices.empty()) break;
-      drawn.first = print_steps(advices)[0].command;
+      drawn.first = make_steps(advices)[0].command;
       type(cluster, advices[0], {});
       cluster.settle();
     }
@@ -553,7 +603,8 @@ Operator_Result search_cures(int faults, bool witness, Known known, std::size_t 
   result.states = states.size();
   for (const auto& [state, what] : states) {
     std::string story;
-    const std::string wrong = operate(state, known, story);
+    std::string wrong = run_out_of_order(state, known);
+    if (wrong.empty()) wrong = operate(state, known, story);
     if (wrong.empty()) {
       ++result.healed;
     } else if (result.stories.size() < most_stories) {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "ops/advice/diagnosis.hpp"
+#include "ops/advice/steps.hpp"
 #include "tests/world.hpp"
 
 inline Json rows(int primary, int size) {
@@ -36,6 +37,7 @@ struct Nodes {
     for (int i = 1; i <= 3; ++i) {
       documents.push_back({{"name", "n" + std::to_string(i)},
                            {"stateSeconds", 100},
+                           {"repair", Json::object()},
                            {"configuredSeconds", 9000},
                            {"database", "up"},
                            {"primary", "n1"},
@@ -118,7 +120,7 @@ struct Nodes {
     }
     use_newest_rows(members, {});
     std::vector<std::string> texts;
-    for (const Step& step : print_steps(diagnose(members))) {
+    for (const Step& step : make_steps(diagnose(members))) {
       CAPTURE(step.why);
       CHECK((!step.why.starts_with(" ") && step.why.find("  ") == std::string::npos));
       const std::string command = step.user + "@" + step.node + " " + step.command;

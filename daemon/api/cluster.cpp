@@ -13,6 +13,7 @@
 #include "node/rules/report.hpp"
 #include "ops/advice/diagnosis.hpp"
 #include "ops/advice/outlook.hpp"
+#include "ops/advice/steps.hpp"
 #include "ops/status/authentication.hpp"
 
 namespace primgr {
@@ -84,6 +85,7 @@ class Document {
     if (!error.empty()) {
       const std::string problem = "unreachable: " + with_advice(error, node.name);
       document = {{"role", node.type}, {"error", error}, {"problems", {problem}}};
+      document["cause"] = or_null(std::string(to_string(error.cause())));
     } else if (!told.answered) {
       document["problems"] = {"its answer tells no state"};
     } else if (!at(document, "problems").is_array()) {
@@ -116,25 +118,7 @@ class Document {
                               {"settled", authentication.settled},
                               {"summary", authentication.summary}};
     head["loadBalancers"] = balancers_.list();
-    // `steps` has the step and its alternatives in a row, as in version 2.1.
-    head["steps"] = Json::array();
-    for (const Step& step : print_steps(diagnose(nodes_))) {
-      Json all, known;
-      for (const auto& [key, value] :
-           {std::pair("node", &step.node), std::pair("user", &step.user),
-            std::pair("command", &step.command), std::pair("why", &step.why),
-            std::pair("risk", &step.risk), std::pair("when", &step.when)}) {
-        all[key] = or_null(*value);
-        if (!value->empty()) known[key] = *value;
-      }
-      head["steps"].push_back(std::move(all));
-      if (head.contains("nextStep")) {
-        head["nextStep"]["alternatives"].push_back(std::move(known));
-      } else {
-        known["alternatives"] = Json::array();
-        head["nextStep"] = std::move(known);
-      }
-    }
+    write_steps(make_steps(diagnose(nodes_)), head);
     std::string text = dump(head);
     text.back() = ',';
     text += R"("sites":[)";

@@ -163,6 +163,14 @@ void write_database(Metrics& m, const Report& report, const Process& process) {
       m.sample(report.lag.rule == rule, {{"rule", to_string(rule)}});
     }
   }
+  if (report.notes.slots) {
+    std::int64_t most = 0;
+    for (const Replication_Slot& slot : report.notes.slot_details) {
+      if (!slot.is_active) most = std::max(most, slot.retained);
+    }
+    m.gauge("inactive_slot_retained_bytes",
+            "The most WAL that an inactive replication slot retains.", most);
+  }
   if (report.replication.known) {
     m.gauge("standbys", "Servers that stream from this one (32 are counted at most).",
             report.replication.standbys.size());

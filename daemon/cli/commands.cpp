@@ -21,6 +21,7 @@
 #include "base/text.hpp"
 #include "daemon/api/endpoints.hpp"
 #include "daemon/cli/check_cluster.hpp"
+#include "daemon/cli/repair.hpp"
 #include "daemon/cli/setup.hpp"
 #include "daemon/cli/state_access.hpp"
 #include "daemon/cli/status.hpp"
@@ -114,14 +115,6 @@ int run_check_config(const Config& config, const Stderr_Log& log) {
 }
 
 // ---- the daemon of this host
-
-// The URL of the daemon of this host, by its configuration.
-Url own_daemon_url(const Config& config) {
-  Url url{!config.tls.cert.empty(), config.listen};
-  if (url.address.host == "0.0.0.0" || url.address.host == "*") url.address.host = "127.0.0.1";
-  if (url.address.host == "::") url.address.host = "::1";
-  return url;
-}
 
 // How long a command waits for an answer of that daemon, which answers from its cache.
 constexpr auto answer_limit = 2s;
@@ -545,6 +538,7 @@ int run_command(const Options& options, const char* httplib_version) {
   if (mode == Mode::setup) return run_setup(options, ask_own_cluster);
   if (mode == Mode::look) return run_look(options);
   if (mode == Mode::help) return print_result(usage);
+  if (mode == Mode::repair) return run_repair(options);
   if (mode == Mode::example_config) return print_result(example_file);
   if (mode == Mode::version) {
     return print_result("primgr " PRIMGR_VERSION " (cpp-httplib " + std::string(httplib_version) +
@@ -576,6 +570,13 @@ int run_command(const Options& options, const char* httplib_version) {
 }
 
 }  // namespace
+
+Url own_daemon_url(const Config& config) {
+  Url url{!config.tls.cert.empty(), config.listen};
+  if (url.address.host == "0.0.0.0" || url.address.host == "*") url.address.host = "127.0.0.1";
+  if (url.address.host == "::") url.address.host = "::1";
+  return url;
+}
 
 int report_error(const std::string& message, int status) {
   std::cerr << "primgr: " << printable(message) << '\n';

@@ -16,4 +16,7 @@ int run(int argc, char** argv, const char* httplib_version);
 // Prints an error, made printable(), on standard error. Returns `status`.
 int report_error(const std::string& message, int status = exit_unavailable);
 
+// The URL of the daemon of this host, by its configuration.
+Url own_daemon_url(const Config& config);
+
 }  // namespace primgr

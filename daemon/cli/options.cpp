@@ -13,6 +13,7 @@
 #include "base/file.hpp"
 #include "base/text.hpp"
 #include "daemon/config/repmgrd_times.hpp"
+#include "ops/advice/repairs.hpp"
 
 namespace primgr {
 
@@ -25,6 +26,7 @@ const char* const usage =
        primgr --look
        primgr --lost NODE... | --found
        primgr --forget-timeline
+       primgr --repair [NAME [NODE]] [--yes] [--dry-run] [--json] [--unattended]
        primgr --drain [REASON...] | --undrain
        primgr --setup [--outage TIME] [--keep FILE]... [--dry-run] [--json] [--remove]
        primgr --check-config | --example-config
@@ -66,6 +68,9 @@ Commands without a daemon:
   -S, --setup             as root on a node: create what is missing for primgr, and for a failover
                             by repmgr. Shows each step before it applies it
   -C, --check-config      print the configuration in force, or the error in it
+  -r, --repair [NAME [NODE]]
+                          as root on a node: check, show and run the repair that --status names;
+                            without NAME, offer the one that this host needs. 69 refused or failed
   -E, --example-config    print a configuration file that explains every key
   -V, --version           print the versions of primgr and of its libraries
   -h, --help              print this text
@@ -88,6 +93,8 @@ Options:
   -o, --outage TIME       with --setup: for how long nobody can write, about, if the host of the
                             primary is lost: 8s or longer. Sets repmgr's times. The shorter, the
                             sooner a primary that only restarts is replaced
+  -y, --yes               with --repair: do not ask for confirmation
+  -U, --unattended        with --repair: only rejoin an old primary, or let a standby follow
   -w, --watch             with --status: repeat it every 2 s
 
 Other exit statuses: 64 wrong usage, 69 no daemon answers or it cannot do this, 78 bad configuration.
@@ -154,6 +161,9 @@ constexpr Option option_table[] = {
     {'K', "keep", &Options::keep, check_kept_file, 6},
     {'g', "nagios", &Options::nagios, nullptr, 6},
     {'V', "version", Mode::version},
+    {'r', "repair", Mode::repair, nullptr, 6},
+    {'y', "yes", &Options::yes, nullptr, 6},
+    {'U', "unattended", &Options::unattended, nullptr, 6},
     {'h', "help", Mode::help}};
 
 // Whether this beginning of the option's name stands for it. It does if it did when the option was
@@ -201,17 +211,22 @@ void apply(Options& options, int letter, char** argv) {
 
 // Throws Input_Error if options that are each valid contradict each other.
 void check_combinations(const Options& options) {
-  if (options.json &&
-      !options.is({Mode::once, Mode::status, Mode::history, Mode::check_cluster, Mode::setup})) {
-    throw Input_Error("--json goes with --once, --status, --history, --check-cluster or --setup");
+  if (options.json && !options.is({Mode::once, Mode::status, Mode::history, Mode::check_cluster,
+                                   Mode::setup, Mode::repair})) {
+    throw Input_Error(
+        "--json goes with --once, --status, --history, --check-cluster, --setup or --repair");
   }
   if (options.nagios && (!options.is({Mode::check_cluster}) || options.json)) {
     throw Input_Error("--nagios goes with --check-cluster, and not with --json");
   }
   if (!options.keep.empty() && !options.is({Mode::setup}))
     throw Input_Error("--keep goes with --setup");
-  if ((options.dry_run || options.remove) && !options.is({Mode::setup})) {
-    throw Input_Error("--dry-run and --remove go with --setup");
+  if (options.dry_run && !options.is({Mode::setup, Mode::repair})) {
+    throw Input_Error("--dry-run goes with --setup or --repair");
+  }
+  if (options.remove && !options.is({Mode::setup})) throw Input_Error("--remove goes with --setup");
+  if ((options.yes || options.unattended) && !options.is({Mode::repair})) {
+    throw Input_Error("--yes and --unattended go with --repair");
   }
   if (!options.outage.empty() && (!options.is({Mode::setup}) || options.remove)) {
     throw Input_Error("--outage goes with --setup, and not with --remove");
@@ -219,6 +234,25 @@ void check_combinations(const Options& options) {
   if (options.watch && !options.is({Mode::status})) throw Input_Error("--watch goes with --status");
   if (!options.url.empty() && !options.is({Mode::status, Mode::history, Mode::check_cluster})) {
     throw Input_Error("--url goes with --status, --history or --check-cluster");
+  }
+}
+
+// Takes the arguments of --repair. Throws Input_Error.
+void read_repair(Options& options, int argc, char** argv) {
+  if (optind == argc) return;
+  if (options.unattended) throw Input_Error("--unattended chooses the repair itself");
+  options.repair = argv[optind++];
+  const Repair_Definition* repair = find_repair(options.repair);
+  if (!repair || !repair->is_planned_on_host()) {
+    std::string names;
+    for (const Repair_Definition& known : repair_definitions()) {
+      if (known.is_planned_on_host()) names += std::string(names.empty() ? "" : ", ") + known.name;
+    }
+    throw Input_Error("--repair " + options.repair + ": the repairs are " + names);
+  }
+  if (repair->targets != Targets::none && optind < argc) options.repair_target = argv[optind++];
+  if (repair->targets == Targets::one && options.repair_target.empty()) {
+    throw Input_Error("--repair " + options.repair + " needs a NODE: " + repair->summary);
   }
 }
 
@@ -265,6 +299,7 @@ Options parse_options(int argc, char** argv) {
       throw Input_Error("--once " + options.subject + ": use state, primary or real-primary");
     }
   }
+  if (options.mode == Mode::repair) read_repair(options, argc, argv);
   while (options.mode == Mode::lost && optind < argc) {
     if (options.lost.emplace_back(argv[optind++]).empty()) {
       throw Input_Error("--lost: the name of a node is empty");

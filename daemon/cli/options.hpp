@@ -27,6 +27,7 @@ struct Options {
     check_config,
     example_config,
     setup,
+    repair,
     version,
     help
   } mode = Mode::daemon;
@@ -44,6 +45,9 @@ struct Options {
   std::vector<std::string> keep;         // with --setup: the files that it must not change
   bool dry_run = false, remove = false;  // with --setup
   std::string outage;                    // with --setup; empty: leaves repmgr's times as they are
+  std::string repair;                    // of --repair: its name; empty: whichever is due
+  std::string repair_target;             // the node that the repair names; empty: none
+  bool yes = false, unattended = false;  // with --repair
 
   bool is(std::initializer_list<Mode> modes) const { return std::ranges::count(modes, mode) > 0; }
 };

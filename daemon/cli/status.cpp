@@ -10,6 +10,7 @@
 
 #include "base/text.hpp"
 #include "base/time.hpp"
+#include "ops/advice/steps.hpp"
 
 namespace primgr {
 
@@ -116,7 +117,7 @@ Row node_row(const Json& site, const Json& node) {
   const std::string counted = whole_at(votes, "counted"), of = whole_at(votes, "of");
   const Cell state =
       at(node, "reachable") == true ? state_cell(text_at(node, "state")) : Cell("unreachable", red);
-  return {text_at(site, "site"),
+  return {std::string(trimmed(text_at(site, "site"))),
           text_at(node, "name"),
           text_at(node, "role"),
           state,
@@ -156,16 +157,12 @@ std::string print_balancers(const Json& cluster, bool colour) {
 // The next step with its alternatives, in the form of the documents: USER@NODE$ COMMAND.
 std::string print_steps(const Json& cluster) {
   std::string text;
-  for (const Json& step : list_at(cluster, "steps")) {
-    const std::string command = text_at(step, "command"), when = text_at(step, "when");
-    const std::string user = text_at(step, "user"), risk = text_at(step, "risk");
-    text += text.empty() ? "\nWhat to do now:\n" : "";
-    if (!when.empty()) text += "  " + when + ":\n";
-    if (!command.empty()) {
-      text += "    " + user + "@" + text_at(step, "node") + (user == "root" ? "# " : "$ ") +
-              command + "\n";
-    }
-    text += "  " + text_at(step, "why") + (risk.empty() ? "" : " " + risk) + "\n";
+  for (const Step& step : read_steps(cluster)) {
+    text += text.empty() ? "\nWhat to do now:\n" : "\n";
+    if (!step.when.empty()) text += "  " + step.when + ":\n";
+    text += "  " + step.why + "\n";
+    if (!step.risk.empty()) text += "  Warning: " + step.risk + "\n";
+    if (!step.command.empty()) text += "    " + step.prompt_and_command() + "\n";
   }
   return text;
 }
@@ -216,6 +213,8 @@ std::string print_status(const Json& cluster, bool colour) {
   }
   const std::string authentication = text_at(at(cluster, "authentication"), "summary");
   if (!authentication.empty()) lines.insert(lines.begin(), authentication);
+  // Only a command is indented that far, whatever a node is called.
+  for (std::string& line : lines) line = std::string(trimmed(line));
   lines.push_back(print_verdict(cluster, colour) + " (seen from " + text_at(cluster, "from") +
                   " at " + text_at(cluster, "at") + ")\n");
   return print_table(rows, colour) + "\n" + print_balancers(cluster, colour) + joined(lines, "\n") +

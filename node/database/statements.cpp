@@ -70,6 +70,18 @@ std::optional<Lsn> read_wal_begin(const std::string& name, const std::string& si
   return (*high << 32) + *number * *bytes;
 }
 
+// "NAME,TYPE,ACTIVE,FAILOVER,BYTES" for each slot, with spaces between them.
+std::vector<Replication_Slot> read_slot_details(const std::string& text) {
+  std::vector<Replication_Slot> slots;
+  for (const std::string& slot : split(text, ' ')) {
+    const std::vector<std::string> parts = split(slot, ',');
+    if (parts.size() != 5) continue;
+    slots.push_back({parts[0], parts[1] == "logical", parts[2] == "t", parts[3] == "true",
+                     whole_number<std::int64_t>(parts[4]).value_or(0)});
+  }
+  return slots;
+}
+
 }  // namespace
 
 std::string Database::Result::text(int column, int row) const {
@@ -246,15 +258,23 @@ const Database::Statement Database::statements[] = {
      " repmgr.get_repmgrd_pid() > 0,"
      " current_setting('synchronous_commit') NOT IN ('off', 'local') OR"
      " EXISTS (SELECT FROM pg_db_role_setting, unnest(setconfig) AS c"
-     " WHERE c ~* '^synchronous_commit=(on|true|yes|1|remote_)')",
+     " WHERE c ~* '^synchronous_commit=(on|true|yes|1|remote_)'),"
+     " (SELECT string_agg(concat_ws(',', slot_name, slot_type, active, failover, bytes), ' ') FROM"
+     " (SELECT slot_name, slot_type, active, coalesce(to_jsonb(s) ->> 'failover', 'false'),"
+     " greatest(pg_wal_lsn_diff(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()"
+     " ELSE pg_current_wal_lsn() END, restart_lsn), 0) FROM pg_replication_slots AS s"
+     " WHERE NOT temporary AND (NOT active OR slot_type = 'logical') ORDER BY 5 DESC LIMIT 16)"
+     " AS s (slot_name, slot_type, active, failover, bytes))",
      [](Database& database, Result& result) {
        Server_Notes read;
-       std::string slots;
+       std::string slots, slot_details;
        result.read_row(0, read.repmgrd_runs, read.repmgrd_paused, read.upstream_seen,
                        read.read_only, read.synchronous, read.promoted_at, read.limits,
                        read.recovery_target, read.replay_blocked, read.started, read.configured,
                        read.rewindable, read.repmgrd_connected, read.slot, slots,
-                       read.read_only_database, read.repmgrd_registered, read.synchronous_commit);
+                       read.read_only_database, read.repmgrd_registered, read.synchronous_commit,
+                       slot_details);
+       read.slot_details = read_slot_details(slot_details);
        if (PQntuples(result.rows) > 0) {
          read.slots = slots.empty() ? std::vector<std::string>() : split(slots, ' ');
        }

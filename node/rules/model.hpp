@@ -135,6 +135,19 @@ struct Replication {
   Lsn end() const { return std::max(*sender_lsn, received.value_or(0)); }
 };
 
+// A row of pg_replication_slots.
+struct Replication_Slot {
+  static constexpr std::int64_t much_wal = std::int64_t{1} << 30;
+
+  std::string name = {};
+  bool is_logical = false, is_active = false;
+  bool survives_failover = false;  // the column `failover` of PostgreSQL 17 and later
+  std::int64_t retained = 0;       // bytes of WAL
+
+  bool retains_much_wal() const { return !is_active && retained >= much_wal; }
+  bool operator==(const Replication_Slot&) const = default;
+};
+
 // What people are told of a server. No decision depends on it. None: not known.
 struct Server_Notes {
   std::optional<bool> repmgrd_runs, repmgrd_paused;
@@ -162,6 +175,8 @@ struct Server_Notes {
   std::optional<bool> repmgrd_registered = {};
   // synchronous_commit makes commits wait for standbys: by default, or for some database or role.
   std::optional<bool> synchronous_commit = {};
+  // Its inactive and its logical slots; of many, those that retain the most WAL.
+  std::vector<Replication_Slot> slot_details = {};
 };
 
 constexpr const char* standby_limits[] = {"max_connections", "max_worker_processes",

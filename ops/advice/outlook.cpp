@@ -14,7 +14,7 @@
 #include "base/text.hpp"
 #include "node/rules/voting.hpp"
 #include "ops/advice/diagnosis.hpp"
-#include "ops/advice/typing.hpp"
+#include "ops/advice/repairs.hpp"
 
 namespace primgr {
 

@@ -5,6 +5,7 @@
 #include <filesystem>
 
 #include "base/text.hpp"
+#include "ops/host/edits.hpp"
 #include "ops/host/inspect.hpp"
 
 namespace primgr::ops {
@@ -44,6 +45,35 @@ void read_last_command_line(Postgres& postgres) {
   postgres.config_file = postgres.data_directory + "/postgresql.conf";
   for (const std::string& part : parts) {
     if (part.starts_with(config_option)) postgres.config_file = part.substr(config_option.size());
+  }
+}
+
+// An empty, rewound or cloned data directory has no postmaster.opts. The packages' layouts still
+// tell the version, the programs and the configuration file.
+void complete_from_layout(Postgres& postgres) {
+  namespace fs = std::filesystem;
+  if (!postgres.bindir.empty()) return;
+  std::error_code error;
+  for (const auto& version : fs::directory_iterator("/etc/postgresql", error)) {
+    for (const auto& cluster : fs::directory_iterator(version, error)) {
+      const std::string file = cluster.path() / "postgresql.conf";
+      const std::string text = inspect_file(postgres.owner, file).text.value_or("");
+      if (find_setting(text, Syntax::repmgr, "data_directory") !=
+          "'" + postgres.data_directory + "'") {
+        continue;
+      }
+      postgres.config_file = file;
+      postgres.version = whole_number(version.path().filename().string()).value_or(0);
+    }
+  }
+  const Strings parts = split(postgres.data_directory, '/');
+  if (postgres.version == 0 && postgres.data_directory.starts_with("/var/lib/pgsql/")) {
+    postgres.version = whole_number(parts.at(4)).value_or(0);
+  }
+  const std::string version = std::to_string(postgres.version);
+  for (const std::string& bindir :
+       {"/usr/lib/postgresql/" + version + "/bin", "/usr/pgsql-" + version + "/bin"}) {
+    if (fs::exists(bindir + "/postgres", error)) postgres.bindir = bindir;
   }
 }
 
@@ -158,6 +188,7 @@ void inspect_postgres(Host& host) {
       inspect_file(postgres.owner, postgres.data_directory + "/standby.signal").text.has_value();
   read_links(postgres);
   read_last_command_line(postgres);
+  complete_from_layout(postgres);
   read_postmaster(postgres);
 
   if (postgres.pid == 0) {

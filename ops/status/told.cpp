@@ -57,6 +57,16 @@ void fields(Fields& f, Failover_Votes& votes) {
   f("missing", votes.missing);
 }
 
+void fields(Fields& f, Failed_Repair& failure) {
+  f("name", failure.name)("target", failure.target)("cause", failure.cause);
+  f("walDiverged", failure.wal_diverged)("agoSeconds", failure.ago);
+}
+
+void fields(Fields& f, Replication_Slot& slot) {
+  f("name", slot.name)("logical", slot.is_logical)("active", slot.is_active);
+  f("failover", slot.survives_failover)("retainedBytes", slot.retained);
+}
+
 void fields(Fields& f, Drain& drain) {
   f("since", drain.since)("reason", drain.reason);
 }
@@ -191,6 +201,9 @@ void fields(Fields& f, Told_Node& told) {
   f("stateFile", told.state_file)("stateDirectory", told.state_directory);
   f("authentication", told.authentication);
   f("consensus", told.consensus)("version", told.version)("uptimeSeconds", told.uptime);
+  f("slotDetails", notes.slot_details).object("repair", told.can_repair, [&](Fields& r) {
+    r("config", told.config_file)("failed", told.failed_repair);
+  });
 
   for (const auto& [value, word] : servers) {
     if (word == server) told.server = value;
@@ -447,6 +460,9 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   told.consensus = config.node.consensus_cluster ? "cluster" : "site";
   told.version = PRIMGR_VERSION;
   told.uptime = now - process.started;
+  told.can_repair = true;
+  if (config.file != "/etc/primgr.conf") told.config_file = absolute(config.file);
+  told.failed_repair = read_failed_repair(failed_repair_path(told.row.name, config.listen.port));
   Json document;
   Fields written(document);
   fields(written, told);

@@ -14,6 +14,7 @@
 #include "node/database/conninfo.hpp"
 #include "node/peers/wire.hpp"
 #include "node/rules/report.hpp"
+#include "ops/status/failed_repair.hpp"
 #include "ops/status/load_balancers.hpp"
 #include "repmgr_node.hpp"
 
@@ -62,7 +63,12 @@ struct Told_Node : Report {
   std::string role;       // as which primgr logs in to the server
   bool uses_tcp = false;  // for that
   Time uptime{};
+  bool can_repair = false;  // its version has --repair
+  std::string config_file;  // of its primgr; empty: the default one
+  std::optional<Failed_Repair> failed_repair;
 
+  // A repair has found that this standby has WAL which its primary has lost.
+  bool has_diverged() const { return failed_repair && failed_repair->wal_diverged; }
   bool is(State state) const { return answered && decision.state == state; }
   bool is_primary() const { return is(State::primary) || is_claimant; }
   bool is_standby() const { return is(State::standby); }

@@ -76,7 +76,7 @@ TEST_CASE("/cluster: every node, those that do not answer with the reason") {
   CHECK(site[1]["state"] == "Standby");
   CHECK(
       site[2].dump() ==
-      R"({"name":"n3","id":3,"site":"default","reachable":false,"role":"standby","error":"HTTP status 404 to /node: another version?","problems":["unreachable: HTTP status 404 to /node: another version?"]})");
+      R"({"name":"n3","id":3,"site":"default","reachable":false,"role":"standby","error":"HTTP status 404 to /node: another version?","problems":["unreachable: HTTP status 404 to /node: another version?"],"cause":null})");
   CHECK(told["sites"][1]["nodes"][0]["error"] == "refused");
 
   // Two claimants.

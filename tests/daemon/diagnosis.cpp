@@ -60,15 +60,15 @@ TEST_CASE("nobody is promoted while the last primary may take writes") {
     nodes.down(1, "refuses", "kein Eintrag in pg_hba.conf", "login");
     CHECK(nodes.next() == "root@n1 primgr --setup");
     nodes.at(1)["connections"] = {{"user", "watcher"}};
-    CHECK(nodes.next().find("does not admit the role watcher") != std::string::npos);
+    CHECK(nodes.next().find("does not admit the role") != std::string::npos);
     nodes.at(2)["nodes"][0]["reachedBy"] = "host=n1 port=5433 user=repmgr dbname=repmgr";
     nodes.down(1, "refuses", "keine Berechtigung", "right");
-    CHECK(nodes.next() == "postgres@n1 psql -X -p 5433 -c \"GRANT primgr TO watcher\"");
+    CHECK(nodes.next() == "root@n1 primgr --repair grant-role");
   }
   SUBCASE("its server is stopped, and a standby recovers for long") {
     nodes.down(1, "stopped");
     nodes.down(3, "starting");
-    CHECK(nodes.next() == "postgres@n1 repmgr node service --action=start");
+    CHECK(nodes.next() == "root@n1 primgr --repair start");
   }
   SUBCASE("its server is starting") {
     nodes.down(1, "starting");
@@ -76,7 +76,7 @@ TEST_CASE("nobody is promoted while the last primary may take writes") {
   }
   SUBCASE("its server can start again") {
     nodes.down(1, "stopped");
-    CHECK(nodes.next() == "postgres@n1 repmgr node service --action=start");
+    CHECK(nodes.next() == "root@n1 primgr --repair start");
     nodes.at(1)["repmgr"]["noData"] = true;
     CHECK(nodes.next().find("If its disk is not mounted, mount it") != std::string::npos);
   }
@@ -86,25 +86,25 @@ TEST_CASE("a standby is promoted when the host of the primary is gone, and no re
   Nodes nodes;
   nodes.gone(1);
   nodes.at(2)["replication"]["staleSeconds"] = nodes.at(3)["replication"]["staleSeconds"] = 1;
-  CHECK(nodes.next().starts_with("Wait: repmgrd on n2 promotes it"));
+  CHECK(nodes.next().starts_with("Wait: repmgrd will promote n2"));
   nodes.at(1) = Json::object();
   nodes.no_repmgrd();
   nodes.at(1) = nullptr;
-  CHECK(nodes.next() == "postgres@n2 repmgr standby promote");
+  CHECK(nodes.next() == "root@n2 primgr --repair promote");
   nodes.at(3)["position"] = "0/4000000";
-  CHECK(nodes.next() == "postgres@n3 repmgr standby promote");
+  CHECK(nodes.next() == "root@n3 primgr --repair promote");
   // A standby elsewhere, if the others lack much. Votes from there count, too.
   for (const int id : {2, 3}) nodes.at(id)["consensus"] = "cluster";
   nodes.at(2)["nodes"][2]["site"] = nodes.at(3)["nodes"][2]["site"] = "west";
-  CHECK(nodes.next() == "postgres@n2 repmgr standby promote");
+  CHECK(nodes.next() == "root@n2 primgr --repair promote");
   nodes.at(3)["position"] = "5/0";
-  CHECK(nodes.next() == "postgres@n3 repmgr standby promote");
+  CHECK(nodes.next() == "root@n3 primgr --repair promote");
   nodes.at(2)["timeline"] = 2;  // n3 has WAL of the primary before
-  CHECK(nodes.next() == "postgres@n2 repmgr standby promote");
+  CHECK(nodes.next() == "root@n2 primgr --repair promote");
   nodes.down(3, "starting");
   CHECK(nodes.next() ==
-        "Wait: PostgreSQL on n3 is starting, and may have more rows. Else: postgres@n2 repmgr "
-        "standby promote");
+        "Wait: PostgreSQL on n3 is starting, and may have more WAL. Else: root@n2 primgr --repair "
+        "promote");
 }
 
 TEST_CASE("a site that may be cut off gets no second primary at once") {
@@ -116,34 +116,28 @@ TEST_CASE("a site that may be cut off gets no second primary at once") {
     for (const int row : {1, 2}) nodes.at(id)["nodes"][row]["site"] = "west";
   }
   CHECK(nodes.next() ==
-        "Start the host of n1, the last primary, or mend the network to it. Else: postgres@n2 "
-        "repmgr standby promote");
+        "Start the host of n1, the last primary, or repair the network to it. Else: root@n2 primgr "
+        "--repair promote");
   // Nor does one that is cut off alone.
   for (const int id : {2, 3}) {
     for (const int row : {1, 2}) nodes.at(id)["nodes"][row]["site"] = "default";
   }
-  CHECK(nodes.next() == "postgres@n2 repmgr standby promote");
+  CHECK(nodes.next() == "root@n2 primgr --repair promote");
   Nodes alone = nodes;
   alone.gone(2);
-  CHECK(alone.next().ends_with(" Else: postgres@n3 repmgr standby promote"));
+  CHECK(alone.next().ends_with(" Else: root@n3 primgr --repair promote"));
   for (const int id : {2, 3}) {
     for (const int row : {1, 2}) nodes.at(id)["nodes"][row]["site"] = "west";
   }
   // Then n1 cannot be Primary without a vote from here.
   for (const int id : {2, 3}) nodes.at(id)["consensus"] = "cluster";
-  CHECK(nodes.next() == "postgres@n2 repmgr standby promote");
+  CHECK(nodes.next() == "root@n2 primgr --repair promote");
 }
 
 TEST_CASE("a standby that streams under its former name follows anew") {
   Nodes nodes;
   nodes.at(1)["standbys"][1]["name"] = "n3_old";
-  CHECK(nodes.next() == "postgres@n3 repmgr standby register --force && repmgr standby follow");
-}
-
-TEST_CASE("no suggested command edits pg_hba.conf, or names the method trust") {
-  const std::string advice = read_file("ops/advice/cures.hpp");
-  CHECK(advice.find("trust") == advice.npos);
-  CHECK(advice.find("hba_file") == advice.npos);
+  CHECK(nodes.next() == "root@n3 primgr --repair follow n1");
 }
 
 TEST_CASE("a standby of a standby that is gone follows the Primary") {
@@ -152,9 +146,9 @@ TEST_CASE("a standby of a standby that is gone follows the Primary") {
   nodes.at(1)["standbys"] = Json::array();
   nodes.at(1)["nodes"][2]["upstream"] = 2;
   nodes.at(3)["replication"]["streaming"] = false;
-  CHECK(nodes.next() == "postgres@n3 repmgr standby follow");
+  CHECK(nodes.next() == "root@n3 primgr --repair follow n1");
   nodes.at(1)["nodes"][2]["upstream"] = 1;  // it does already
-  CHECK(nodes.next().find("pg_reload_conf") != std::string::npos);
+  CHECK(nodes.next().find("--repair follow n1") != std::string::npos);
   nodes.at(1)["startedSeconds"] = 5;
   CHECK(nodes.next() == "Wait: n1 has just started.");
 }
@@ -163,9 +157,9 @@ TEST_CASE("a server that starts for long is made anew, if that is why") {
   Nodes nodes;
   nodes.down(3, "starting");
   CHECK(nodes.next().starts_with(
-      "Wait: PostgreSQL on n3 is starting. Else: postgres@n3 psql -X -d 'host=n1 "));
+      "Wait: PostgreSQL on n3 is starting. Else: root@n3 primgr --repair clone n1"));
   nodes.at(2)["repmgr"]["running"] = false;  // what can be done meanwhile comes first
-  CHECK(nodes.next() == "root@n2 systemctl restart repmgrd");
+  CHECK(nodes.next() == "root@n2 primgr --repair restart-repmgrd");
 }
 
 TEST_CASE("a node that others have as their upstream is unregistered after these") {
@@ -173,7 +167,7 @@ TEST_CASE("a node that others have as their upstream is unregistered after these
   nodes.gone(2);
   nodes.gone(3);
   nodes.at(1)["nodes"][2]["upstream"] = 2;
-  CHECK(nodes.next().ends_with("repmgr standby unregister --node-id=3"));
+  CHECK(nodes.next().ends_with("primgr --repair unregister n3"));
 }
 
 TEST_CASE("an old primary is unregistered as one") {
@@ -184,7 +178,7 @@ TEST_CASE("an old primary is unregistered as one") {
   nodes.follows(3, "n2");
   nodes.at(3)["nodes"] = nodes.at(2)["nodes"];
   nodes.at(2)["standbys"] = {{{"name", "n3"}, {"lagBytes", 0}}};
-  CHECK(nodes.next().ends_with("postgres@n2 repmgr primary unregister --node-id=1"));
+  CHECK(nodes.next().ends_with("postgres@n2 primgr --repair unregister n1"));
 }
 
 TEST_CASE("if the last primary does not start, a standby does") {
@@ -194,8 +188,8 @@ TEST_CASE("if the last primary does not start, a standby does") {
     const char* from = id == 1 ? "Primary" : "Standby";
     nodes.at(id)["history"] = {{{"from", from}, {"to", "Down"}, {"agoSeconds", 40}}};
   }
-  CHECK(nodes.next() == "postgres@n1 repmgr node service --action=start");
-  CHECK(nodes.alternative() == "postgres@n2 repmgr node service --action=start");
+  CHECK(nodes.next() == "root@n1 primgr --repair start");
+  CHECK(nodes.alternative() == "root@n2 primgr --repair start");
 }
 
 TEST_CASE("nothing is made after an old primary") {
@@ -209,7 +203,7 @@ TEST_CASE("nothing is made after an old primary") {
     nodes.down(2, "stopped");
     nodes.at(2)["history"] = then_unknown;
     nodes.gone(3);
-    CHECK(nodes.next() == "postgres@n1 repmgr node service --action=stop");
+    CHECK(nodes.next() == "root@n1 primgr --repair stop");
   }
   SUBCASE("its standby is on its timeline") {
     nodes.writes(1, "Unknown", 1);
@@ -217,7 +211,7 @@ TEST_CASE("nothing is made after an old primary") {
     nodes.at(3)["primary"] = "n2";
     nodes.at(3)["replication"]["streaming"] = false;
     nodes.gone(2);
-    CHECK(nodes.next() == "postgres@n1 repmgr node service --action=stop");
+    CHECK(nodes.next() == "root@n1 primgr --repair stop");
   }
   SUBCASE("it hangs") {
     nodes.promoted(2);
@@ -227,7 +221,7 @@ TEST_CASE("nothing is made after an old primary") {
     nodes.at(2)["standbys"] = {{{"name", "n3"}, {"lagBytes", 0}}};
     nodes.down(1, "silent");
     nodes.at(1)["history"] = then_unknown;
-    CHECK(nodes.next() == "root@n1 systemctl stop postgresql");
+    CHECK(nodes.next() == "root@n1 primgr --repair stop");
   }
 }
 
@@ -238,9 +232,9 @@ TEST_CASE("a failed promotion by repmgrd is not waited for without end") {
     nodes.at(id)["replication"]["staleSeconds"] = 5;  // no time counts without a primary
     nodes.at(id)["repmgr"]["primarySeenSeconds"] = 5;
   }
-  CHECK(nodes.next().starts_with("Wait: repmgrd on n2 promotes it"));
+  CHECK(nodes.next().starts_with("Wait: repmgrd will promote n2"));
   nodes.at(2)["repmgr"]["primarySeenSeconds"] = 600;
-  CHECK(nodes.next() == "postgres@n2 repmgr standby promote");
+  CHECK(nodes.next() == "root@n2 primgr --repair promote");
 }
 
 TEST_CASE("a second failure before the first one is mended") {
@@ -261,7 +255,7 @@ TEST_CASE("a second failure before the first one is mended") {
       nodes.at(id)["nodes"] = Json::array();
     }
     nodes.gone(1);
-    CHECK(nodes.next() == "postgres@n2 repmgr node service --action=start");
+    CHECK(nodes.next() == "root@n2 primgr --repair start");
   }
 }
 
@@ -271,30 +265,23 @@ TEST_CASE("a promoted node gets the votes of the others before any of them is de
   nodes.writes(2, "Unknown", 0);
   SUBCASE("n3 still follows n1, whose server is stopped") {
     nodes.down(1, "stopped");
-    CHECK(nodes.next() == "postgres@n3 repmgr standby follow");
+    CHECK(nodes.next() == "root@n3 primgr --repair follow n2");
     nodes.follows(3, "n2");
     nodes.writes(2, "Primary", 2);
     nodes.at(2)["standbys"] = {{{"name", "n3"}, {"lagBytes", 0}}};
-    CHECK(nodes.next().find("repmgr node rejoin -d 'host=n2 ") != std::string::npos);
-    // Where no server can be rewound, it is cloned.
-    nodes.at(2)["rewindable"] = false;
-    CHECK(nodes.next().find("standby clone --force") != std::string::npos);
-    nodes.at(1)["rewindable"] = true;
-    CHECK(nodes.next().find("node rejoin") != std::string::npos);
-    nodes.at(1)["repmgr"]["findsRewind"] = false;
-    CHECK(nodes.next().find("node rejoin") == std::string::npos);
+    CHECK(nodes.next().find("--repair rejoin n2") != std::string::npos);
   }
   SUBCASE("a second server that was promoted by hand is not started again") {
     nodes = {};
     nodes.down(2, "stopped");
-    CHECK(nodes.next() == "postgres@n2 repmgr node service --action=start");
+    CHECK(nodes.next() == "root@n2 primgr --repair start");
     nodes.at(2)["history"] = {{{"from", "Unknown"}, {"to", "Down"}}};
-    CHECK(nodes.next().find("standby clone --force") != std::string::npos);
+    CHECK(nodes.next().find("--repair rejoin") != std::string::npos);
   }
   SUBCASE("it was promoted without repmgr") {
     nodes.gone(1);
     nodes.at(2)["primary"] = "n1";
-    CHECK(nodes.next() == "postgres@n2 repmgr primary register --force");
+    CHECK(nodes.next() == "root@n2 primgr --repair register");
   }
   SUBCASE("the others are gone") {
     nodes.gone(1);
@@ -305,7 +292,7 @@ TEST_CASE("a promoted node gets the votes of the others before any of them is de
     nodes.follows(3, "n2");
     nodes.writes(1, "Unknown", 1);
     nodes.writes(2, "Primary", 2);
-    CHECK(nodes.next() == "postgres@n1 repmgr node service --action=stop");
+    CHECK(nodes.next() == "root@n1 primgr --repair stop");
   }
 }
 
@@ -324,87 +311,78 @@ TEST_CASE("what keeps a node from serving, or a failover from working") {
   repmgr["noSpace"] = true;
   CHECK(changed(1, "repmgr", repmgr).starts_with("The disk of n1 is full"));
   CHECK(changed(2, "drain", {{"since", "now"}}) == "root@n2 primgr --undrain");
-  CHECK(changed(1, "readOnly", true).find("default_transaction_read_only = off") !=
-        std::string::npos);
-  CHECK(changed(3, "primary", "n9") == "postgres@n3 repmgr standby follow");
+  CHECK(changed(1, "readOnly", true).find("--repair allow-writes") != std::string::npos);
+  CHECK(changed(3, "primary", "n9") == "root@n3 primgr --repair follow n1");
   nodes.at(2)["replication"]["replayPaused"] = true;
-  CHECK(nodes.next() == "postgres@n2 psql -X -c \"SELECT pg_wal_replay_resume()\"");
+  CHECK(nodes.next() == "root@n2 primgr --repair resume-replay");
   nodes = {};
   nodes.at(3)["repmgr"]["running"] = false;
-  CHECK(nodes.next() == "root@n3 systemctl restart repmgrd");
+  CHECK(nodes.next() == "root@n3 primgr --repair restart-repmgrd");
   nodes.at(3)["repmgr"] = {{"running", true}, {"paused", true}, {"automatic", true}};
-  CHECK(nodes.next() == "postgres@n3 repmgr service unpause");
+  CHECK(nodes.next() == "root@n3 primgr --repair unpause-repmgrd");
   nodes = {};
   nodes.at(1)["nodes"][1]["active"] = false;
-  CHECK(nodes.next() == "postgres@n2 repmgr standby register --force");
+  CHECK(nodes.next() == "root@n2 primgr --repair register n1");
   nodes = {};
   nodes.gone(3);
   CHECK(nodes.next() ==
-        "Start the host of n3, or mend the network to it. Else: postgres@n1 repmgr standby "
-        "unregister --node-id=3");
+        "Start the host of n3, or repair the network to it. Else: postgres@n1 primgr --repair "
+        "unregister n3");
 }
 
 TEST_CASE("a standby that cannot follow again is made anew, or rewound") {
   Nodes nodes;
   nodes.at(3)["replication"]["streaming"] = false;
   nodes.at(1)["standbys"].erase(1);
-  const std::string stop =
-                        "postgres@n3 psql -X -d 'host=n1 user=repmgr dbname=repmgr replication=1'"
-                        " -c IDENTIFY_SYSTEM && repmgr node service --action=stop && sleep 5 && ",
-                    clone = "repmgr -d 'host=n1 user=repmgr dbname=repmgr' standby clone --force";
+  const std::string clone = "root@n3 primgr --repair clone n1";
   SUBCASE("it can follow") {
     nodes.at(1)["oldestWal"] = "0/3000000";
-    CHECK(nodes.next().find("pg_reload_conf") != std::string::npos);
+    CHECK(nodes.next().find("--repair follow n1") != std::string::npos);
     nodes.at(1)["configuredSeconds"] = 60;  // since then it is no reason
     nodes.at(3)["replication"]["streamedAgoSeconds"] = 100;
-    CHECK(nodes.next() == "postgres@n3 repmgr standby follow");
+    CHECK(nodes.next() == "root@n3 primgr --repair follow n1");
   }
   SUBCASE("it does not reach the Primary") {
     nodes.at(3)["unanswered"] = {{{"name", "n1"}}};
-    CHECK(nodes.next().starts_with("n3 does not reach n1: mend the network between them."));
+    CHECK(nodes.next().starts_with("n3 does not reach n1: repair the network between them."));
   }
   SUBCASE("the WAL that it needs is gone") {
     nodes.at(1)["oldestWal"] = "0/4000000";
-    CHECK(nodes.next().find(" wait while its Position grows. Else: " + stop + clone) !=
-          std::string::npos);
+    CHECK(nodes.next().find(" its position advances. Else: " + clone) != std::string::npos);
   }
   SUBCASE("it has WAL of the old primary") {
     nodes.at(1)["timeline"] = 2;
     nodes.at(1)["promotedAt"] = "0/2FFFFFF";
-    CHECK(nodes.next().find("-c CHECKPOINT -c 'SELECT 1' && " + stop.substr(12)) !=
-          std::string::npos);
+    CHECK(nodes.next().find("--repair rejoin n1") != std::string::npos);
     nodes.at(1)["promotedAt"] = "0/3000000";
-    CHECK(nodes.next().find("pg_reload_conf") != std::string::npos);
+    CHECK(nodes.next().find("--repair follow n1") != std::string::npos);
   }
   SUBCASE("its data are gone") {
     nodes.down(3, "stopped");
-    CHECK(nodes.next() == "postgres@n3 repmgr node service --action=start");
+    CHECK(nodes.next() == "root@n3 primgr --repair start");
     nodes.at(3)["repmgr"]["noData"] = true;
-    CHECK(nodes.next().starts_with("postgres@n3 " + clone));
+    CHECK(nodes.next().starts_with(clone));
   }
   SUBCASE("it takes writes on the timeline of the Primary") {
     nodes.writes(3, "Unknown", 1);
-    CHECK(nodes.next().starts_with(stop + clone));
+    CHECK(nodes.next().starts_with(clone));
   }
 }
 
 TEST_CASE("a standby that does not replay") {
   Nodes nodes;
   Json& replication = nodes.at(3)["replication"];
-  const std::string restart = " && repmgr node service --action=restart";
   nodes.at(1)["standbyLimits"] = "200 8 10 0 64";
   nodes.at(3)["standbyLimits"] = "200 8 10 0 64";
   replication["replayPaused"] = true;
-  CHECK(nodes.next() == "postgres@n3 psql -X -c \"SELECT pg_wal_replay_resume()\"");
+  CHECK(nodes.next() == "root@n3 primgr --repair resume-replay");
   SUBCASE("to resume would end its server") {
     nodes.at(3)["standbyLimits"] = "100 8 10 0 64";
-    CHECK(nodes.next() ==
-          "postgres@n3 psql -X -c \"ALTER SYSTEM SET max_connections = '200'\"" + restart);
+    CHECK(nodes.next() == "root@n3 primgr --repair raise-limits n1");
   }
   SUBCASE("to resume would promote it") {
     replication["recoveryTarget"] = "recovery_target_name";
-    CHECK(nodes.next() ==
-          "postgres@n3 psql -X -c \"ALTER SYSTEM SET recovery_target_name = ''\"" + restart);
+    CHECK(nodes.next() == "root@n3 primgr --repair clear-recovery-target");
   }
   SUBCASE("it is late on purpose, in a location of its own") {
     replication["applyDelaySeconds"] = 3600;
@@ -424,21 +402,21 @@ TEST_CASE("a standby that does not replay") {
     replication["replayBlocked"] = true;
     CHECK(nodes.next() == "");
     replication["replayLagSeconds"] = 11;
-    CHECK(nodes.next().find("pg_terminate_backend") != std::string::npos);
+    CHECK(nodes.next().find("--repair cancel-queries") != std::string::npos);
   }
   SUBCASE("a promoted node needs its vote, and it cannot know that node") {
     nodes.down(1, "stopped");
     nodes.promoted(2);
     nodes.writes(2, "Unknown", 0);
     replication["replayPaused"] = true;
-    CHECK(nodes.next() == "postgres@n3 psql -X -c \"SELECT pg_wal_replay_resume()\"");
+    CHECK(nodes.next() == "root@n3 primgr --repair resume-replay");
     replication["replayPaused"] = false;
     replication["applyDelaySeconds"] = 600;
-    CHECK(nodes.next().find("recovery_min_apply_delay = 0") != std::string::npos);
+    CHECK(nodes.next().find("--repair clear-apply-delay") != std::string::npos);
     replication["applyDelaySeconds"] = 0;
     replication["replayLagSeconds"] = 11;
     replication["streaming"] = replication["replayBlocked"] = true;
-    CHECK(nodes.next().find("pg_terminate_backend") != std::string::npos);
+    CHECK(nodes.next().find("--repair cancel-queries") != std::string::npos);
   }
 }
 
@@ -454,13 +432,13 @@ TEST_CASE("the node that was Primary last goes on, not the one before") {
   was_primary(2, 60);
   for (const int id : {1, 2, 3}) nodes.down(id, "stopped");
   SUBCASE("all servers are stopped") {
-    CHECK(nodes.next() == "postgres@n2 repmgr node service --action=start");
+    CHECK(nodes.next() == "root@n2 primgr --repair start");
   }
   SUBCASE("the one before was started") {
     nodes.writes(1, "Unknown", 1);
     nodes.at(1)["database"] = "up";
     nodes.at(1)["primary"] = "n1";
-    CHECK(nodes.next() == "postgres@n1 repmgr node service --action=stop");
+    CHECK(nodes.next() == "root@n1 primgr --repair stop");
   }
 }
 
@@ -474,11 +452,11 @@ TEST_CASE("nobody goes back to a server that was Primary before one that is gone
   nodes.writes(3, "Unknown", 0);
   nodes.at(3)["nodes"][1]["type"] = "primary";
   nodes.at(3)["nodes"][1]["active"] = false;
-  CHECK(nodes.next().starts_with("postgres@n1 psql -X -d 'host=n3 "));
+  CHECK(nodes.next().starts_with("root@n1 primgr --repair rejoin n3"));
   // What n1 has read of repmgr.nodes says that n2 was the one before.
   nodes.at(1)["nodes"][1]["type"] = "primary";
   nodes.at(1)["nodes"][1]["active"] = false;
-  CHECK(nodes.next() == "postgres@n3 repmgr node service --action=stop");
+  CHECK(nodes.next() == "root@n3 primgr --repair stop");
 }
 
 TEST_CASE("of two Primaries the one that was promoted later goes on, whoever was it before") {
@@ -488,7 +466,7 @@ TEST_CASE("of two Primaries the one that was promoted later goes on, whoever was
   nodes.at(2)["primary"] = "n2";
   nodes.at(1)["history"] = {{{"from", "Primary"}, {"to", nullptr}, {"agoSeconds", 10800}},
                             {{"from", nullptr}, {"to", "Primary"}, {"agoSeconds", 9}}};
-  CHECK(nodes.next().starts_with("postgres@n1 "));
+  CHECK(nodes.next().starts_with("root@n1 "));
 }
 
 TEST_CASE("who was declared lost long ago decides nothing between two other Primaries") {
@@ -497,9 +475,9 @@ TEST_CASE("who was declared lost long ago decides nothing between two other Prim
   nodes.at(2)["timeline"] = 2;
   nodes.at(2)["primary"] = "n2";
   nodes.at(1)["lost"] = {{"names", {"n3"}}};
-  CHECK(nodes.next().starts_with("postgres@n1 "));
+  CHECK(nodes.next().starts_with("root@n1 "));
   nodes.at(1)["lost"] = {{"names", {"n2"}}};
-  CHECK(nodes.next().starts_with("postgres@n2 "));
+  CHECK(nodes.next().starts_with("root@n2 "));
 }
 
 TEST_CASE(
@@ -513,7 +491,7 @@ TEST_CASE(
   nodes.writes(3, "Unknown", 0);
   nodes.at(3)["nodes"][1]["type"] = "primary";
   nodes.at(3)["nodes"][1]["active"] = false;
-  CHECK(nodes.next().starts_with("postgres@n3 repmgr node service --action=stop"));
+  CHECK(nodes.next().starts_with("root@n3 primgr --repair stop"));
 }
 
 TEST_CASE("a node that was promoted is not stopped for the end of a record that it lacks") {
@@ -523,9 +501,9 @@ TEST_CASE("a node that was promoted is not stopped for the end of a record that 
   nodes.writes(2, "Unknown", 1);
   nodes.at(2)["promotedAt"] = "87/F7B1FF88";
   nodes.at(3)["position"] = "87/F7B20000";
-  CHECK(nodes.next().starts_with("postgres@n3 "));
+  CHECK(nodes.next().starts_with("root@n3 "));
   nodes.at(3)["position"] = "87/F7C20000";
-  CHECK(nodes.next().starts_with("postgres@n2 repmgr "));
+  CHECK(nodes.next().starts_with("root@n2 primgr --repair stop"));
 }
 
 TEST_CASE("what a hurried operator leaves behind is put right") {
@@ -539,25 +517,14 @@ TEST_CASE("what a hurried operator leaves behind is put right") {
                               {{"from", "Down"}, {"to", "Standby"}, {"agoSeconds", 200}}};
     nodes.at(1)["standbys"] = {{{"name", "n2"}, {"lagBytes", 0}}};
     nodes.at(3)["replication"]["from"] = "n2";
-    CHECK(nodes.next() == "postgres@n3 repmgr standby follow");
+    CHECK(nodes.next() == "root@n3 primgr --repair follow n1");
   }
   SUBCASE("n3 was unregistered while it was off") {
     nodes.at(1)["nodes"].erase(2);
     nodes.at(3)["replication"] = {{"streaming", false}, {"streamedAgoSeconds", 1000}};
     nodes.at(3)["primary"] = "n2";
-    CHECK(nodes.next() ==
-          "postgres@n3 repmgr -d 'host=n1 user=repmgr dbname=repmgr' standby register --force && "
-          "repmgr standby follow");
+    CHECK(nodes.next() == "root@n3 primgr --repair follow n1");
   }
-}
-
-TEST_CASE("a server starts although its postmaster.pid has the number of another process") {
-  Nodes nodes;
-  nodes.down(2, "stopped");
-  nodes.at(2)["repmgr"]["stalePidFile"] = "/data/postmaster.pid";
-  CHECK(nodes.next() ==
-        "postgres@n2 { grep -qs ^post /proc/$(head -n 1 /data/postmaster.pid)/comm || "
-        "rm /data/postmaster.pid; } && repmgr node service --action=start");
 }
 
 TEST_CASE("a data directory that is being filled is not deleted") {
@@ -565,7 +532,7 @@ TEST_CASE("a data directory that is being filled is not deleted") {
   nodes.down(3, "stopped");
   nodes.at(3)["history"] = {{{"from", "Primary"}, {"to", "Down"}, {"agoSeconds", 300}}};
   nodes.at(1)["standbys"] = {{{"name", "n2"}}, {{"name", "pg_basebackup"}, {"state", "backup"}}};
-  CHECK(nodes.next().starts_with("Wait: somebody copies the data of n1 now"));
+  CHECK(nodes.next().starts_with("Wait: a base backup of n1 is running"));
 }
 
 TEST_CASE("a primary that is restored to a point in time is neither replaced nor driven past it") {
@@ -585,7 +552,7 @@ TEST_CASE("an old primary that is alone does not hide that another one came afte
   nodes.writes(3, "Unknown", 0);
   nodes.at(3)["primary"] = "n2";
   nodes.at(1)["votes"]["voters"][2]["names"] = "n2";
-  CHECK(nodes.next().find("it was Primary after n1") != std::string::npos);
+  CHECK(nodes.next().find("it was the primary after n1") != std::string::npos);
 }
 
 TEST_CASE("a standby that may have more rows is started before another one is promoted") {
@@ -593,7 +560,7 @@ TEST_CASE("a standby that may have more rows is started before another one is pr
   nodes.no_repmgrd();
   nodes.gone(1);
   nodes.down(3, "stopped");
-  CHECK(nodes.next() == "postgres@n3 repmgr node service --action=start");
+  CHECK(nodes.next() == "root@n3 primgr --repair start");
 }
 
 TEST_CASE("nobody is declared lost who lives beyond a cut network") {
@@ -602,18 +569,18 @@ TEST_CASE("nobody is declared lost who lives beyond a cut network") {
   nodes.gone(2);
   nodes.gone(3);
   CHECK(nodes.next().ends_with("Else: root@n1 primgr --lost n2 n3"));
-  CHECK(nodes.next().find("another node may be Primary") == std::string::npos);
+  CHECK(nodes.next().find("another node may be the primary") == std::string::npos);
   nodes.at(1)["history"] = {{{"from", "Primary"}, {"to", "Unknown"}, {"agoSeconds", 60}}};
-  CHECK(nodes.next().find("another node may be Primary") != std::string::npos);
+  CHECK(nodes.next().find("another node may be the primary") != std::string::npos);
   nodes.at(1)["loadBalancers"] = {{{"up", false}, {"totalWeight", 1}, {"ageSeconds", 0.1}}};
-  CHECK(nodes.next().find("declare nobody lost") != std::string::npos);
+  CHECK(nodes.next().find("do not declare any node lost") != std::string::npos);
 }
 
 TEST_CASE("a load balancer reaches each node but the Primary") {
   Nodes nodes;
   nodes.at(2)["loadBalancers"] = {
       {{"up", false}, {"totalWeight", 0}, {"forWrites", true}, {"ageSeconds", 0.1}}};
-  CHECK(nodes.next() == "postgres@n2 repmgr standby switchover --siblings-follow");
+  CHECK(nodes.next() == "root@n2 primgr --repair switchover");
   nodes.at(1)["loadBalancers"] = {{{"up", true}, {"totalWeight", 1}, {"ageSeconds", 0.1}}};
   CHECK(nodes.next() == "");
 }
@@ -622,7 +589,8 @@ TEST_CASE("of two Primaries none is stopped by hearsay") {
   Nodes nodes;
   nodes.gone(2);
   nodes.claimed = {2};
-  CHECK(nodes.next().starts_with("Two nodes take writes, and n2 does not answer here"));
+  CHECK(nodes.next().starts_with(
+      "Two nodes accept writes (split brain), and n2 does not answer here"));
 }
 
 TEST_CASE("a standby that is late on purpose keeps its delay after a failover") {
@@ -635,25 +603,25 @@ TEST_CASE("a standby that is late on purpose keeps its delay after a failover") 
   nodes.at(3)["replication"]["streaming"] = false;
   CHECK(nodes.next() == "");  // it replays what it has
   nodes.at(3)["stateSeconds"] = 4000;
-  CHECK(nodes.next() == "postgres@n3 repmgr standby follow");
+  CHECK(nodes.next() == "root@n3 primgr --repair follow n1");
 }
 
 TEST_CASE("nobody is told to start a host that was declared lost") {
   Nodes nodes;
   nodes.gone(3);
   nodes.at(1)["lost"] = {{"names", {"n3"}}};
-  CHECK(nodes.next() == "postgres@n1 repmgr standby unregister --node-id=3");
+  CHECK(nodes.next() == "postgres@n1 primgr --repair unregister n3");
 }
 
 TEST_CASE("repmgrd replaces no server that is stopped since another one is Primary") {
   Nodes nodes;
   nodes.promoted(2);
   nodes.writes(2, "Primary", 2);
-  CHECK(nodes.next() == "postgres@n1 repmgr service pause");  // n3 follows n1
+  CHECK(nodes.next() == "root@n1 primgr --repair stop");  // n3 follows n1
   for (Json& document : nodes.documents) document["repmgr"]["paused"] = true;
-  CHECK(nodes.next() == "postgres@n1 repmgr node service --action=stop");
+  CHECK(nodes.next() == "root@n1 primgr --repair stop");
   nodes.at(1)["repmgr"]["unit"] = "postgresql@15-main";
-  CHECK(nodes.next() == "root@n1 pg_ctlcluster 15-main stop");
+  CHECK(nodes.next() == "root@n1 primgr --repair stop");
 }
 
 TEST_CASE("two nodes that were promoted on one timeline") {
@@ -663,9 +631,7 @@ TEST_CASE("two nodes that were promoted on one timeline") {
   nodes.promoted(3);
   nodes.writes(2, "Unknown", 1);
   nodes.writes(3, "Unknown", 1);
-  CHECK(
-      nodes.next().find("--action=stop && sleep 5 && repmgr -d 'host=n2 user=repmgr dbname=repmgr' "
-                        "standby clone") != std::string::npos);
+  CHECK(nodes.next().find("--repair clone n2") != std::string::npos);
 }
 
 TEST_CASE("a standby that was started as a primary gives way to the primary, also if it is ahead") {
@@ -674,8 +640,8 @@ TEST_CASE("a standby that was started as a primary gives way to the primary, als
   nodes.at(1)["history"] = {{{"from", "Primary"}, {"to", "Unknown"}, {"agoSeconds", 100}}};
   nodes.writes(3, "Unknown", 1);
   nodes.at(3)["position"] = "0/4000000";
-  CHECK(nodes.next().starts_with("postgres@n3 psql -X -d 'host=n1 "));
-  CHECK(nodes.next().find(" standby clone --force") != std::string::npos);
+  CHECK(nodes.next().starts_with("root@n3 primgr --repair clone n1"));
+  CHECK(nodes.next().find("--repair clone") != std::string::npos);
 }
 
 TEST_CASE("a cluster that was restored from a backup") {
@@ -687,7 +653,7 @@ TEST_CASE("a cluster that was restored from a backup") {
   voter["cause"] = "newerTimeline";
   CHECK(nodes.next() == "root@n2 primgr --forget-timeline");
   nodes.down(3, "stopped");  // it may have newer data
-  CHECK(nodes.next() == "postgres@n3 repmgr node service --action=start");
+  CHECK(nodes.next() == "root@n3 primgr --repair start");
 }
 
 TEST_CASE("a primary that lacks rows of its standbys is stopped, and cloned from one of them") {
@@ -699,18 +665,16 @@ TEST_CASE("a primary that lacks rows of its standbys is stopped, and cloned from
   nodes.at(3)["position"] = "0/3000100";
   const auto steps = nodes.steps();
   REQUIRE(steps.size() == 2);
-  CHECK(steps[0] == "postgres@n1 repmgr node service --action=stop");
+  CHECK(steps[0] == "root@n1 primgr --repair stop");
   CHECK(steps[1] == "root@n2 primgr --forget-timeline");
   nodes.down(1, "stopped");
   nodes.at(1)["history"] = {{{"from", "Primary"}, {"to", "Down"}, {"agoSeconds", 100}}};
-  CHECK(nodes.next() == "postgres@n3 repmgr standby promote");
+  CHECK(nodes.next() == "root@n3 primgr --repair promote");
   nodes.promoted(3);
   nodes.writes(3, "Primary", 3);
   nodes.at(3)["standbys"] = {{{"name", "n2"}, {"lagBytes", 0}}};
   nodes.follows(2, "n3");
-  CHECK(
-      nodes.next().starts_with("postgres@n1 repmgr -d 'host=n3 user=repmgr dbname=repmgr' "
-                               "standby clone --force"));
+  CHECK(nodes.next().starts_with("root@n1 primgr --repair clone n3"));
 }
 
 TEST_CASE("a primary that goes on without rows gets the votes that are still missing") {
@@ -724,7 +688,7 @@ TEST_CASE("a witness is started, and never made a standby") {
   nodes.at(1)["nodes"][2]["type"] = "witness";
   nodes.down(3, "stopped");
   nodes.at(3)["history"] = {{{"from", "Unknown"}, {"to", "Down"}}};
-  CHECK(nodes.next() == "postgres@n3 repmgr node service --action=start");
+  CHECK(nodes.next() == "root@n3 primgr --repair start");
   nodes.at(3)["repmgr"]["noData"] = true;
   CHECK(nodes.next().starts_with("The data directory of the witness n3 is empty"));
 }
@@ -734,58 +698,45 @@ TEST_CASE("mistakes in files and tables") {
   SUBCASE("a lock on repmgr.nodes, which the standbys have, too") {
     nodes.at(2)["nodesProblem"] = "storniere Anfrage wegen Zeitüberschreitung einer Sperre";
     nodes.at(2)["nodesCause"] = "locked";
-    CHECK(
-        nodes.next().starts_with("postgres@n2 psql -X -d repmgr -c \"SELECT pg_terminate_backend"));
+    CHECK(nodes.next().starts_with("root@n2 primgr --repair unlock-nodes"));
     nodes.at(1)["nodesProblem"] = nodes.at(2)["nodesProblem"];
     nodes.at(1)["nodesCause"] = "locked";
-    CHECK(
-        nodes.next().starts_with("postgres@n1 psql -X -d repmgr -c \"SELECT pg_terminate_backend"));
+    CHECK(nodes.next().starts_with("root@n1 primgr --repair unlock-nodes"));
   }
   SUBCASE("the host in repmgr.nodes does not exist") {
     nodes.gone(2, {"the name db2 does not resolve", Cause::unresolved});
-    CHECK(nodes.next() == "postgres@n2 repmgr standby register --force");
+    CHECK(nodes.next() == "root@n2 primgr --repair register n1");
   }
   SUBCASE("that of the witness does not") {
     nodes.at(1)["nodes"][1]["type"] = "witness";
     nodes.gone(2, {"the name db2 does not resolve", Cause::unresolved});
-    CHECK(nodes.next() ==
-          "postgres@n2 repmgr -f /etc/repmgr.conf -d 'host=n1 user=repmgr dbname=repmgr' witness "
-          "register --force");
+    CHECK(nodes.next() == "root@n2 primgr --repair register n1");
   }
   SUBCASE("two primgr have the same name") {
     nodes.gone(2, {Cause::another_node, "n3"});
-    CHECK(nodes.next() ==
-          "root@n2 sed -i '/^ *node_name *=/d' /etc/primgr.conf; echo 'node_name = n2' "
-          ">>/etc/primgr.conf; systemctl restart primgr");
+    CHECK(nodes.next() == "root@n2 primgr --repair set-node-name");
   }
   SUBCASE("the standby that repmgrd would take has failover = manual") {
     nodes.at(2)["repmgr"]["automatic"] = false;
-    CHECK(nodes.next() ==
-          "root@n2 sed -i '/^ *failover *=/d' /etc/repmgr.conf; echo failover=automatic "
-          ">>/etc/repmgr.conf; systemctl restart repmgrd");
-    // Its row does not say where its file is.
-    for (Json& document : nodes.documents) document["nodes"][1]["conf"] = nullptr;
-    CHECK(nodes.next().find(" >>/etc/repmgr.conf; ") != std::string::npos);
+    CHECK(nodes.next() == "root@n2 primgr --repair enable-failover");
   }
   SUBCASE("primgr looks for the server where it is not") {
     nodes.down(2, "stopped");
-    CHECK(nodes.next() == "postgres@n2 repmgr node service --action=start");
+    CHECK(nodes.next() == "root@n2 primgr --repair start");
     nodes.at(1)["standbys"][0]["silentSeconds"] = 3;
-    CHECK(nodes.next() ==
-          "root@n2 sed -i '/^ *conninfo *=/d' /etc/primgr.conf; systemctl restart primgr");
+    CHECK(nodes.next() == "root@n2 primgr --repair reset-conninfo");
   }
   SUBCASE("primgr logs in over TCP") {
     nodes.down(2, "refuses", "no pg_hba.conf entry", "login");
     nodes.at(2)["connections"] = {{"overTcp", true}};
-    CHECK(nodes.next() ==
-          "root@n2 sed -i '/^ *conninfo *=/d' /etc/primgr.conf; systemctl restart primgr");
+    CHECK(nodes.next() == "root@n2 primgr --repair reset-conninfo");
   }
   SUBCASE("consensus differs") {
     for (Json& document : nodes.documents) document["consensus"] = "site";
     nodes.at(3)["consensus"] = nullptr;  // another version
     CHECK(nodes.next() == "");
     nodes.at(3)["consensus"] = "cluster";
-    CHECK(nodes.next().find("echo 'consensus = site' >>") != std::string::npos);
+    CHECK(nodes.next().find("--repair set-consensus") != std::string::npos);
   }
   SUBCASE("the role may not log in, as a standby notices") {
     nodes.down(2, "refuses", "role \"primgr\" is not permitted to log in", "right");
@@ -793,21 +744,19 @@ TEST_CASE("mistakes in files and tables") {
   }
   SUBCASE("repmgr.nodes has another host for n2, or names it as a primary, or names none") {
     nodes.at(1)["elsewhere"] = {{{"name", "n2"}, {"answersAt", "10.0.0.2"}}};
-    CHECK(nodes.next() == "postgres@n2 repmgr standby register --force");
+    CHECK(nodes.next() == "root@n2 primgr --repair register n1");
     nodes.at(1)["elsewhere"] = nullptr;
     nodes.at(1)["primaryRows"] = {"n1", "n2"};
-    CHECK(nodes.next() == "postgres@n2 repmgr standby register --force");
+    CHECK(nodes.next() == "root@n2 primgr --repair register n1");
     nodes.at(1)["nodesProblem"] = "it lists no active primary";
     nodes.at(1)["nodesCause"] = "noPrimaryRow";
-    CHECK(nodes.next() == "postgres@n1 repmgr primary register --force");
+    CHECK(nodes.next() == "root@n1 primgr --repair register");
   }
 }
 
 TEST_CASE("commits that wait for a standby") {
   Nodes nodes;
-  const std::string reset =
-      "postgres@n1 psql -X -c \"ALTER SYSTEM SET synchronous_standby_names = ''\""
-      " -c 'SELECT pg_reload_conf()'";
+  const std::string reset = "root@n1 primgr --repair commit-without-standby";
   nodes.at(1)["standbys"][0]["sync"] = "sync";
   nodes.at(1)["standbys"][1]["sync"] = "async";
   nodes.at(1)["synchronousStandbyNames"] = "n2, n3";
@@ -815,7 +764,7 @@ TEST_CASE("commits that wait for a standby") {
   nodes.at(1)["synchronousStandbyNames"] = "ANY 2 (n2, n3)";
   CHECK(nodes.next() == reset);
   nodes.at(1)["standbys"][1]["sync"] = "potential";  // it catches up
-  CHECK(nodes.next() == "Wait: commits go on when n3 has caught up. Else: " + reset);
+  CHECK(nodes.next() == "Wait: commits resume when n3 has caught up. Else: " + reset);
   nodes.at(1)["standbys"][1]["sync"] = "async";
   nodes.at(1)["synchronousStandbyNames"] = "n2";
   nodes.at(1)["standbys"].erase(0);
@@ -828,7 +777,7 @@ TEST_CASE("commits that wait for a standby") {
   }
   SUBCASE("it is stopped") {
     nodes.down(2, "stopped");
-    CHECK(nodes.next() == "postgres@n2 repmgr node service --action=start");
+    CHECK(nodes.next() == "root@n2 primgr --repair start");
   }
   SUBCASE("it has just started") {
     nodes.at(2)["replication"]["streaming"] = false;
@@ -854,7 +803,7 @@ TEST_CASE("who promotes by hand hears nothing of repmgrd, nor do nodes of an old
 TEST_CASE("a standby that nobody has registered is registered on its host") {
   Nodes nodes;
   nodes.at(1)["standbys"].push_back({{"name", "n4"}, {"lagBytes", 0}});
-  CHECK(nodes.next() == "postgres@n4 repmgr standby register");
+  CHECK(nodes.next() == "root@n4 primgr --repair register n1");
   nodes.at(1)["standbys"][2]["name"] = "walreceiver";  // as pg_basebackup -R names it
   CHECK(nodes.next() == "");
 }

@@ -26,6 +26,7 @@ const std::map<std::string, std::string> left_out{
     {"primgr_last_primary_began_seconds", "the panel of the states shows it; alerts compare it"},
     {"primgr_last_primary_ended_seconds", "likewise"},
     {"primgr_authentication_enforced", "only an operator switches it off; --check-cluster warns"},
+    {"primgr_inactive_slot_retained_bytes", "it is 0 in a healthy cluster; an alert tells of it"},
     {"primgr_repmgrd_ready", "it does not change by itself; an alert tells of it"}};
 
 struct Query {

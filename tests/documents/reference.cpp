@@ -21,6 +21,7 @@
 #include "base/time.hpp"
 #include "daemon/api/endpoints.hpp"
 #include "daemon/cli/options.hpp"
+#include "ops/status/fields.hpp"
 #include "tests/certificates.hpp"
 #include "tests/matches.hpp"
 #include "tests/served.hpp"
@@ -246,6 +247,14 @@ struct Situations {
       documents[name] = standby.dump();
     }
     call();  // n3 is to follow n1
+    Json broken = Json::parse(documents["n3"]);
+    broken["state"] = "Down";
+    broken["database"] = "stopped";
+    broken["history"] = Json::array();
+    broken["repair"] = {{"config", "/etc/primgr/other.conf"}, {"failed", {{"name", "start"}}}};
+    documents["n3"] = broken.dump();
+    call();  // n3 did not start, so a clone is the alternative
+    documents["n3"] = as("n3", "Standby");
     world.states["n3"] = {200, R"({"state":"Primary"})", ""};
     world.look(make_facts(make_site(3)));
     world.pass(1s);
@@ -371,6 +380,7 @@ struct Situations {
     primary.notes.repmgrd_connected = 1;
     primary.notes.rewindable = primary.notes.repmgrd_registered = true;
     primary.notes.synchronous_commit = true;
+    primary.notes.slot_details = {{"n2_slot"}};
     for (Node& node : primary.nodes) {
       node.conf = "/etc/repmgr.conf";
       node.reached_by = "host=" + node.name;
@@ -461,6 +471,18 @@ TEST_CASE("doc/http.md has each field of each endpoint, with its type, and when 
     }
   });
   reference.check("/cluster", Json::parse(situations.ask("/cluster", {}, 0)));
+  // Only root can record a failed repair.
+  Json after_failure = Json::parse(situations.ask("/node"));
+  Told_Node told = read_told({}, after_failure);
+  told.config_file = "/etc/primgr/other.conf";
+  for (const char* target : {"", "n2"}) {
+    told.failed_repair = Failed_Repair{"rejoin", target, "The login failed."};
+    Json written;
+    Fields writer(written);
+    fields(writer, told);
+    after_failure["repair"] = written["repair"];
+    reference.check("/node", after_failure);
+  }
   Voter_Lists lost = held_lists();
   lost.voted = {0, 4, 0, 1};
   World voter{World::named("n2"), {[] { return Grant{}; }, nullptr}, {}, lost};

@@ -139,7 +139,6 @@ class Robot {
     std::smatch part;
     if (!std::regex_match(line, part, prompt)) return false;
     const Ran ran = hosts_.run(part[2], part[1], part[3]);
-    refused_ = ran.output.find("no pg_hba.conf entry") != ran.output.npos;
     if (ran.status != 0) MESSAGE(line << " ended with " << ran.status << ": " << ran.output);
     return true;
   }
@@ -151,12 +150,9 @@ class Robot {
     }
     return "";
   }
-  // The first command of the status. Who reads that pg_hba.conf refuses a login takes that of the
-  // alternative for it.
+  // The first command of the status.
   std::string offer() const {
-    std::string text = status();
-    const auto at = text.find("\n  If pg_hba.conf ");
-    if (refused_ && at != text.npos) text.erase(0, at);
+    const std::string text = status();
     for (const std::string& line : primgr::split(text, '\n')) {
       if (std::regex_match(line, prompt)) return line;
     }
@@ -191,7 +187,6 @@ class Robot {
   const std::string up_;
   std::string scene_;
   std::set<std::string> gone_;
-  bool refused_ = false;  // the last command was, by pg_hba.conf
   const Lab lab_;
   const Hosts hosts_;
 };
@@ -239,9 +234,7 @@ TEST_CASE("robot: what the model draws" * doctest::skip(!getenv("SEED"))) {
   Robot robot(scene.up);
   robot.break_it(scene);
   std::this_thread::sleep_for(6s);  // an operator comes later than what the nodes knew before
-  // A unit of systemd is started by systemctl.
-  const std::string verb = drawn.first.substr(drawn.first.rfind(' ') + 1);
-  CHECK(robot.heal(verb.starts_with("--action=") ? verb.substr(9) : verb) == "");
+  CHECK(robot.heal(drawn.first) == "");
 }
 
 TEST_SUITE_END();

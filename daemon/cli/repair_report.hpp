@@ -1,0 +1,35 @@
+// What `primgr --repair` prints: text as it goes, or one JSON object at its end.
+
+#pragma once
+
+#include <nlohmann/json.hpp>
+#include <string>
+
+#include "base/json.hpp"
+#include "ops/repair/repair_plan.hpp"
+
+namespace primgr {
+
+// doc/runbook.md describes the fields of the JSON object.
+class Repair_Report {
+ public:
+  enum class Outcome { done, planned, not_needed, refused, declined, failed };
+
+  Repair_Report(bool as_json, bool dry_run);
+
+  void show_plan(const Advice& advice, const ops::Repair_Plan& plan);
+  void begin_step(const ops::Repair_Step& step, std::size_t number, std::size_t count);
+  // Shows the cause and the log of a failure, after which another repair may still follow.
+  void show_error(const ops::Repair_Error& error);
+  void show_note(const std::string& note);
+  // Returns the exit status.
+  int finish(Outcome outcome, const std::string& message);
+
+ private:
+  void print(const std::string& lines) const;
+
+  bool as_json_;
+  Json json_;
+};
+
+}  // namespace primgr

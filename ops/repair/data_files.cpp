@@ -1,0 +1,296 @@
+#include "ops/repair/data_files.hpp"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdlib>
+#include <map>
+#include <utility>
+
+#include "base/file.hpp"
+#include "base/text.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+namespace fs = std::filesystem;
+
+constexpr const char* old_data_prefix = "primgr-old-";
+constexpr const char* log_directories[] = {"log", "pg_log"};
+
+// The entries of a directory, but for those of the file system and of primgr itself.
+std::vector<fs::path> contents_of(const fs::path& directory) {
+  std::vector<fs::path> entries;
+  if (!fs::exists(directory)) return entries;
+  for (const auto& entry : fs::directory_iterator(directory)) {
+    const std::string name = entry.path().filename();
+    if (name != "lost+found" && !name.starts_with("primgr-")) entries.push_back(entry.path());
+  }
+  return entries;
+}
+
+bool belongs_to_node(const fs::path& entry) {
+  constexpr std::string_view of_postgres[] = {
+      "PG_VERSION",     "base",           "global",          "log", "current_logfiles",
+      "postmaster.pid", "standby.signal", "recovery.signal", "core"};
+  const std::string name = entry.filename();
+  if (std::ranges::count(of_postgres, name) > 0) return false;
+  if (name.starts_with("backup_") || name.starts_with("tablespace_map")) return false;
+  if (name.starts_with("pg_") && fs::is_directory(entry)) return false;
+  const fs::file_status status = fs::symlink_status(entry);
+  return fs::is_regular_file(status) || fs::is_directory(status) || fs::is_symlink(status);
+}
+
+void flush_file_system(const fs::path& directory) {
+  const Descriptor fd(open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (fd && syncfs(fd.get()) == 0) return;
+  throw fs::filesystem_error("cannot flush", directory, {errno, std::generic_category()});
+}
+
+void create_private_directory(const fs::path& directory) {
+  fs::create_directories(directory);
+  fs::permissions(directory, fs::perms::owner_all);
+}
+
+void create_empty_file(const fs::path& path) {
+  const Descriptor fd(open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
+  if (!fd) throw fs::filesystem_error("cannot create", path, {errno, std::generic_category()});
+  flush_file_system(path.parent_path());
+}
+
+void copy_entry(const fs::path& entry, const fs::path& directory) {
+  const fs::path target = directory / entry.filename();
+  fs::remove_all(target);
+  fs::copy(entry, target, fs::copy_options::recursive | fs::copy_options::copy_symlinks);
+}
+
+fs::path nearest_existing(fs::path path) {
+  std::error_code error;
+  while (!fs::exists(path, error) && path.has_relative_path()) path = path.parent_path();
+  return path;
+}
+
+dev_t device_of(const fs::path& path) {
+  struct stat status {};
+  stat(nearest_existing(path).c_str(), &status);
+  return status.st_dev;
+}
+
+bool is_writable(const fs::path& directory) {
+  return access(directory.c_str(), W_OK | X_OK) == 0;
+}
+
+bool is_within(const fs::path& path, const fs::path& directory) {
+  const fs::path relative =
+      fs::weakly_canonical(path).lexically_relative(fs::weakly_canonical(directory));
+  return !relative.empty() && *relative.begin() != "..";
+}
+
+// The link by which a data directory reaches the area.
+fs::path link_to(const Data_Area& area, const fs::path& data_directory) {
+  return area.kind == Data_Area::Kind::wal ? data_directory / "pg_wal"
+                                           : data_directory / "pg_tblspc" / area.oid;
+}
+
+void redirect_link(const fs::path& link, const fs::path& target) {
+  if (!fs::is_symlink(link)) return;
+  fs::remove(link);
+  fs::create_directory_symlink(target, link);
+}
+
+// The entries that are the server's. A tablespace directory may be shared with the servers of other
+// major versions, so only the subdirectory that the new copy has too is this server's.
+std::vector<fs::path> old_entries_of(const Data_Area& area) {
+  std::vector<fs::path> entries = contents_of(area.directory);
+  if (area.kind != Data_Area::Kind::tablespace) return entries;
+  std::erase_if(entries, [&](const fs::path& entry) {
+    return !entry.filename().string().starts_with(area.version_prefix);
+  });
+  return entries;
+}
+
+// `global` has the control file, so it leaves first and arrives last.
+void move_entries(std::vector<fs::path> entries, const fs::path& directory, bool control_first) {
+  std::stable_partition(entries.begin(), entries.end(), [&](const fs::path& entry) {
+    return (entry.filename() == "global") == control_first;
+  });
+  for (const fs::path& entry : entries) fs::rename(entry, directory / entry.filename());
+}
+
+}  // namespace
+
+Work_Directory::Work_Directory(fs::path data_directory) : data_(std::move(data_directory)) {
+  const fs::path real = fs::weakly_canonical(data_);
+  const char* const home = getenv("HOME");
+  path_ = is_writable(real.parent_path()) || !home
+              ? fs::path(real.string() + ".primgr-repair")
+              : fs::path(home) / ("primgr-repair" + joined(split(real.string(), '/'), "-"));
+}
+
+void Work_Directory::save_own_files() const {
+  if (fs::exists(path_ / "files")) return;
+  const fs::path incomplete = path_ / "incomplete";
+  create_private_directory(path_);
+  fs::remove_all(incomplete);
+  create_private_directory(incomplete);
+  for (const fs::path& entry : contents_of(data_)) {
+    if (belongs_to_node(entry)) copy_entry(entry, incomplete);
+  }
+  flush_file_system(incomplete);
+  fs::rename(incomplete, path_ / "files");
+}
+
+void Work_Directory::restore_own_files(const fs::path& data_directory) const {
+  for (const fs::path& entry : contents_of(path_ / "files")) copy_entry(entry, data_directory);
+  flush_file_system(data_directory);
+}
+
+void Work_Directory::begin_rewind() const {
+  create_empty_file(path_ / "rewinding");
+  std::error_code on_another_file_system;
+  for (const char* name : log_directories) {
+    fs::rename(data_ / name, path_ / name, on_another_file_system);
+  }
+}
+
+void Work_Directory::end_rewind() const {
+  for (const char* name : log_directories) {
+    if (!fs::exists(fs::symlink_status(path_ / name))) continue;
+    fs::remove_all(data_ / name);
+    fs::rename(path_ / name, data_ / name);
+  }
+  fs::remove(path_ / "rewinding");
+}
+
+bool Work_Directory::has_interrupted_rewind() const {
+  return fs::exists(path_ / "rewinding");
+}
+
+void Work_Directory::remove() const {
+  fs::remove_all(path_);
+}
+
+std::uintmax_t size_of_tree(const fs::path& directory) {
+  std::uintmax_t size = 0;
+  std::error_code error;
+  for (fs::recursive_directory_iterator entry(directory, error), end; !error && entry != end;
+       entry.increment(error)) {
+    struct stat status {};
+    if (lstat(entry->path().c_str(), &status) == 0) {
+      size += static_cast<std::uintmax_t>(status.st_size);
+    }
+  }
+  return size;
+}
+
+std::string find_unusable_area(const Data_Areas& areas) {
+  for (const Data_Area& area : areas) {
+    const std::string name = area.directory;
+    if (!area.directory.is_absolute()) return name + " is not an absolute path";
+    if (fs::is_symlink(area.directory) && !fs::exists(area.directory)) {
+      return name + " is a link to a directory that does not exist. Is its disk mounted";
+    }
+    if (!is_writable(nearest_existing(area.directory))) {
+      return "the directory " + name +
+             " is missing or not writable. Create it for the server's owner";
+    }
+    for (const Data_Area& other : areas) {
+      if (&other == &area || !is_within(area.directory, other.directory)) continue;
+      return name + " lies within " + other.directory.string() + ", which primgr cannot replace";
+    }
+  }
+  return {};
+}
+
+std::string find_lack_of_space(const Data_Areas& areas, bool keep_old) {
+  struct Balance {
+    fs::path directory;
+    std::uintmax_t needed = 0, available = 0;
+  };
+  std::map<dev_t, Balance> file_systems;
+  for (const Data_Area& area : areas) {
+    const auto [entry, is_new] = file_systems.try_emplace(device_of(area.directory));
+    Balance& balance = entry->second;
+    if (is_new)
+      balance = {area.directory, 0, fs::space(nearest_existing(area.directory)).available};
+    balance.needed += area.needed;
+    balance.available += size_of_tree(area.staging());
+    if (keep_old) continue;
+    for (const fs::path& old : old_entries_of(area)) {
+      if (fs::is_symlink(old)) continue;
+      balance.available += fs::is_directory(old) ? size_of_tree(old) : fs::file_size(old);
+    }
+  }
+  for (const auto& [device, balance] : file_systems) {
+    if (balance.needed <= balance.available) continue;
+    return "the file system of " + balance.directory.string() + " has room for " +
+           describe_size(static_cast<double>(balance.available)) + ", and " +
+           describe_size(static_cast<double>(balance.needed)) + " are needed";
+  }
+  return {};
+}
+
+bool has_old_data(const Data_Area& area) {
+  return !old_entries_of(area).empty();
+}
+
+fs::path place_of_old_data(const Data_Area& area, const std::string& stamp) {
+  const fs::path real = fs::weakly_canonical(area.directory);
+  if (is_writable(real.parent_path()) && device_of(real.parent_path()) == device_of(real)) {
+    return real.string() + "." + old_data_prefix + stamp;
+  }
+  return real / (old_data_prefix + stamp);
+}
+
+void prepare_staging(const Data_Areas& areas) {
+  for (const Data_Area& area : areas) {
+    if (!fs::exists(area.directory)) create_private_directory(area.directory);
+  }
+  remove_staging(areas);
+}
+
+void remove_staging(const Data_Areas& areas) {
+  for (const Data_Area& area : areas) fs::remove_all(area.staging());
+}
+
+void delete_old_data(const Data_Areas& areas) {
+  fs::remove(areas.front().directory / "global/pg_control");
+  for (const Data_Area& area : areas) {
+    for (const fs::path& entry : old_entries_of(area)) {
+      // A later run finds the other areas by these links.
+      if (entry.filename() != "pg_tblspc" && !fs::is_symlink(entry)) fs::remove_all(entry);
+    }
+  }
+}
+
+void install_copy(const Data_Areas& areas, const std::string& stamp) {
+  const Data_Area& data = areas.front();
+  const fs::path old_data = place_of_old_data(data, stamp);
+  for (const Data_Area& area : areas) {
+    const fs::path old = place_of_old_data(area, stamp);
+    if (const std::vector<fs::path> entries = old_entries_of(area); !entries.empty()) {
+      create_private_directory(old);
+      move_entries(entries, old, true);
+    }
+    if (&area == &data) continue;
+    // A server that is started on the old data must not reach the new ones.
+    redirect_link(link_to(area, old_data), old);
+    redirect_link(link_to(area, data.staging()), area.directory);
+    move_entries(contents_of(area.staging()), area.directory, false);
+  }
+  move_entries(contents_of(data.staging()), data.directory, false);
+  // PostgreSQL refuses a data directory that others can read, as a new mount point may be.
+  fs::permissions(data.directory, fs::status(data.staging()).permissions());
+  remove_staging(areas);
+  for (const Data_Area& area : areas) flush_file_system(area.directory);
+}
+
+void write_standby_signal(const fs::path& data_directory) {
+  create_empty_file(data_directory / "standby.signal");
+}
+
+}  // namespace primgr::ops

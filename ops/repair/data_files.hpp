@@ -1,0 +1,84 @@
+// The files of a server while its data are rewound or replaced. Call all of this as the server's
+// owner, never as root. Everything throws std::filesystem::filesystem_error.
+
+#pragma once
+
+#include <cstdint>
+#include <filesystem>
+#include <string>
+#include <vector>
+
+namespace primgr::ops {
+
+// What a repair keeps outside the data directory, so that it can be run again after an
+// interruption. It is beside the data directory if that is possible, else in the owner's home.
+class Work_Directory {
+ public:
+  explicit Work_Directory(std::filesystem::path data_directory);
+
+  // Saves what belongs to this node and not to the cluster: its configuration, certificates, and
+  // whatever else PostgreSQL did not create. Files that an interrupted run has saved are kept,
+  // because the data directory may by now have those of the other node.
+  void save_own_files() const;
+  // Copies them into a data directory, replacing those of the other node.
+  void restore_own_files(const std::filesystem::path& data_directory) const;
+
+  // pg_rewind would replace the server's log files with those of the other node.
+  void begin_rewind() const;
+  void end_rewind() const;
+  // Whether begin_rewind() was not followed by end_rewind() or remove().
+  bool has_interrupted_rewind() const;
+
+  void remove() const;
+
+ private:
+  std::filesystem::path data_, path_;
+};
+
+// A directory that holds a part of the server's data. It stays where it is, so that links to it and
+// mounts on it remain valid; only its contents are exchanged.
+struct Data_Area {
+  enum class Kind { data, wal, tablespace } kind;
+  std::filesystem::path directory;
+  std::string oid = {};             // of a tablespace
+  std::string source = {};          // the location of that tablespace on the primary
+  std::string version_prefix = {};  // "PG_15_": how its subdirectory for this server begins
+  std::uintmax_t needed = 0;        // the size of its new contents, in bytes
+
+  // Where pg_basebackup puts the new contents.
+  std::filesystem::path staging() const { return directory / "primgr-new"; }
+};
+
+// The data directory comes first.
+using Data_Areas = std::vector<Data_Area>;
+
+// The size of the files in a directory, without following links. 0 if it does not exist.
+std::uintmax_t size_of_tree(const std::filesystem::path& directory);
+
+// Why the areas cannot take a copy, apart from space; empty: they can.
+std::string find_unusable_area(const Data_Areas& areas);
+
+// Why the new contents do not fit; empty: they do. `keep_old`: beside the old contents.
+std::string find_lack_of_space(const Data_Areas& areas, bool keep_old);
+
+// Whether install_copy() would move anything aside.
+bool has_old_data(const Data_Area& area);
+
+// Where install_copy() moves the old contents of an area: beside the area if that is on the same
+// file system and can be written to, else into it. `stamp` distinguishes the runs.
+std::filesystem::path place_of_old_data(const Data_Area& area, const std::string& stamp);
+
+// Creates the areas, and removes what an interrupted copy has left in them.
+void prepare_staging(const Data_Areas& areas);
+void remove_staging(const Data_Areas& areas);
+void delete_old_data(const Data_Areas& areas);
+
+// Moves the old contents aside, and the staged ones into their place. At every moment the data
+// directory has either a complete cluster or no control file, so that no server starts on a
+// mixture.
+void install_copy(const Data_Areas& areas, const std::string& stamp);
+
+// Makes the server start as a standby.
+void write_standby_signal(const std::filesystem::path& data_directory);
+
+}  // namespace primgr::ops

@@ -1,0 +1,164 @@
+// The repairs of a running server's settings, sessions and replication slots.
+
+#include <sstream>
+
+#include "base/text.hpp"
+#include "ops/repair/planners.hpp"
+#include "ops/repair/server.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+using Settings = std::vector<std::pair<std::string, std::string>>;
+
+void add_sql(const Host& host, const std::string& description, const std::string& sql,
+             Repair_Plan& plan) {
+  plan.steps.emplace_back(
+      Action{description, host.postgres.owner, Run_Sql{{local_login(host), sql}}});
+}
+
+// Like repmgr, this writes postgresql.auto.conf directly, which allow_alter_system cannot forbid.
+void add_settings(const Host& host, const std::string& description, const Settings& settings,
+                  Repair_Plan& plan) {
+  const std::string file = host.postgres.data_directory + "/postgresql.auto.conf";
+  plan.steps.emplace_back(
+      Action{description, host.postgres.owner, Set_Keys{file, Syntax::repmgr, settings}});
+}
+
+void set_and_reload(const Host& host, const std::string& name, const std::string& value,
+                    Repair_Plan& plan) {
+  add_settings(host, "Change " + name, {{name, value}}, plan);
+  add_sql(host, "Let PostgreSQL read its configuration again", "SELECT pg_reload_conf()", plan);
+  plan.result = name + " is now '" + value + "' on " + host.name();
+}
+
+void set_and_restart(const Host& host, const std::string& description, const Settings& settings,
+                     Repair_Plan& plan) {
+  if (settings.empty()) throw Repair_Error("The server has no setting that needs this change.");
+  if (!host.postgres.has_standby_signal) {
+    throw Repair_Error("The server of " + host.name() + " is not a standby.");
+  }
+  add_settings(host, description, settings, plan);
+  add_stop(host, plan);
+  add_start(host, plan);
+  plan.result = "PostgreSQL is running with the new settings on " + host.name();
+}
+
+// `sessions`: a query for their process IDs.
+void terminate_sessions(const Host& host, const std::string& sessions, Repair_Plan& plan) {
+  add_sql(host, "Terminate the sessions",
+          "SELECT pg_terminate_backend(pid)\nFROM " + sessions + "\nAND pid <> pg_backend_pid()",
+          plan);
+  plan.result = "The sessions are terminated";
+}
+
+}  // namespace
+
+void plan_resume_replay(const Repair_Context& context, Repair_Plan& plan) {
+  const Host& host = context.host;
+  const Rows targets = run_query({local_login(host),
+                                  "SELECT name FROM pg_settings WHERE setting <> ''"
+                                  " AND name ~ '^recovery_target(_lsn|_name|_time|_xid)?$'"});
+  if (!targets.empty()) {
+    throw Repair_Error(targets.front().at(0) + " is set, so resuming would promote the standby.");
+  }
+  plan.checks.emplace_back("no recovery target is set");
+  add_sql(host, "Resume WAL replay", "SELECT pg_wal_replay_resume()", plan);
+  plan.result = host.name() + " is replaying WAL";
+}
+
+void plan_raise_limits(const Repair_Context& context, Repair_Plan& plan) {
+  const Login login = local_login(context.host);
+  std::istringstream of_primary(context.advice.other->notes.limits);
+  Settings raised;
+  for (const char* name : standby_limits) {
+    int needed = 0;
+    const Rows own = run_query({login, "SELECT current_setting($1)", {name}});
+    if (of_primary >> needed && whole_number(own.at(0).at(0)) < needed) {
+      raised.emplace_back(name, std::to_string(needed));
+    }
+  }
+  set_and_restart(context.host, "Raise the limits to those of the primary", raised, plan);
+}
+
+void plan_clear_recovery_target(const Repair_Context& context, Repair_Plan& plan) {
+  Settings cleared;
+  for (const Strings& row :
+       run_query({local_login(context.host),
+                  "SELECT name FROM pg_settings WHERE setting <> ''"
+                  " AND name ~ '^recovery_target(_lsn|_name|_time|_xid)?$'"})) {
+    cleared.emplace_back(row.at(0), "");
+  }
+  set_and_restart(context.host, "Remove the recovery target", cleared, plan);
+}
+
+void plan_clear_apply_delay(const Repair_Context& context, Repair_Plan& plan) {
+  set_and_reload(context.host, "recovery_min_apply_delay", "0", plan);
+  plan.warnings.emplace_back("The standby then replays all WAL that it has been holding back.");
+}
+
+void plan_cancel_queries(const Repair_Context& context, Repair_Plan& plan) {
+  terminate_sessions(context.host,
+                     "pg_stat_activity WHERE backend_type = 'client backend'\n"
+                     "AND xact_start < now() - interval '10 s'",
+                     plan);
+}
+
+void plan_unlock_nodes(const Repair_Context& context, Repair_Plan& plan) {
+  terminate_sessions(
+      context.host,
+      "pg_locks WHERE mode = 'AccessExclusiveLock'\n"
+      "AND relation = 'repmgr.nodes'::regclass\n"
+      "AND database = (SELECT oid FROM pg_database WHERE datname = current_database())",
+      plan);
+}
+
+void plan_allow_writes(const Repair_Context& context, Repair_Plan& plan) {
+  const Host& host = context.host;
+  const std::string& database = context.advice.value;
+  if (database.empty()) {
+    set_and_reload(host, "default_transaction_read_only", "off", plan);
+    return;
+  }
+  const Rows statement =
+      run_query({local_login(host),
+                 "SELECT format('ALTER DATABASE %I RESET default_transaction_read_only', datname)"
+                 " FROM pg_database WHERE datname = $1",
+                 {database}});
+  if (statement.empty()) throw Repair_Error("There is no database " + database + ".");
+  add_sql(host, "Allow writes in the database " + database, statement.front().at(0), plan);
+  plan.result = "New sessions in " + database + " can write";
+}
+
+void plan_commit_without_standby(const Repair_Context& context, Repair_Plan& plan) {
+  plan.notes.push_back("synchronous_standby_names was '" + context.advice.value + "'.");
+  set_and_reload(context.host, "synchronous_standby_names", "", plan);
+}
+
+void plan_wait_for_any_standby(const Repair_Context& context, Repair_Plan& plan) {
+  const std::string& names = context.view.promotion.anybody;
+  // An invalid value would keep the server from starting.
+  if (!is_word(names, "_-., \"")) throw Repair_Error("A node name has unusual characters.");
+  set_and_reload(context.host, "synchronous_standby_names", names, plan);
+}
+
+void plan_drop_slots(const Repair_Context& context, Repair_Plan& plan) {
+  const Host& host = context.host;
+  const Rows slots =
+      run_query({local_login(host),
+                 "SELECT slot_name, slot_type, pg_size_pretty(retained) FROM pg_replication_slots,"
+                 " pg_wal_lsn_diff(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()"
+                 " ELSE pg_current_wal_lsn() END, restart_lsn) AS retained"
+                 " WHERE NOT active AND retained >= $1::numeric ORDER BY slot_name",
+                 {std::to_string(Replication_Slot::much_wal)}});
+  if (slots.empty()) throw Repair_Error("No inactive replication slot retains much WAL.");
+  for (const Strings& slot : slots) {
+    add_sql(host,
+            "Drop the " + slot.at(1) + " slot " + slot.at(0) + ", which retains " + slot.at(2),
+            "SELECT pg_drop_replication_slot(" + quote_literal(slot.at(0)) + ")", plan);
+  }
+  plan.result = "The slots are dropped, and the next checkpoint removes their WAL";
+}
+
+}  // namespace primgr::ops

@@ -1,0 +1,38 @@
+#include "ops/repair/progress.hpp"
+
+#include <signal.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cstdlib>
+#include <iostream>
+#include <thread>
+
+#include "base/json.hpp"
+
+namespace primgr::ops {
+
+Progress::Progress(Time interval, const std::function<std::string()>& detail) : pid_(fork()) {
+  if (pid_ != 0) return;  // without a process, the step runs silently
+  prctl(PR_SET_PDEATHSIG, SIGKILL);
+  try {
+    const Time begin = boottime();
+    while (true) {
+      std::this_thread::sleep_for(interval);
+      const std::string text = detail ? detail() : "";
+      std::cerr << "     running for " + describe_duration(boottime() - begin) +
+                       (text.empty() ? "" : ": " + printable(text)) + "\n";
+    }
+  } catch (...) {
+    _exit(EXIT_FAILURE);  // the child must never return into the code of its parent
+  }
+}
+
+Progress::~Progress() {
+  if (pid_ <= 0) return;
+  kill(pid_, SIGKILL);
+  waitpid(pid_, nullptr, 0);
+}
+
+}  // namespace primgr::ops

@@ -1,0 +1,291 @@
+#include "ops/repair/server.hpp"
+
+#include <signal.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <filesystem>
+#include <fstream>
+#include <map>
+#include <thread>
+
+#include "base/text.hpp"
+#include "ops/host/shell_words.hpp"
+#include "ops/repair/data_files.hpp"
+#include "ops/repair/logs.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+// The lines of postmaster.pid, as in PostgreSQL's pidfile.h.
+constexpr std::size_t port_line = 3;
+constexpr std::size_t socket_line = 4;
+constexpr std::size_t status_line = 7;
+
+std::string pid_file_of(const Host& host) {
+  return host.postgres.data_directory + "/postmaster.pid";
+}
+
+Strings read_pid_file(const Host& host) {
+  return split(inspect_file(host.postgres.owner, pid_file_of(host)).text.value_or(""), '\n');
+}
+
+// Whether systemd is to start and stop the server. It is not if repmgr.conf has a command of the
+// administrator's that does something else.
+bool is_controlled_by_unit(const Host& host) {
+  const Unit& unit = host.postgres.unit;
+  const std::string command = host.repmgr.conf.value("service_start_command");
+  const bool is_equivalent = command.empty() || command.find(unit.name) != std::string::npos ||
+                             command.find("pg_ctlcluster") != std::string::npos;
+  return geteuid() == 0 && unit.exists && is_equivalent;
+}
+
+std::vector<int> children_of(int pid) {
+  std::vector<int> children;
+  std::error_code error;
+  for (const auto& entry : std::filesystem::directory_iterator("/proc", error)) {
+    const auto child = whole_number(entry.path().filename().string());
+    if (!child) continue;
+    std::ifstream status(entry.path() / "status");
+    for (std::string line; std::getline(status, line);) {
+      if (line == "PPid:\t" + std::to_string(pid)) children.push_back(*child);
+    }
+  }
+  return children;
+}
+
+// Sent as the owner, who chose the process ID by writing postmaster.pid.
+void signal_server(const Host& host, int pid, int signal) {
+  call_as(host.postgres.owner, [&] {
+    if (signal == SIGKILL) {
+      for (const int child : children_of(pid)) kill(child, signal);
+    }
+    kill(pid, signal);
+    return Strings();
+  });
+}
+
+// A fast shutdown, then an immediate one, then SIGKILL. `patience`: for the fast shutdown.
+void stop_server(const Host& host, Time patience) {
+  const int pid = find_postmaster(host);
+  if (pid == 0) return;
+  // The unit is stopped first, so that systemd does not restart the server. Its own timeout may be
+  // infinite, so this does not wait for it.
+  if (geteuid() == 0 && host.postgres.unit.exists) {
+    run_program({}, {"systemctl", "stop", "--no-block", host.postgres.unit.name + ".service"});
+  }
+  for (const auto& [signal, limit] :
+       {std::pair<int, Time>(SIGINT, patience), std::pair<int, Time>(SIGQUIT, 7s),
+        std::pair<int, Time>(SIGKILL, 30s)}) {
+    signal_server(host, pid, signal);
+    if (holds_within(limit, [&] { return !inspect_process(pid); })) return;
+  }
+  throw Repair_Error("PostgreSQL does not end even after SIGKILL, so its disk probably hangs.");
+}
+
+bool accepts_connections(const Host& host) {
+  const Strings lines = read_pid_file(host);
+  if (lines.size() <= status_line) return false;
+  const std::string_view status = trimmed(lines[status_line]);
+  return status == "ready" || status == "standby";
+}
+
+void start_server(const Host& host, const User& user, const Strings& command) {
+  // Crash recovery may take long, and a start command may give up before it has finished.
+  constexpr Time longest_start = 1h;
+  const Program_Result started = run_program(user, command, {}, longest_start);
+  const bool has_settled = holds_within(
+      longest_start, [&] { return find_postmaster(host) == 0 || accepts_connections(host); });
+  if (has_settled && find_postmaster(host) != 0) return;
+  const std::string log = server_log(host);
+  fail_with_log(has_settled ? "PostgreSQL does not start; the end of its log says why."
+                            : "PostgreSQL is still starting after an hour.",
+                log.empty() ? last_lines(started.output) : log);
+}
+
+// The first file or directory near the top of the data directory that another user owns.
+std::string find_foreign_file(const std::string& data, uid_t owner) {
+  const auto is_foreign = [&](const std::string& path) {
+    struct stat status {};
+    return stat(path.c_str(), &status) == 0 && status.st_uid != owner;
+  };
+  for (const char* name :
+       {"", "/PG_VERSION", "/base", "/global", "/global/pg_control", "/pg_wal"}) {
+    if (is_foreign(data + name)) return data + name;
+  }
+  return {};
+}
+
+}  // namespace
+
+std::optional<Control_Data> parse_control_data(const std::string& output) {
+  std::map<std::string, std::string> fields;
+  for (const std::string& line : split(output, '\n')) {
+    const std::size_t colon = line.find(':');
+    if (colon != std::string::npos) fields[line.substr(0, colon)] = trimmed(line.substr(colon + 1));
+  }
+  Control_Data control;
+  control.system_identifier = fields["Database system identifier"];
+  if (control.system_identifier.empty()) return std::nullopt;
+  const std::string& state = fields["Database cluster state"];
+  if (state.starts_with("shut down")) control.shutdown = Control_Data::Shutdown::clean;
+  control.was_in_recovery = state == "in archive recovery" || state == "shut down in recovery";
+  // Until the first checkpoint after a promotion, only the second field has the new timeline.
+  control.timeline =
+      std::max(whole_number(fields["Latest checkpoint's TimeLineID"]).value_or(0),
+               whole_number(fields["Min recovery ending loc's timeline"]).value_or(0));
+  control.can_be_rewound = fields["wal_log_hints setting"] == "on" ||
+                           whole_number(fields["Data page checksum version"]).value_or(0) != 0;
+  return control;
+}
+
+std::optional<Control_Data> read_control_data(const Host& host) {
+  const Program_Result result =
+      run_program(host.postgres.owner,
+                  {server_program(host, "pg_controldata"), "-D", host.postgres.data_directory},
+                  {{"LC_ALL", "C"}});
+  return result.succeeded() ? parse_control_data(result.output) : std::nullopt;
+}
+
+bool has_crashed(const Host& host) {
+  const auto control = read_control_data(host);
+  if (!control || control->shutdown == Control_Data::Shutdown::clean) return false;
+  // An immediate shutdown is not clean either, but it removes postmaster.pid and exits with 0.
+  // Debian's unit also removes that file after a crash.
+  if (inspect_file(host.postgres.owner, pid_file_of(host)).exists) return true;
+  if (!host.postgres.unit.exists) return false;
+  const Program_Result shown = ask_system({"systemctl", "show", "--property=ExecMainStatus",
+                                           "--value", host.postgres.unit.name + ".service"});
+  return whole_number(one_line(shown.output)).value_or(0) != 0;
+}
+
+std::string server_program(const Host& host, const std::string& name) {
+  const std::string directories = host.postgres.bindir + ":" + host.repmgr.conf.value("pg_bindir");
+  std::string path = find_program(name, false, directories);
+  if (path.empty()) {
+    throw Repair_Error("The program " + name + " was not found. Set pg_bindir in " +
+                       host.repmgr.conf_path + ".");
+  }
+  return path;
+}
+
+int find_postmaster(const Host& host) {
+  const int pid = whole_number(read_pid_file(host).front()).value_or(0);
+  const auto process = pid > 1 ? inspect_process(pid) : std::nullopt;
+  const bool is_server =
+      process && process->uid == host.postgres.owner.uid && process->name.starts_with("post");
+  return is_server ? pid : 0;
+}
+
+Login local_login(const Host& host) {
+  if (host.postgres.database) return host.postgres.database->superuser;
+  Login login{host.postgres.owner,
+              {{"dbname", host.repmgr.database}, {"user", host.postgres.owner.name}}};
+  if (const Strings lines = read_pid_file(host); lines.size() > socket_line) {
+    login.conninfo["host"] = lines[socket_line];
+    login.conninfo["port"] = lines[port_line];
+  }
+  if (run_queries({{login}}).front().logged_in) return login;
+  // pg_hba.conf may not admit the owner itself.
+  login.conninfo = conninfo_values(host.repmgr.conf.conninfo);
+  return login;
+}
+
+void check_data_ownership(const Host& host, Repair_Plan& plan) {
+  const Postgres& postgres = host.postgres;
+  if (postgres.data_directory.empty()) {
+    throw Repair_Error(host.repmgr.conf_path + " has no data_directory.");
+  }
+  const Strings foreign = call_as(postgres.owner, [&] {
+    return Strings{find_foreign_file(postgres.data_directory, postgres.owner.uid)};
+  });
+  const std::string& owner = postgres.owner.name;
+  // Root does not do this itself, because the server's owner chooses the path in repmgr.conf.
+  if (!foreign.at(0).empty()) {
+    throw Repair_Error(foreign.at(0) + " does not belong to " + owner +
+                       ", so PostgreSQL cannot use it. If that is the right directory, run \"" +
+                       quote_command({"chown", "-R", "-H", owner + ":", postgres.data_directory}) +
+                       "\" as root.");
+  }
+  plan.checks.push_back(postgres.data_directory + " belongs to " + owner);
+}
+
+bool has_interrupted_rewind(const Host& host) {
+  const auto look = [&] {
+    const Work_Directory work(host.postgres.data_directory);
+    return work.has_interrupted_rewind() ? Strings{"interrupted"} : Strings();
+  };
+  return !call_as(host.postgres.owner, look).empty();
+}
+
+void check_configuration(const Host& host, Repair_Plan& plan) {
+  const Postgres& postgres = host.postgres;
+  if (postgres.config_file.empty()) {
+    plan.unchecked.push_back("the configuration of PostgreSQL, because its file is not known");
+    return;
+  }
+  const Program_Result parsed = run_program(
+      postgres.owner, {server_program(host, "postgres"), "-C", "port", "-D",
+                       postgres.data_directory, "-c", "config_file=" + postgres.config_file});
+  if (!parsed.succeeded()) {
+    fail_with_log("PostgreSQL rejects its configuration (" + postgres.config_file +
+                      ", or a file that it includes).",
+                  last_lines(parsed.output));
+  }
+  plan.checks.push_back("PostgreSQL accepts " + postgres.config_file);
+}
+
+void add_stop(const Host& host, Repair_Plan& plan) {
+  const Postgres& postgres = host.postgres;
+  if (find_postmaster(host) != 0) {
+    // A server that does not answer would not finish a fast shutdown either.
+    const Time patience = run_queries({{local_login(host)}}).front().logged_in ? 2min : Time(3s);
+    plan.stops_server = true;
+    plan.steps.emplace_back(Procedure{"Stop PostgreSQL, by force if it does not shut down",
+                                      postgres.owner,
+                                      [&host, patience] { stop_server(host, patience); }});
+    return;
+  }
+  const Strings stale =
+      call_as(postgres.owner, [&] { return Strings{host.repmgr.conf.stale_pid_file()}; });
+  if (stale.at(0).empty()) return;
+  const auto remove = [&host] {
+    if (find_postmaster(host) != 0) throw Repair_Error("PostgreSQL has been started meanwhile.");
+    call_as(host.postgres.owner, [&] {
+      std::filesystem::remove(pid_file_of(host));
+      return Strings();
+    });
+  };
+  plan.steps.emplace_back(Procedure{"Remove postmaster.pid, which names an unrelated process",
+                                    postgres.owner,
+                                    remove,
+                                    {"rm", pid_file_of(host)}});
+}
+
+void add_stop_again(const Host& host, Repair_Plan& plan) {
+  plan.steps.emplace_back(
+      Procedure{"Stop PostgreSQL", host.postgres.owner, [&host] { stop_server(host, 2min); }});
+}
+
+void add_start(const Host& host, Repair_Plan& plan) {
+  const bool by_unit = is_controlled_by_unit(host);
+  const User user = by_unit ? User() : host.postgres.owner;
+  // `start` would do nothing if systemd still takes the unit for active.
+  const Strings command = by_unit ? Strings{"systemctl", "restart", host.postgres.unit.name}
+                                  : host.repmgr_command({"node", "service", "--action=start"});
+  plan.steps.emplace_back(Procedure{"Start PostgreSQL", user,
+                                    [&host, user, command] { start_server(host, user, command); },
+                                    command});
+}
+
+bool holds_within(Time limit, const std::function<bool()>& condition) {
+  const Deadline deadline = std::chrono::steady_clock::now() + limit;
+  while (!condition()) {
+    if (std::chrono::steady_clock::now() > deadline) return false;
+    std::this_thread::sleep_for(200ms);
+  }
+  return true;
+}
+
+}  // namespace primgr::ops

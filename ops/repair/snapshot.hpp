@@ -1,0 +1,25 @@
+// The cluster as a repair sees it: an answer to /cluster, and what this host knows by itself.
+
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/json.hpp"
+#include "ops/host/host.hpp"
+#include "ops/status/told.hpp"
+
+namespace primgr::ops {
+
+// The nodes from which the daemon that answered has made its diagnosis. The answer is not trusted.
+std::vector<Told_Node> read_cluster_nodes(const Json& cluster);
+
+// The index of this host's node, which is added if the cluster does not list it. If its daemon did
+// not answer, the state of its server is filled in from the host.
+std::size_t locate_self(std::vector<Told_Node>& nodes, const Host& host, bool daemon_answered);
+
+// The hosts of the nodes, only from sources on this host: repmgr.nodes if the server runs, else the
+// membership that the daemon has stored. `state_directory`: of the daemon; empty: as configured.
+std::vector<Node> find_addresses(const Host& host, const std::string& state_directory);
+
+}  // namespace primgr::ops

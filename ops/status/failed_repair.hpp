@@ -1,0 +1,35 @@
+// The record that a failed `primgr --repair` leaves on its host. The daemon reports it in /node, so
+// that the diagnosis shows the cause instead of suggesting the same repair again.
+
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "base/time.hpp"
+
+namespace primgr {
+
+struct Failed_Repair {
+  std::string name;
+  std::string target;  // the node that the command named; empty: none
+  std::string cause;   // complete sentences; public, so never a part of a log
+  // The target has lost WAL that this standby has replayed.
+  bool wal_diverged = false;
+  Time ago{};
+};
+
+// After this time, the repair is suggested again.
+constexpr Time failed_repair_lifetime = 10min;
+
+// The file of the node with this name and port. It is below /run, where only root can write.
+std::string failed_repair_path(const std::string& node_name, int port);
+
+// None: there is no valid record, or it has expired.
+std::optional<Failed_Repair> read_failed_repair(const std::string& path);
+
+// Replaces the record, or removes it if there is no failure. Does nothing if this user may not: the
+// failure has been shown to the operator in any case.
+void record_failed_repair(const std::string& path, const std::optional<Failed_Repair>& failure);
+
+}  // namespace primgr

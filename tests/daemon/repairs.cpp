@@ -1,0 +1,58 @@
+// Repairs as values: their commands, and when they are suggested.
+
+#include "ops/advice/repairs.hpp"
+
+#include <doctest/doctest.h>
+
+#include "base/file.hpp"
+#include "tests/nodes.hpp"
+
+TEST_SUITE_BEGIN("steps");
+
+TEST_CASE("a command is built from the fixed list, whatever the answer holds") {
+  const auto command = [](const Json& changes) {
+    Json step = {{"node", "n1"}, {"user", "root"}, {"repair", "rejoin"}, {"command", "reboot"}};
+    step["targets"] = {"n2"};
+    step.update(changes);
+    return read_steps({{"steps", {step}}}).at(0).command;
+  };
+  CHECK(command({{"why", ""}}) == "primgr --repair rejoin n2");
+  CHECK(command({{"config", "/etc/primgr/b.conf"}}) ==
+        "primgr --repair rejoin n2 --config /etc/primgr/b.conf");
+  CHECK(command({{"config", "/etc/primgr/../../tmp/x.conf"}}).empty());
+  CHECK(command({{"repair", "reboot"}}).empty());
+  CHECK(command({{"node", "n1# reboot"}}).empty());
+  CHECK(command({{"targets", {"n2; reboot"}}}).empty());
+  CHECK(command({{"targets", {"--yes"}}}).empty());
+}
+
+TEST_CASE("the page knows every repair") {
+  const std::string page = read_file("web/page.html");
+  for (const Repair_Definition& repair : repair_definitions()) {
+    const std::string name = std::string("\"") + repair.name + "\"";
+    CAPTURE(name);
+    CHECK(page.find(repair.command ? name + ", \"" + repair.command + "\"" : name) !=
+          std::string::npos);
+  }
+}
+
+TEST_CASE("a repair is not suggested after it has failed, nor to an older version") {
+  Nodes nodes;
+  nodes.down(3, "stopped");
+  REQUIRE(nodes.next() == "root@n3 primgr --repair start");
+  nodes.at(3)["repair"]["failed"] = {{"name", "start"}, {"cause", "No disk."}, {"agoSeconds", 5}};
+  CHECK(nodes.steps().at(0).find("No disk.") != std::string::npos);
+  CHECK(nodes.alternative() == "root@n3 primgr --repair clone n1");
+  nodes.at(3).erase("repair");
+  CHECK(nodes.next().ends_with("run primgr --status there."));
+}
+
+TEST_CASE("an inactive slot that retains much WAL has a repair") {
+  Nodes nodes;
+  nodes.at(1)["slotDetails"] = {{{"name", "gone"}, {"active", false}, {"retainedBytes", 1e6}}};
+  CHECK(nodes.next().empty());
+  nodes.at(1)["slotDetails"][0]["retainedBytes"] = 2e9;
+  CHECK(nodes.alternative() == "root@n1 primgr --repair drop-slots");
+}
+
+TEST_SUITE_END();
