@@ -394,7 +394,7 @@ class Httplib_Client : public Http_Client {
                         const Is_From_Peer& is_from_peer) try {
     const bool identifies = is_from_peer != nullptr;
     const std::vector<Place> places = places_.of(peer, identifies);
-    if (places.empty()) return no_reply("its conninfo has no host: set peer." + peer.name);
+    if (places.empty()) return no_reply(Reason("its conninfo has no host: set peer." + peer.name));
     const auto left = [](Deadline until) { return until - std::chrono::steady_clock::now(); };
     Http_Reply reply, other;
     // A host is alive if it refuses at one of its addresses. This host may have no route to some of

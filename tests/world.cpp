@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <atomic>
-#include <sstream>
 
 #include "node/rules/voting.hpp"
 
@@ -98,16 +97,6 @@ Ask_Peer as_text(Http_Get get, const std::map<std::string, std::string>* found_a
 
 void no_peers(const Question& question, Time, const std::function<void(Replied)>& done) {
   done(read_reply(question, {}));
-}
-
-Params parameters(const std::string& target) {
-  Params params;
-  std::istringstream query(target.substr(target.find('?') + 1));
-  for (std::string field; std::getline(query, field, '&');) {
-    const auto equals = field.find('=');
-    params.emplace(field.substr(0, equals), field.substr(equals + 1));
-  }
-  return params;
 }
 
 World::World(Node_Settings settings, Grant_Store grants, History history, Voter_Lists voters)

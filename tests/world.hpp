@@ -53,9 +53,6 @@ Ask_Peer as_text(Http_Get get, const std::map<std::string, std::string>* found_a
 // No peer answers.
 void no_peers(const Question& question, Time, const std::function<void(Replied)>& done);
 
-// The parameters of a request target whose values need no decoding.
-Params parameters(const std::string& target);
-
 // The clock stands still until the test moves it. The database and the peers answer what the test
 // chooses. The peers answer at once, or on release().
 struct World {

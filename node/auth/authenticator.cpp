@@ -21,19 +21,6 @@ constexpr const char* has_other_keys = "1 wrong-key";
 constexpr Time challenge_lifetime = 10s;
 constexpr int status_stale = 401, status_unauthenticated = 403;
 
-// The parameters of a target that print_question() or Cluster has written.
-Params parameters_of(std::string_view target) {
-  Params params;
-  const std::size_t query = target.find('?');
-  if (query == target.npos) return params;
-  for (const std::string& field : split(target.substr(query + 1), '&')) {
-    const std::size_t equals = field.find('=');
-    const std::string value = equals == field.npos ? "" : field.substr(equals + 1);
-    params.emplace(field.substr(0, equals), url_decoded(value).value_or(value));
-  }
-  return params;
-}
-
 // The HTTP library encodes a query in its own way, so the decoded parameters are signed.
 std::string sign_request(std::string_view key, std::string_view path, const Params& params,
                          std::string_view nonce, std::string_view challenge) {

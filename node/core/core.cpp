@@ -228,7 +228,7 @@ void Core_Step::decide_state() {
   if (core_.decision.state != State::primary) return;
   std::string why = why_lists_forbid();
   if (why.empty()) why = why_not_itself(core_);
-  if (!why.empty()) core_.decision = {State::unknown, Time::max(), std::move(why)};
+  if (!why.empty()) core_.decision = {State::unknown, Time::max(), Reason(std::move(why))};
 }
 
 // ---- what can be read ---------------------------------------------------------------------------

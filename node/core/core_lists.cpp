@@ -141,7 +141,7 @@ void Core_Step::limit_rows() {
   if (voters.empty() && core_.nodes.empty()) {
     facts.nodes.clear();
     facts.nodes_known = false;
-    facts.problem = describe_too_many_rows(registered);
+    facts.problem = Reason(describe_too_many_rows(registered));
     return;
   }
   const Node* primary = named_primary(facts.nodes);

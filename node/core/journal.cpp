@@ -272,14 +272,15 @@ Failover_Votes Journal::failover_votes(const Core& core, Now now) const {
     const State_Report report = self ? core.state_report(now) : core.members[voter.id].report();
     if (report.state == State::down) return "its PostgreSQL is down";
     if (report.state != State::standby && voter.type != "witness") {
-      return std::string("it is ") + to_string(report.state) +
-             " and no standby, so it votes for no other node";
+      return Reason(std::string("it is ") + to_string(report.state) +
+                    " and no standby, so it votes for no other node");
     }
     // If this node is promoted, it need not learn that.
     if (!self && report.late > max_late_vote) {
-      return "it learns " + describe_duration(*report.late) +
-             " late who the new primary is (recovery_min_apply_delay, paused replay, a query that "
-             "replay waits for, or a lock on repmgr.nodes)";
+      return Reason(
+          "it learns " + describe_duration(*report.late) +
+          " late who the new primary is (recovery_min_apply_delay, paused replay, a query that "
+          "replay waits for, or a lock on repmgr.nodes)");
     }
     // The Primary asks for each vote once a second. A voter that is bound by no promise has given
     // it none, so it would give none to another node either.

@@ -378,7 +378,8 @@ bool Database::get_connection(Exchange& exchange, Time now) {
 // Starts to connect. On failure, sets connect_error.
 void Database::connect(Exchange& exchange, Time budget) try {
   auto values = connection_values(settings_.conninfo, exchange.connect_error);
-  if (resolve_ && !values.empty()) exchange.connect_error = resolve_hosts(resolve_, budget, values);
+  if (resolve_ && !values.empty())
+    exchange.connect_error = Reason(resolve_hosts(resolve_, budget, values));
   if (!exchange.connect_error.empty()) return;
   for (const auto& [keyword, value] : own_values) {
     if (libpq_has_keyword(keyword)) values[keyword] = value;
@@ -593,7 +594,7 @@ bool Database::read_results(Exchange& exchange) {
     // In a COPY state, PQgetResult() would return the same result again and again. No statement
     // here asks for COPY, so the server is faulty.
     if (status != PGRES_TUPLES_OK && status != PGRES_COMMAND_OK && status != PGRES_FATAL_ERROR) {
-      return fail(exchange, std::string("the server answered with ") + PQresStatus(status));
+      return fail(exchange, Reason(std::string("the server answered with ") + PQresStatus(status)));
     }
     if (exchange.phase == Phase::asking && !exchange.prepared && status == PGRES_COMMAND_OK) {
       exchange.prepared = PQcmdStatus(result.get()) == std::string_view("COMMIT");

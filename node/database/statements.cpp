@@ -161,7 +161,8 @@ const Database::Statement Database::statements[] = {
        }
        const int rows = PQntuples(result.rows);
        read.known = rows == 1;
-       if (!read.known) read.problem = std::to_string(rows) + " rows of replication instead of one";
+       if (!read.known)
+         read.problem = Reason(std::to_string(rows) + " rows of replication instead of one");
        std::string file, receiver, restartpoint;
        result.read_row(0, read.position, file, receiver, read.status, restartpoint, read.from,
                        read.sender_lsn, read.received, read.since_commit, read.paused,

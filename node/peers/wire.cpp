@@ -181,6 +181,18 @@ Json name_body(const char* key, const std::string& name) {
 
 // ---- questions ----------------------------------------------------------------------------------
 
+Params parameters_of(std::string_view target) {
+  Params params;
+  const std::size_t query = target.find('?');
+  if (query == target.npos) return params;
+  for (const std::string& field : split(target.substr(query + 1), '&')) {
+    const std::size_t equals = field.find('=');
+    const std::string value = equals == field.npos ? "" : field.substr(equals + 1);
+    params.emplace(field.substr(0, equals), url_decoded(value).value_or(value));
+  }
+  return params;
+}
+
 std::string print_question(const Question& question) {
   const std::string to = url_encoded(question.peer.name);
   if (const auto* state = std::get_if<State_Question>(&question.content)) {
@@ -339,13 +351,14 @@ Ballot http_node_reports_primary(const Http_Reply& reply, Reason& why) {
   } else if (reply.status == 503) {
     const int newer = positive_at(body, "newerTimeline").value_or(0);
     const std::string state = state_at(body);
-    why = at(body, "lostWal") == true ? Reason(Cause::lost_wal)
-          : newer                     ? Reason(Cause::newer_timeline, std::to_string(newer))
-          : parse_state(state) == State::down
-              ? Reason(Cause::no_database)
-              : "names no primary, its state is " + (state.empty() ? "not reported" : state);
+    why =
+        at(body, "lostWal") == true ? Reason(Cause::lost_wal)
+        : newer                     ? Reason(Cause::newer_timeline, std::to_string(newer))
+        : parse_state(state) == State::down
+            ? Reason(Cause::no_database)
+            : Reason("names no primary, its state is " + (state.empty() ? "not reported" : state));
   } else {
-    why = "HTTP status " + std::to_string(reply.status);
+    why = Reason("HTTP status " + std::to_string(reply.status));
   }
   return ballot;
 }

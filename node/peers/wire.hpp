@@ -27,6 +27,9 @@ namespace primgr {
 // The parameters of a query string, percent-decoded.
 using Params = std::multimap<std::string, std::string>;
 
+// The parameters of a request target that a node has written, such as "/state?node=n2".
+Params parameters_of(std::string_view target);
+
 // The first value of a parameter; empty if there is none.
 inline std::string param(const Params& params, const std::string& name) {
   const auto found = params.find(name);

@@ -162,7 +162,7 @@ Lag measure_lag(const Facts& facts, const Replay_History& history) {
   if (!r.receiving) {
     lag.problem = "it has no WAL receiver, so it receives no new WAL";
   } else if (!lag.streaming) {
-    lag.problem = "its WAL receiver is " + r.status + ", not streaming";
+    lag.problem = Reason("its WAL receiver is " + r.status + ", not streaming");
   } else if (!r.sender_lsn || !r.position) {
     lag.problem = "its WAL sender has not reported a position yet";
     return lag;

@@ -57,8 +57,9 @@ class Reason : public std::string {
  public:
   Reason() = default;
   Reason(const char* text) : std::string(text), cause_(Cause::other) {}
-  Reason(std::string text, Cause cause = Cause::other)
-      : std::string(std::move(text)), cause_(cause) {}
+  // Explicit, because the string may be the copy of a Reason, whose cause would be lost unnoticed.
+  explicit Reason(std::string text) : Reason(std::move(text), Cause::other) {}
+  Reason(std::string text, Cause cause) : std::string(std::move(text)), cause_(cause) {}
   // With the text for that cause, and `more` after it.
   Reason(Cause cause, std::string_view more = "");
 

@@ -136,7 +136,7 @@ Decision decide(const Facts& facts, const std::string& self_name, const Votes& v
     return unknown({"repmgr.nodes cannot be read: " + facts.problem, facts.problem.cause()});
   }
   const Node* self = find_node(facts.nodes, self_name);
-  if (!self) return unknown(describe_unlisted(facts.nodes, self_name));
+  if (!self) return unknown(Reason(describe_unlisted(facts.nodes, self_name)));
   if (self->type == "witness") return unknown("a witness is never primary");
 
   // Valid until so many votes have expired that the rest is no majority of one of the lists.

@@ -476,7 +476,7 @@ Json parse_node_document(const std::string& node, const Http_Reply& reply, Reaso
   if (reply.status == 0) {
     why = reply.error;
   } else if (reply.status != 200) {
-    why = "HTTP status " + std::to_string(reply.status) + " to /node: another version?";
+    why = Reason("HTTP status " + std::to_string(reply.status) + " to /node: another version?");
   } else if (!name.is_string()) {
     why = "its answer to /node is none";
   } else if (!node.empty() && !names_equal(name.get<std::string>(), node)) {

@@ -15,20 +15,6 @@ namespace {
 // The first time. It is far from zero, because zero stands for "long ago".
 constexpr Time start = 100'000s;
 
-// The values need no decoding here.
-Params parameters(const std::string& target) {
-  Params params;
-  std::size_t from = target.find('?') + 1;
-  while (from != 0 && from < target.size()) {
-    const std::size_t to = std::min(target.find('&', from), target.size());
-    const std::size_t equals = std::min(target.find('=', from), to);
-    params.emplace(target.substr(from, equals - from),
-                   equals < to ? target.substr(equals + 1, to - equals - 1) : std::string());
-    from = to + 1;
-  }
-  return params;
-}
-
 Http_Reply reply_of(const Answer& answer) {
   return {answer.status, answer.body, "", {}};
 }
@@ -245,7 +231,7 @@ void Host::decide(Store store) {
 // ---- as a voter ---------------------------------------------------------------------------------
 
 Http_Reply Host::serve(const std::string& target, const std::string& fresh, Store store) {
-  const Params params = parameters(target);
+  const Params params = parameters_of(target);
   if (target.starts_with("/state")) {
     if (!is_state_question(params, core.settings.node_name)) return {};
     if (!settings->reads) return reply_of(state_answer(core.state_at(moment())));
@@ -271,7 +257,7 @@ Http_Reply Host::serve(const std::string& target, const std::string& fresh, Stor
 // The same steps as in get_reported_primary() and Repmgr_Node. A test compares the two.
 Http_Reply Host::serve_vote(const std::string& target, const std::string& fresh, Store store) {
   const Left_Out left_out = settings->left_out;
-  const Params params = parameters(target);
+  const Params params = parameters_of(target);
   const auto asked_for = read_primary_question(params, core.settings.node_name);
   const auto* handed_back = std::get_if<Handed_Back>(&asked_for);
   Vote_Question question = handed_back ? Vote_Question() : std::get<Vote_Question>(asked_for);

@@ -32,7 +32,7 @@ struct Node_Pair {
   }
 
   Http_Reply serve(Authenticator& server, const std::string& target, const std::string& header) {
-    const Answer answer = server.serve({"/primary", parameters(target), header, true}, [&] {
+    const Answer answer = server.serve({"/primary", parameters_of(target), header, true}, [&] {
       ++votes;
       return Answer{200, R"({"Primary":"n1"})"};
     });

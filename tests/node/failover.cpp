@@ -29,7 +29,7 @@ std::string described(const Failover_Votes& votes) {
 std::string votes_of_n2(int size, const std::map<std::string, std::string>& why_not) {
   return described(foresee_votes({make_site(size)}, "N1", [&](const Node& voter) {
     const auto found = why_not.find(voter.name);
-    return found == why_not.end() ? std::string() : found->second;
+    return found == why_not.end() ? Reason() : Reason(found->second);
   }));
 }
 
@@ -82,7 +82,7 @@ TEST_CASE("why a voter would not vote for a standby") {
 }
 
 TEST_CASE("of several lists of voters, the one in which most votes are missing counts") {
-  const auto well = [](const Node&) { return std::string(); };
+  const auto well = [](const Node&) { return Reason(); };
   CHECK(described(foresee_votes({make_site(5), make_site(2), make_site(3)}, "n1", well)) ==
         "1/2/2");
   CHECK(described(foresee_votes({make_site(2), make_site(5)}, "n1", well)) == "1/2/2");

@@ -31,8 +31,8 @@ struct Small_Site {
       if (gone.contains(peer)) return Http_Reply{0, {}, Cause::refused};
       Repmgr_Node& node = at(peer).node;
       const Answer answer = target.starts_with("/state")
-                                ? get_reported_state(node, parameters(target))
-                                : get_reported_primary(node, parameters(target));
+                                ? get_reported_state(node, parameters_of(target))
+                                : get_reported_primary(node, parameters_of(target));
       return Http_Reply{answer.status, answer.body, ""};
     };
   }
@@ -272,7 +272,7 @@ TEST_CASE("a voter takes a last 200 with a hand-back that ends its promise, and 
     CAPTURE(which);
     World world(World::named("n3"));
     const auto ask = [&](const std::string& target) {
-      return Json::parse(get_reported_primary(world.node, parameters(target)).body);
+      return Json::parse(get_reported_primary(world.node, parameters_of(target)).body);
     };
     auto nodes = make_site(3);
     world.look(make_facts(nodes, true));

@@ -29,7 +29,7 @@ struct Follower {
     const lists::Number number = lists::first_list({1, 2, 3}).number;
     const std::string target = "/primary?accepts=less&lease=3000&id=1&round=1&site=default" +
                                ("&current=1.0." + std::to_string(number.count)) + "&" + arguments;
-    return parse_json(get_reported_primary(world.node, parameters(target)).body);
+    return parse_json(get_reported_primary(world.node, parameters_of(target)).body);
   }
   bool votes_for_the_real_primary() {
     const Json response = request_vote("candidate=n1&instance=real&token=" + token);

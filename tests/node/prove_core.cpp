@@ -133,7 +133,7 @@ class Twins {
       const int to = peer.id - 1;
       if (lost_ >> to & 1) return done({0, {}, "lost"});
       Repmgr_Node& asked = *real_[at(to)].node;
-      const Params params = parameters(target);
+      const Params params = parameters_of(target);
       const Answer said = target.starts_with("/state")   ? get_reported_state(asked, params)
                           : target.starts_with("/lists") ? get_lists(asked, params)
                                                          : get_reported_primary(asked, params);

@@ -58,9 +58,9 @@ struct Pair {
     if (cut.contains({from, to}) || !worlds.contains(to)) return {0, {}, Cause::timed_out};
     Repmgr_Node& node = (*this)[to].node;
     const Answer said =
-        target.starts_with("/primary") ? get_reported_primary(node, parameters(target))
-        : target.starts_with("/lists") ? get_lists(node, parameters(target))
-                                       : get_reported_state(node, parameters(target));
+        target.starts_with("/primary") ? get_reported_primary(node, parameters_of(target))
+        : target.starts_with("/lists") ? get_lists(node, parameters_of(target))
+                                       : get_reported_state(node, parameters_of(target));
     return {said.status, said.body, {}};
   }
   void separate(const std::string& name) {
@@ -358,15 +358,16 @@ TEST_CASE("a question alone teaches a voter no timeline") {
   for (const char* system : {"", "&system=7", "&system=8"}) {
     const std::string target =
         "/primary?candidate=n1&accepts=less&id=1&round=1&current=1.0.0&site=default&timeline=9";
-    get_reported_primary(nodes["w"].node, parameters(target + system + "&voter=w"));
+    get_reported_primary(nodes["w"].node, parameters_of(target + system + "&voter=w"));
     nodes.turn(4);
     CHECK(nodes.state("n1") == State::primary);
     CHECK(nodes.stored("w") == before);
   }
   // Nor does a refusal bind it.
   const Answer said = get_reported_primary(
-      nodes["w"].node, parameters("/primary?candidate=n1&accepts=less&id=1&round=1&current=1.0.0&"
-                                  "site=default&timeline=0&voter=w"));
+      nodes["w"].node,
+      parameters_of("/primary?candidate=n1&accepts=less&id=1&round=1&current=1.0.0&"
+                    "site=default&timeline=0&voter=w"));
   CHECK(said.status == 503);  // for its list
   nodes.turn(4);
   CHECK(nodes.state("n1") == State::primary);
@@ -472,12 +473,12 @@ TEST_CASE("what is no system identifier or timeline is none, and no crash") {
       CAPTURE(key);
       CAPTURE(odd);
       const std::string parameter = "&" + std::string(key) + "=" + odd;
-      const auto asked = read_primary_question(parameters(good + parameter), "w");
+      const auto asked = read_primary_question(parameters_of(good + parameter), "w");
       const auto* vote = std::get_if<Vote_Question>(&asked);
       const bool large_system = key == std::string("system") && odd == std::string("2147483648");
       CHECK((vote && vote->lists) == large_system);
-      get_reported_primary(nodes["w"].node, parameters(good + parameter));
-      const Answer lists = get_lists(nodes["w"].node, parameters("/lists?node=w" + parameter));
+      get_reported_primary(nodes["w"].node, parameters_of(good + parameter));
+      const Answer lists = get_lists(nodes["w"].node, parameters_of("/lists?node=w" + parameter));
       CHECK((lists.status == 400) == (key == std::string("system") && !large_system));
       Json body = {{"state", "Primary"}, {"unbound", nullptr}, {key, odd}};
       State_Report report = http_node_reports_state({200, dump(body), "", {}});

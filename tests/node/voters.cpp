@@ -92,11 +92,11 @@ struct Nodes {
     Answer said;
     if (target.starts_with("/primary")) {
       questions += target + "\n";
-      said = get_reported_primary(node, parameters(target));
+      said = get_reported_primary(node, parameters_of(target));
     } else if (target.starts_with("/lists")) {
-      said = get_lists(node, parameters(target));
+      said = get_lists(node, parameters_of(target));
     } else {
-      said = get_reported_state(node, parameters(target));
+      said = get_reported_state(node, parameters_of(target));
     }
     return {said.status, said.body, {}};
   }
@@ -640,7 +640,7 @@ TEST_CASE("a question alone changes nothing that lasts, and is short") {
   Nodes nodes;
   nodes.turn(4);
   const Voter_Lists before = nodes["n2"].stored;
-  Params forged = parameters(
+  Params forged = parameters_of(
       "/primary?candidate=n1&accepts=less&id=1&round=1000000000000000&current=900000.7.0&"
       "pending=900001.7.0&site=default&voter=n2");
   const Answer said = get_reported_primary(nodes["n2"].node, forged);
@@ -659,7 +659,7 @@ TEST_CASE("however many lists somebody names, a voter fetches that of its own si
   World& n2 = nodes["n2"];
   const auto ask = [&](const std::string& site) {
     const std::string target = "/primary?candidate=n1&id=1&current=5.1.1&round=1&site=" + site;
-    get_reported_primary(n2.node, parameters(target));
+    get_reported_primary(n2.node, parameters_of(target));
   };
   const auto fetched = [&](const char* what) {
     return std::ranges::count_if(n2.asked, [&](const auto& question) {

@@ -2,7 +2,8 @@
 
 #include <doctest/doctest.h>
 
-#include "base/text.hpp"
+#include <type_traits>
+
 #include "tests/world.hpp"
 
 using namespace primgr;
@@ -10,12 +11,8 @@ using namespace primgr;
 namespace {
 
 // The parameters of a question to n2, as the server reads them.
-Params parameters_of(Question::Content content, const std::string& to = "n2") {
-  Params decoded;
-  for (const auto& [key, value] : parameters(print_question({make_node(2, to), content}))) {
-    decoded.emplace(key, url_decoded(value).value_or("?"));
-  }
-  return decoded;
+Params parameters_for(Question::Content content, const std::string& to = "n2") {
+  return parameters_of(print_question({make_node(2, to), content}));
 }
 
 Http_Reply received(const Answer& answer) {
@@ -26,9 +23,12 @@ Http_Reply received(const Answer& answer) {
 
 TEST_SUITE_BEGIN("wire");
 
+// Otherwise a Reason that was copied into a string would come back without its cause.
+static_assert(!std::is_convertible_v<std::string, Reason>);
+
 TEST_CASE("a question for a vote is read as it was written") {
   const auto read = [](const Question::Content& content, const char* name = "N2") {
-    return read_primary_question(parameters_of(content), name);
+    return read_primary_question(parameters_for(content), name);
   };
   for (const std::string& name : {std::string("n1"), std::string("n &?=%1"), std::string("Ä_2")}) {
     CAPTURE(name);
@@ -106,8 +106,8 @@ TEST_CASE("a ballot is read as it was written") {
 }
 
 TEST_CASE("a state is read as it was written") {
-  CHECK(is_state_question(parameters_of(State_Question(), "n &1"), "N &1"));
-  CHECK_FALSE(is_state_question(parameters_of(State_Question()), "n1"));
+  CHECK(is_state_question(parameters_for(State_Question(), "n &1"), "N &1"));
+  CHECK_FALSE(is_state_question(parameters_for(State_Question()), "n1"));
   CHECK_FALSE(is_state_question({}, "n1"));
   for (const State state : all_states) {
     CAPTURE(std::string(to_string(state)));
@@ -142,7 +142,7 @@ TEST_CASE("a state is read as it was written") {
 }
 
 TEST_CASE("what a primary knows of a standby is read as it was written") {
-  CHECK(param(parameters_of(Standby_Question{"n &2"}), "name") == "n &2");
+  CHECK(param(parameters_for(Standby_Question{"n &2"}), "name") == "n &2");
   for (const char* sync : {"sync", "quorum", "potential", "async"}) {
     const Sync_Report read = read_standby_reply(received(standby_answer({sync, 1250ms, ""})));
     CHECK(read.sync == sync);

@@ -139,10 +139,10 @@ void Simulation::serve(std::size_t i, std::size_t j, std::uint64_t id, const std
   Host& voter = hosts_[j];
   if (!voter.node) return;
   if (voter.paused) return at(now_ + 0.01, [=, this] { serve(i, j, id, target, sent_at); });
-  Params params = broken_ == Broken::grants_ignored ? Params() : parameters(target);
-  if (target.starts_with("/state")) return serve_state(i, j, id, parameters(target), sent_at);
+  Params params = broken_ == Broken::grants_ignored ? Params() : parameters_of(target);
+  if (target.starts_with("/state")) return serve_state(i, j, id, parameters_of(target), sent_at);
   if (target.starts_with("/lists")) {
-    const Answer said = get_lists(*voter.node, parameters(target));
+    const Answer said = get_lists(*voter.node, parameters_of(target));
     trace(j, std::to_string(said.status) + said.body);
     return reply(i, j, id, {said.status, said.body, "", sent_at});
   }
