@@ -21,6 +21,7 @@
 #include "base/time.hpp"
 #include "daemon/api/endpoints.hpp"
 #include "daemon/cli/options.hpp"
+#include "ops/advice/steps.hpp"
 #include "ops/status/fields.hpp"
 #include "tests/certificates.hpp"
 #include "tests/matches.hpp"
@@ -247,14 +248,6 @@ struct Situations {
       documents[name] = standby.dump();
     }
     call();  // n3 is to follow n1
-    Json broken = Json::parse(documents["n3"]);
-    broken["state"] = "Down";
-    broken["database"] = "stopped";
-    broken["history"] = Json::array();
-    broken["repair"] = {{"config", "/etc/primgr/other.conf"}, {"failed", {{"name", "start"}}}};
-    documents["n3"] = broken.dump();
-    call();  // n3 did not start, so a clone is the alternative
-    documents["n3"] = as("n3", "Standby");
     world.states["n3"] = {200, R"({"state":"Primary"})", ""};
     world.look(make_facts(make_site(3)));
     world.pass(1s);
@@ -483,6 +476,14 @@ TEST_CASE("doc/http.md has each field of each endpoint, with its type, and when 
     after_failure["repair"] = written["repair"];
     reference.check("/node", after_failure);
   }
+  Json with_alternative = Json::parse(situations.ask("/cluster"));
+  Told_Node primary;
+  primary.row.name = "n2";
+  told.row.name = "n1";
+  write_steps(make_steps(or_else({{Repair::start, told, "Start it."}}, "If it does not start",
+                                 {{Repair::clone, told, primary, "Clone it."}})),
+              with_alternative);
+  reference.check("/cluster", with_alternative);
   Voter_Lists lost = held_lists();
   lost.voted = {0, 4, 0, 1};
   World voter{World::named("n2"), {[] { return Grant{}; }, nullptr}, {}, lost};
