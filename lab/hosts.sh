@@ -293,6 +293,15 @@ verb_boot() {
 ## hosts                the lines that /etc/hosts has for them
 verb_hosts() { known_hosts; }
 
+# The commands of README.md's installation, each on one line, with a prompt in place of the comment that names its hosts.
+readme_commands() {
+  awk '/^## / { inside = ($0 == "## Install") }
+       !inside || !sub(/^    +/, "") { next }
+       sub(/^# As root on /, "") { gsub(/, | and /, ","); prompt = "root@" substr($0, 1, length($0) - 1) "#"; next }
+       /&&$/ { command = command $0 " "; next }
+       { print prompt, command $0; command = "" }' "$HERE/../README.md"
+}
+
 ## install [quickly]    puts primgr on hosts that have none, by the commands of README.md, which it prints. quickly: without
 ##                      --check-cluster, and without --outage, so that repmgr keeps the times of --repmgr-set
 verb_install() {
@@ -314,5 +323,5 @@ verb_install() {
       # --check-cluster is content when HAProxy has checked the nodes.
       eventually on_host "$host" root "$command" >>"$DIR/lab.log" 2>&1 || fail "$host: this failed: $command"
     done
-  done < <(sed -n '/^## Install$/,/^## /s/^    \(root@.*\)/\1/p' "$HERE/../README.md")
+  done < <(readme_commands)
 }

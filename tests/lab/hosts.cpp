@@ -46,15 +46,24 @@ std::string text_below(const std::string& page, const std::string& heading) {
 
 std::vector<Command> commands_of(const std::string& page) {
   static const std::regex prompt(" {4,}(root|postgres)@([a-z0-9,]+)([#$]) (.+)");
+  static const std::regex comment(" {4,}# As (root|postgres) on ([a-z0-9, ]+):"), comma(", | and ");
   std::vector<Command> commands;
   bool inside = false;   // of a block that has begun with a command
   bool of_file = false;  // or of one that shows a file
+  bool to_paste =
+      false;  // or of one that is a single command, below a comment that names its hosts
   for (const std::string& line : split(page, '\n')) {
     CAPTURE(line);
     REQUIRE_FALSE(line.starts_with("```"));
     std::smatch found;
     if (!line.starts_with("    ")) {
-      inside = of_file = false;
+      inside = of_file = to_paste = false;
+    } else if (to_paste) {
+      commands.back().text += line.substr(4) + "\n";
+    } else if (std::regex_match(line, found, comment)) {
+      const std::string hosts = std::regex_replace(found.str(2), comma, ",");
+      commands.push_back({found[1], split(hosts, ','), "", ""});
+      to_paste = true;
     } else if (of_file || (!inside && line.starts_with("    # /etc/"))) {
       of_file = true;
     } else if (std::regex_match(line, found, prompt)) {
