@@ -69,9 +69,9 @@ part_network() {
   wait_for 60 'the first commits' has_commits_since 0 ''
   primgr_settle
 
-  section network "repmgr $(version_of repmgr-common); three hosts after \`--setup --outage 8s\`, a new client every 0.2 s; the link of each host delays by $LINK_DELAY_MS +- $LINK_JITTER_MS ms and loses $LINK_LOSS_PERCENT % in each direction; busy loops: $loops; wanted: no election, no promotion, no new WAL receiver"
-  table '' processors 'failed probes' elections promotions 'new WAL receivers' 'longest write gap, s' ''
-  observe "the primary is cut off for $INTERRUPTION_SECONDS s, $INTERRUPTIONS times" interrupt_primary
+  section network "Other software: repmgr $(version_of repmgr-common). In the second row, the link of each host delays packets by $LINK_DELAY_MS ± $LINK_JITTER_MS ms and loses $LINK_LOSS_PERCENT % in each direction. Busy loops started by the benchmark: $loops."
+  table '' 'CPU use' 'failed probes' elections promotions 'new WAL receivers' 'longest write gap, s' ''
+  observe "primary partitioned for $INTERRUPTION_SECONDS s, $INTERRUPTIONS times" interrupt_primary
 
   for host in "${HOSTS[@]}"; do lab degrade "$host" "$LINK_DELAY_MS" "$LINK_JITTER_MS" "$LINK_LOSS_PERCENT"; done
   for ((i = 0; i < loops; i++)); do start "busy$i" -- timeout "$((seconds + 120))" bash -c 'while :; do :; done'; done

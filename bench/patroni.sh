@@ -238,22 +238,22 @@ part_patroni() {
     measure_contender "$name" "$system" "$settings" "$rounds" </dev/null
   done <<<"${CONTENDERS#?}"
 
-  section patroni "Patroni $(version_of patroni), etcd $(version_of etcd-server), repmgr $(version_of repmgr-common), HAProxy $(version_of haproxy); $rounds rounds each; three hosts, an empty database, a new client every 0.05 s; the processors were $(busy_percent "${ticks[@]}") % busy, and the hosts had real-time priority"
+  section patroni "Other software: Patroni $(version_of patroni), etcd $(version_of etcd-server), repmgr $(version_of repmgr-common), HAProxy $(version_of haproxy). Each configuration has $rounds rounds. The processors were $(busy_percent "${ticks[@]}") % busy, and the hosts had real-time priority."
   table 'write downtime in s: median (longest)' switchover crash 'lost host' 'old primary returns'
   while read -r name _ _ label; do
     line "$label" "$(median_and_longest "$name.switchover")" "$(median_and_longest "$name.crash")" \
       "$(median_and_longest "$name.lost")" "$(median_and_longest "$name.back-gap")"
   done <<<"${CONTENDERS#?}"
 
-  table 'the old primary, and the daemons' 'rejoins' 'boot to streaming, s' 'commits sent there' 'daemons on a host' 'their memory (PSS), MB'
+  table 'old primary and daemons' 'rejoins' 'boot to streaming, s' 'commits on it' 'daemons per host' 'memory (PSS), MB'
   while read -r name system _ label; do
     read -r daemons memory <"$TMP/$name.daemons"
-    rejoins='by itself'
-    [[ $system == patroni ]] || rejoins='on command'
+    rejoins='automatically'
+    [[ $system == patroni ]] || rejoins='by a command'
     line "$label" "$rejoins" "$(median_and_longest "$name.back")" "$(sum "$name.astray" 1)" "$daemons" "$(megabytes "$memory")"
   done <<<"${CONTENDERS#?}"
 
-  table 'who is ahead' 'with defaults' 'with the shortest settings'
+  table 'shorter downtime' 'with defaults' 'with the shortest settings'
   for event in switchover:switchover crash:crash 'lost:lost host'; do
     line "${event#*:}" "$(lead_of "${event%:*}" primgr-default patroni-default)" "$(lead_of "${event%:*}" primgr-8s patroni-shortest)"
   done

@@ -33,19 +33,17 @@ function panel(name, title, low, limit, limit_text,  i, top, most, width, at) {
   y += 12
 }
 
-# A bar of six pieces each, and a point for each round, up to SCALE.
-function strips(name, title,  i, j, k, n, most, at, long, point, legend) {
+# A bar of six pieces each, up to SCALE.
+function strips(name, title,  i, j, most, at, long, legend) {
   if (!size[name]) return
   write(20, y += 34, title, " class=\"title\"")
-  split("the old server stops|repmgr, until it promotes|PostgreSQL promotes|until most databases name it|check_delay|primgr and HAProxy", legend, "|")
+  split("the old server stops|repmgr, until it promotes|PostgreSQL promotes|the standbys follow|check_delay|primgr and HAProxy", legend, "|")
   for (j = 1; j <= 6; j++) {
     if (j % 3 == 1) y += 20
     at = 20 + 250 * ((j - 1) % 3)
     printf "<rect x=\"%d\" y=\"%.1f\" width=\"12\" height=\"12\" class=\"%s\"/>\n", at, y - 10, PIECE[j]
     write(at + 18, y, legend[j], "")
   }
-  printf "<circle cx=\"%d\" cy=\"%.1f\" r=\"2.5\"/>\n", 770, y - 4
-  write(780, y, "a round", "")
   for (i = 1; i <= size[name]; i++) if (most < values[name, i]) most = values[name, i]
   if (most > SCALE) most = SCALE
   for (i = 1; i <= size[name]; i++) {
@@ -58,9 +56,7 @@ function strips(name, title,  i, j, k, n, most, at, long, point, legend) {
       printf "<rect x=\"%.1f\" y=\"%.1f\" width=\"%.1f\" height=\"15\" class=\"%s\"/>\n", at, y - 7, long, PIECE[j]
       at += long
     }
-    n = split(rounds[labels[name, i]], point, " ")
-    for (k = 1; k <= n; k++) if (point[k] <= most) printf "<circle cx=\"%.1f\" cy=\"%.1f\" r=\"2.5\"/>\n", LEFT + point[k] / most * WIDTH, y + 0.5
-    write(LEFT + WIDTH + 10, y + 5, sprintf("%.2f", values[name, i]) " at most", "")
+    write(LEFT + WIDTH + 10, y + 5, "max. " sprintf("%.2f", values[name, i]), "")
   }
 }
 
@@ -86,17 +82,16 @@ part == "outage" && NF == 12 && cell(3) ~ /^[0-9]/ {
   add("outage", cell(2), cell(5), "")
   for (i = 1; i <= 6; i++) pieces[size["outage"], i] = cell(5 + i)
 }
-part == "outage" && NF == 4 && cell(3) ~ /^[0-9]/ { rounds[cell(2)] = cell(3) }
 END {
   print "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"860\" height=\"" 22 * (size["http"] + size["peers"] + size["hold"] + size["outage"] + size["reads"]) + 190 + (size["outage"] ? 86 : 0) + (size["reads"] ? 74 : 0) "\" font-family=\"sans-serif\" font-size=\"12\">"
-  print "<style>.title{font-size:14px;font-weight:bold}.ours{fill:#336791}.other{fill:#a9b8c6}.follow{fill:#d3b86b}.bad{fill:#b3402e}.stop{fill:#7a5c99}.wait{fill:#8fae6b}line{stroke:#b3402e;stroke-dasharray:4 3}.limit{fill:#b3402e}circle{fill:#222;stroke:#fff}</style>"
+  print "<style>.title{font-size:14px;font-weight:bold}.ours{fill:#336791}.other{fill:#a9b8c6}.follow{fill:#d3b86b}.bad{fill:#b3402e}.stop{fill:#7a5c99}.wait{fill:#8fae6b}line{stroke:#b3402e;stroke-dasharray:4 3}.limit{fill:#b3402e}</style>"
   print "<rect width=\"100%\" height=\"100%\" fill=\"#fff\"/>"
   y = -4
-  panel("http", "GET /state, requests a second", 0, 0)
-  panel("peers", "From start to a certain answer, ms, while dead peers swallow what they are sent", 0, 1200, "peer_timeout + 200 ms")
-  panel("hold", "p99 of a check, ms (log scale), while one other address holds", 0.1, 50, "50 ms")
-  strips("outage", "No writes through HAProxy, seconds, while the primary changes: medians of the pieces, up to " SCALE " s")
+  panel("http", "GET /state, requests per second", 0, 0)
+  panel("peers", "Time from start to a decision in ms, while dead peers drop all packets", 0, 1200, "peer_timeout + 200 ms")
+  panel("hold", "p99 of a health check in ms (log scale), under load from another address", 0.1, 50, "50 ms")
+  strips("outage", "Write downtime in seconds while the primary changes: median of each phase, up to " SCALE " s")
   y += 14
-  panel("reads", "No reads through HAProxy, seconds: many clients, the longest of all rounds (log scale)", 0.01, 0.5, "0.5 s")
+  panel("reads", "Longest read downtime in seconds, parallel clients (log scale)", 0.01, 0.5, "0.5 s")
   print "</svg>"
 }
