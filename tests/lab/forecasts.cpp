@@ -4,6 +4,7 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <nlohmann/json.hpp>
 
@@ -122,10 +123,12 @@ const Setup setups[] = {
 
 struct Outage {
   std::string next;  // the node that takes the first row after the failure; "nobody"
-  double seconds;
+  double seconds;    // from when the failure had certainly happened
+  double slack = 0;  // how much earlier it may have happened
 };
 Outage fail(const Lab& lab, Failure failure, double patience) {
   lab.run("prefer");
+  const double begun = seconds_now();
   lab.run(failure == crash ? "kill n1" : "cut n1");
   const double failed = seconds_now();
   if (failure == lost_host) lab.run("kill n1");
@@ -135,11 +138,26 @@ Outage fail(const Lab& lab, Failure failure, double patience) {
   eventually(patience, [&] {
     for (const std::string& node : lab.nodes()) {
       const auto first = writers.first_after(lab.address(node), failed);
-      if (first) found = {node, *first - failed};
+      if (first) found = {node, *first - failed, failed - begun};
     }
     return found.next != "nobody";
   });
   return found;
+}
+
+// The entry of n1's site in /cluster.
+Json site_of_n1(const Lab& lab) {
+  Json site;
+  const Json cluster = Json::parse(lab.ask("n1", "/cluster").body);
+  for (const Json& each : cluster["sites"]) {
+    if (site.is_null() || each["site"] == lab.conf("n1", "site")) site = each;
+  }
+  return site;
+}
+
+// A node does not know that for a minute after its query has timed out, as on busy processors.
+bool knows_whether_repmgrd_runs(const Json& node) {
+  return at(node, "database") != "up" || at(at(node, "repmgr"), "running").is_boolean();
 }
 
 // Returns whether somebody was to take over.
@@ -166,10 +184,10 @@ bool compare(const Setup& setup, Failure failure) {
   REQUIRE(lab.answers("n1", 200));
   std::this_thread::sleep_for(12s);  // what is late must be seen to be late
   Json site;
-  const Json cluster = Json::parse(lab.ask("n1", "/cluster").body);
-  for (const Json& each : cluster["sites"]) {
-    if (site.is_null() || each["site"] == lab.conf("n1", "site")) site = each;
-  }
+  REQUIRE(eventually(150, [&] {
+    site = site_of_n1(lab);
+    return std::all_of(site["nodes"].begin(), site["nodes"].end(), knows_whether_repmgrd_runs);
+  }));
   const Json& said = site["failover"];
   const Json& candidates = said["candidates"];
   const std::string promotes = text_at(said, "promotes");
@@ -186,7 +204,7 @@ bool compare(const Setup& setup, Failure failure) {
   if (works && seconds) {
     constexpr double chance = 1;  // when repmgrd looks, and what else the machine does
     CHECK(found.seconds < *seconds * 4 / 3 + chance);
-    CHECK(found.seconds > *seconds * 2 / 3 - chance);
+    CHECK(found.seconds + found.slack > *seconds * 2 / 3 - chance);
   }
   return works;
 }
@@ -213,8 +231,8 @@ TEST_CASE(
       "--repmgr-set \"child_nodes_disconnect_command='repmgr node service --action=stop'\""
       " --repmgr-set child_nodes_connected_min_count=2"
       " --repmgr-set child_nodes_disconnect_timeout=2");
-  CHECK(eventually(30, [&] {
-    const Json said = Json::parse(lab.ask("n1", "/cluster").body)["sites"][0]["failover"];
+  CHECK(eventually(150, [&] {
+    const Json said = site_of_n1(lab)["failover"];
     return said["candidates"].size() == 2 && said["losses"] == 0 &&
            text_at(said, "summary").find("child_nodes_disconnect_command") != std::string::npos;
   }));
