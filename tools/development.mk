@@ -2,8 +2,8 @@
 # need, through sudo if necessary.
 
 .PHONY: need-root lab-deps test-deps check check-alone $(CROSS:%=check-%) check-build check-httplib check-deploy check-ansible \
-        simulate prove faults robot forecasts harm fuzz sanitize sanitize-lab demo bench outage developer-programs \
-        lint check-style tidy docs format
+        check-postgresql simulate prove faults robot forecasts harm fuzz sanitize sanitize-lab demo bench outage developer-programs \
+        lint check-style tidy docs pictures format
 
 # ---- compiling the tests ------------------------------------------------------------------------
 
@@ -99,15 +99,22 @@ FAULT_SEED = 1
 faults: primgr $(B)/tests lab-deps ## random faults on a real cluster: FAULTS=100 NODES=3 QUIET=60 FAULT_SEED=1 KINDS="kill takeover members"
 	KINDS='$(KINDS)' FAULTS=$(FAULTS) NODES=$(NODES) QUIET=$(QUIET) FAULT_SEED=$(FAULT_SEED) $(B)/tests --test-case='faults*'
 
-ROBOT = all
-robot: primgr $(B)/tests lab-deps ## type what primgr --status prints on broken clusters, until they are healthy; SEED=7 draws one
-	$(if $(SEED),SEED=$(SEED) $(B)/tests --test-case='robot: what*',ROBOT='$(ROBOT)' $(B)/tests --test-case='*types what --status*,robot*')
+ROBOT  = all
+SCENES = tests/lab/scenes
+HOSTS  = debian
+robot: primgr $(B)/tests lab-deps ## run the commands that primgr --status prints on broken clusters: SCENES=DIRECTORY ROBOT="word word" HOSTS=redhat; SEED=7 draws a scene
+	HOSTS='$(HOSTS)' $(if $(SEED),SEED=$(SEED) $(B)/tests --test-case='robot: what*',ROBOT='$(ROBOT)' SCENES='$(SCENES)' $(B)/tests --test-case='robot: the*')
 
-forecasts: primgr $(B)/tests lab-deps ## kill the primary in many set-ups, and compare that with the forecast
-	@for part in 1 2 3 4; do \
-	  FORECASTS=$$part/4 $(B)/tests --test-case='forecasts: *' & pids="$$pids $$!"; \
+forecasts: primgr $(B)/tests lab-deps ## kill the primary in many configurations, and compare the downtime with the estimate
+	@cache=$$(mktemp -d); trap 'rm -rf "$$cache"' EXIT; \
+	for part in 1 2 3 4; do \
+	  LAB_CACHE=$$cache FORECASTS=$$part/4 $(B)/tests --test-case='forecasts: *' & pids="$$pids $$!"; \
 	done; \
 	for pid in $$pids; do wait $$pid || failed=yes; done; [ -z "$$failed" ]
+
+POSTGRESQL_VERSIONS = 14 16 17 18
+check-postgresql: need-root primgr lab-deps ## run a failover on other major versions of PostgreSQL, from conda-forge: POSTGRESQL_VERSIONS="14 18"
+	@tools/check-postgresql $(POSTGRESQL_VERSIONS)
 
 HARM_SECONDS = 600
 harm: primgr $(B)/tests lab-deps ## maltreat a real database, and count what primgr has on it: HARM_SECONDS=600 for each test
@@ -189,5 +196,8 @@ tidy: $(HEADERS) $(EMBEDDED) $(TOP)/clang.stamp ## run only clang-tidy and the l
 
 docs: $(B)/tests ## write what the man page says of each configuration key, from primgr.conf.example
 	WRITE_DOCUMENTS=yes $(B)/tests --test-case='documents:*'
+pictures: need-root primgr test-deps ## make the sample output in README.md and the pictures in doc/images
+	@tools/draw-diagrams doc/images
+	@lab/pictures
 format: ## reformat the sources
 	tools/list-sources $(FILES) | grep '\.[ch]pp$$' | xargs clang-format -i
