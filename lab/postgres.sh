@@ -2,10 +2,10 @@
 # Part of lab/lab: PostgreSQL and repmgr: making a cluster, starting and ending its servers, promotion and
 # what puts a node back in its place.
 
-# The newest PostgreSQL that has repmgr, or nothing.
+# The newest PostgreSQL that has repmgr, or nothing. LAB_PGBIN names another one; that does not work with --hosts.
 find_bindir() {
   local bin
-  for bin in $(printf '%s\n' /usr/lib/postgresql/*/bin | sort -rV); do
+  for bin in ${LAB_PGBIN:-$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -rV)}; do
     [[ -x $bin/initdb && -x $bin/repmgr && -x $bin/repmgrd ]] && { say "$bin"; return; }
   done
   return 0
