@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 
 #include "base/json.hpp"
@@ -38,9 +39,11 @@ void check_drain(const Lab& lab) {
     CHECK(answer.status == 503);
     CHECK(answer.body.find(": a new disk\"") != std::string::npos);
   }
-  CHECK(lab.ask("n2").status == 202);
+  CHECK(lab.answers("n2", 202));
   CHECK(lab.metric("n2", "primgr_drained") == 1);
-  CHECK(lab.run_primgr("n3", "--status").output.find("n2: drained since ") != std::string::npos);
+  CHECK(eventually(20, [&] {
+    return lab.run_primgr("n3", "--status").output.find("n2: drained since ") != std::string::npos;
+  }));
   check_reads(lab, "n3");
   // It votes as before, and knows that it is drained from its first answer on.
   lab.run("primgr n2 kill");
@@ -48,13 +51,19 @@ void check_drain(const Lab& lab) {
   CHECK(lab.answers("n2", 202));
   CHECK(lab.ask("n2", "/replica").status == 503);
   lab.run("primgr n3 stop");
-  CHECK(lab.answers("n1", 200));
+  // Until the lease of n3 has expired, n1 would be Primary without the vote of n2.
+  CHECK(eventually(20, [&] {
+    const Json primary = lab.node_document("n1");
+    return at(primary, "state") == "Primary" && at(at(primary, "votes"), "counted") == 2 &&
+           std::ranges::any_of(list_at(at(primary, "votes"), "voters"), [](const Json& voter) {
+             return at(voter, "name") == "n2" && at(voter, "counts") == true;
+           });
+  }));
   lab.run("primgr n3 start");
   CHECK(lab.answers("n3", 200, "/replica"));
-  CHECK(lab.ask("n1").status == 200);
 
   CHECK(lab.run_primgr("n2", "--undrain").status == 0);
-  CHECK(lab.ask("n2", "/replica").status == 200);
+  CHECK(lab.answers("n2", 200, "/replica"));
   const Json node = lab.node_document("n2");
   CAPTURE(node.dump());
   CHECK((node.contains("drain") && node["drain"].is_null()));
@@ -66,7 +75,7 @@ void check_rights(const Lab& lab) {
                               lab.primgr_command("n2") + " --drain");
   CHECK_MESSAGE(ran.status == 69, ran.output);
   CHECK(ran.output.find("as root, or as the user of the daemon") != std::string::npos);
-  CHECK(lab.ask("n2", "/replica").status == 200);
+  CHECK(lab.answers("n2", 200, "/replica"));
 }
 
 }  // namespace
@@ -97,8 +106,13 @@ TEST_CASE("a drained standby takes no reads; the history outlives restarts and k
 
   lab.run("takeover n2");
   CHECK(lab.answers("n2", 200));
-  const Ran shown = lab.run_primgr("n3", "--history");
+  Ran shown;
+  const bool has_failover = eventually(20, [&] {
+    shown = lab.run_primgr("n3", "--history");
+    return shown.output.find("until n2 was Primary") != std::string::npos;
+  });
   CAPTURE(shown.output);
+  CHECK(has_failover);
   CHECK(shown.status == 0);
   CHECK(shown.output.find("| no Primary |") < shown.output.find("until n2 was Primary"));
   CHECK(shown.output.find("| (end) ") != std::string::npos);

@@ -1,240 +1,270 @@
-// An operator who knows nothing types the first command of `primgr --status`, until the cluster is
-// healthy. `make robot` plays all scenes, `make robot ROBOT=witness` those whose name has that
-// word, `make check` the first ones. `make robot SEED=7` breaks it as the model of the search does
-// (prove/operator.hpp), and compares the first command.
+// The robot is an operator who knows nothing. It runs the first command that `primgr --status`
+// prints, until the cluster is healthy. `make robot` plays the scenes of a directory (see
+// robot_scene.hpp), and `make check` a few of them. `make robot SEED=7` breaks the cluster as the
+// model checker does (prove/operator.hpp), and compares the first command.
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <cstdlib>
+#include <filesystem>
+#include <iomanip>
+#include <iostream>
+#include <nlohmann/json.hpp>
 #include <regex>
-#include <set>
 
 #include "base/text.hpp"
 #include "prove/operator.hpp"
-#include "tests/lab/hosts.hpp"
+#include "tests/lab/robot_cluster.hpp"
 
-TEST_SUITE_BEGIN("lab");
+namespace robot {
 
 namespace {
 
-struct Scene {
-  std::string name;
-  std::vector<std::string> fault;   // commands with a prompt, and verbs of lab/lab
-  std::set<std::string> gone = {};  // hosts that need not come back
-  const char* up = "--no-repmgrd";
+constexpr const char* own_scenes = "tests/lab/scenes";
+
+// An operator arrives after the leases have expired, and so does not see what the nodes knew
+// before the fault.
+constexpr auto reaction_time = 6s;
+// The rest are seconds for which the advice must stay the same. The robot then runs its command;
+constexpr double reading_time = 1.5;
+// or the command of an alternative, if the first step is to wait or has to be done by hand;
+constexpr double patience_for_alternative = 25;
+// or gives up. That a host is gone is certain after wal_receiver_timeout, which is a minute.
+constexpr double patience = 100;
+constexpr std::size_t most_commands = 12;
+
+// The steps that --status advises.
+struct Advice_Shown {
+  std::string text;  // their reasons
+  std::string gist;  // the same with the commands and without times, to tell whether it has changed
+  bool starts_with_command = false;
+  bool has_command = false;
 };
 
-const Scene scenes[] = {
-    {"the server of the primary is killed", {"kill n1"}},
-    {"primgr is stopped on the primary", {"root@n1# systemctl stop primgr"}},
-    {"n2 was promoted past repmgr",
-     {"stop n1", "postgres@n2$ psql -Xc 'SELECT pg_promote()'", "wait n2 Unknown"}},
-    {"the host of the primary is gone", {"cut n1"}, {"n1"}},
-    // Those above are a part of `make check`.
-    {"the others are gone for good", {"cut n1", "cut n2"}, {"n1", "n2"}},
-    {"two servers take writes", {"postgres@n2$ psql -Xc 'SELECT pg_promote()'"}},
-    {"both standbys are stopped", {"stop n2", "stop n3"}},
-    {"the witness names the old primary",
-     {"stop n1", "postgres@n2$ repmgr standby promote"},
-     {},
-     "--no-repmgrd --nodes 2 --witness"},
-    {"replay is paused",
-     {"postgres@n2$ psql -Xc 'SELECT pg_wal_replay_pause()'", "write 'SELECT 1'"}},
-    {"n3 follows n2",
-     {"postgres@n3$ psql -Xc \"ALTER SYSTEM SET primary_conninfo = 'host=n2 user=repmgr "
-      "application_name=n3'\" -c 'SELECT pg_reload_conf()'"}},
-    {"the primary refuses writes",
-     {"postgres@n1$ psql -Xc 'ALTER SYSTEM SET default_transaction_read_only = on' -c 'SELECT "
-      "pg_reload_conf()'"}},
-    {"the role of primgr was dropped",
-     {"postgres@n1$ psql -X -d repmgr -c 'DROP OWNED BY primgr' -c 'DROP ROLE primgr'"}},
-    {"the primary has removed WAL that n3 needs",
-     {"stop n3",
-      "postgres@n1$ psql -Xc 'ALTER SYSTEM SET wal_keep_size = 0' -c 'SELECT pg_reload_conf()'; "
-      "for i in 1 2 3 4 5; do psql -Xc 'CREATE TABLE IF NOT EXISTS f (n int)' -c 'INSERT INTO f "
-      "SELECT 1' -c 'SELECT pg_switch_wal()' -c CHECKPOINT; done",
-      "start n3"}},
-    {"n2 is ahead of the node that was promoted",
-     {"cut n1", "cut n2", "postgres@n3$ repmgr standby promote", "root@n3# primgr --lost n1 n2",
-      "wait n3 Primary 60", "heal n1", "heal n2"}},
-    {"the data of n2 are gone",
-     {"stop n2",
-      "postgres@n2$ rm -rf \"$(sed -n \"s/^data_directory *= *'\\(.*\\)'/\\1/p\" "
-      "/etc/repmgr.conf)\"/*"}},
-    {"n3 was started as a primary",
-     {"stop n3",
-      "postgres@n3$ rm \"$(sed -n \"s/^data_directory *= *'\\(.*\\)'/\\1/p\" "
-      "/etc/repmgr.conf)/standby.signal\"",
-      "start n3"}},
-    {"all servers stopped after a failover",
-     {"stop n1", "promote n2", "follow n3", "wait n2 Primary 60", "stop n3", "stop n2"}},
-    {"n2 and n3 were promoted",
-     {"stop n1", "postgres@n2$ psql -Xc 'SELECT pg_promote()'",
-      "postgres@n3$ psql -Xc 'SELECT pg_promote()'"}},
-    {"the primary got more connections than its standbys",
-     {"postgres@n1$ psql -Xc 'ALTER SYSTEM SET max_connections = 200'", "restart n1",
-      "write 'SELECT txid_current()'"}},
-    {"n3 stopped at a recovery target",
-     {"postgres@n3$ psql -Xc \"ALTER SYSTEM SET recovery_target_name = 'x'\"", "restart n3",
-      "postgres@n1$ psql -Xc \"SELECT pg_create_restore_point('x')\"",
-      "write 'SELECT txid_current()'"}},
-    {"the extension repmgr was dropped",
-     {"postgres@n1$ psql -X -d repmgr -c 'DROP EXTENSION repmgr CASCADE'"}},
-    {"n3 has a delay when the primary fails",
-     {"postgres@n3$ psql -Xc \"ALTER SYSTEM SET recovery_min_apply_delay = '10min'\" -c 'SELECT "
-      "pg_reload_conf()'",
-      "stop n1", "postgres@n2$ repmgr standby promote"}},
-};
+Advice_Shown read_advice(const Scene_Cluster& cluster) {
+  static const std::regex duration(R"(\b\d[\d.]*( (ms|s|min|h|bytes|kB|MB)\b)?)");
+  const primgr::Json status = primgr::parse_json(cluster.status("--json"), 9);
+  Advice_Shown advice;
+  for (const primgr::Json& step : primgr::list_at(status, "steps")) {
+    const std::string command = primgr::text_at(step, "command");
+    const std::string why = primgr::text_at(step, "why");
+    if (advice.text.empty()) advice.starts_with_command = !command.empty();
+    advice.has_command = advice.has_command || !command.empty();
+    advice.text += (advice.text.empty() ? "" : " Or: ") + why;
+    advice.gist += primgr::text_at(step, "node") + command + std::regex_replace(why, duration, "");
+  }
+  return advice;
+}
 
-const std::regex prompt(R"( *([a-z]+)@([\w.-]+)[$#] (.+))");
+struct Outcome {
+  std::string failure;  // empty: the cluster is healthy
+  std::string last_advice;
+  std::vector<std::string> commands;
+  std::optional<std::size_t> lost_rows;
+};
 
 class Robot {
  public:
-  explicit Robot(const char* up)
-      : up_(up), lab_("--hosts debian " + std::string(up)), hosts_(lab_) {
-    const bool well = eventually(60, [&] { return illness().empty(); });
-    // doctest calls for the text when a check fails, and no check may run within that.
-    const std::string why = well ? "" : illness() + status();
-    INFO(why);
-    REQUIRE(well);
-  }
+  explicit Robot(Scene_Cluster& cluster, const Scene& scene) : cluster_(cluster), scene_(scene) {}
 
-  // Whether the scene can be played here: the scenes before it have left all as it was.
-  bool fits(const Scene& scene) const {
-    return up_ == scene.up && gone_.empty() && lab_.ask("n1").status == 200;
-  }
-  void break_it(const Scene& scene) {
-    scene_ = scene.name;
-    gone_ = scene.gone;
-    for (const std::string& step : scene.fault) {
-      if (!type(step)) lab_.run(step);
+  Outcome repair() {
+    while (await_command()) {
+      const std::string status = cluster_.status();
+      const std::vector<std::string> lines = primgr::split(status, '\n');
+      const auto line = std::ranges::find_if(
+          lines, [](const std::string& text) { return parse_typed_command(text).has_value(); });
+      if (line == lines.end()) continue;  // the advice has just changed
+      const std::string command(primgr::trimmed(*line));
+      if (outcome_.commands.size() == most_commands ||
+          std::ranges::count(outcome_.commands, command) == 3) {
+        outcome_.failure = "the commands do not help" + in_parentheses(outcome_.failure);
+        break;
+      }
+      run(command);
     }
-    REQUIRE(eventually(20, [&] { return !illness().empty(); }));
-  }
-
-  // Returns what is still wrong. `first`: what the first command has to be; empty: anything.
-  std::string heal(const std::string& first = "") {
-    constexpr int most = 12;
-    for (int steps = 0; steps < most; ++steps) {
-      std::string command;
-      // That a host is gone is certain after PostgreSQL's wal_receiver_timeout, a minute.
-      const bool well = eventually(120, [&] {
-        if (illness().empty()) return true;
-        const std::string offered = offer();
-        return !offered.empty() && offered == std::exchange(command, offered);
-      });
-      if (illness().empty()) return "";
-      if (!well) return illness() + ", and no command is offered: " + status();
-      MESSAGE(scene_ << ": " << command);
-      if (steps == 0) CHECK(command.find(first) != command.npos);
-      CHECK(type(command));
-      eventually(20, [&] { return illness().empty() || offer() != command; });
-    }
-    return illness();
+    if (!outcome_.failure.empty()) std::cout << indented(cluster_.status());
+    if (cluster_.had_two_write_servers()) outcome_.failure = "HAProxy had two servers for writes";
+    outcome_.lost_rows = cluster_.count_lost_rows();
+    return outcome_;
   }
 
  private:
-  // Whether the line is a command with a prompt. Its failure shows in what is wrong afterwards.
-  bool type(const std::string& line) {
-    std::smatch part;
-    if (!std::regex_match(line, part, prompt)) return false;
-    const Ran ran = hosts_.run(part[2], part[1], part[3]);
-    if (ran.status != 0) MESSAGE(line << " ended with " << ran.status << ": " << ran.output);
-    return true;
+  static std::string in_parentheses(const std::string& text) {
+    return text.empty() ? "" : " (" + text + ")";
   }
-  std::string status() const {
-    for (const std::string& node : lab_.nodes()) {
-      if (gone_.contains(node)) continue;
-      const Ran ran = hosts_.run(node, "root", "primgr --status");
-      if (ran.status == 0 || ran.status == 2) return ran.output;
-    }
-    return "";
-  }
-  // The first command of the status.
-  std::string offer() const {
-    const std::string text = status();
-    for (const std::string& line : primgr::split(text, '\n')) {
-      if (std::regex_match(line, prompt)) return line;
-    }
-    return "";
-  }
-  std::string illness() const {
-    std::string primary;
-    for (const std::string& node : lab_.nodes()) {
-      if (gone_.contains(node)) continue;
-      const int code = lab_.ask(node).status;
-      if (lab_.conf(node, "kind") == "witness") {
-        if (code == 509) continue;
-        return node + " does not vote";
-      }
-      if (code == 200 && !primary.empty()) return "two nodes are Primary";
-      if (code == 200) primary = node;
-      if (code == 200 || lab_.ask(node, "/replica?lag=16MB&delay=10s").status == 200) continue;
-      return node + " serves nothing";
-    }
-    if (primary.empty()) return "no node is Primary";
-    if (lab_.attempt("write 'CREATE TEMP TABLE robot ()'").status != 0) return "writes fail";
-    for (const std::string& node : lab_.nodes()) {
-      if (gone_.contains(node) || node == primary || lab_.conf(node, "kind") == "witness") {
-        continue;
-      }
-      const std::string from = "SELECT 1 FROM pg_stat_replication WHERE application_name = '";
-      if (lab_.sql(primary, from + node + "'").empty()) return node + " does not follow " + primary;
-    }
-    return "";
+  static std::string indented(const std::string& text) {
+    return "      " + primgr::joined(primgr::split(text, '\n'), "\n      ") + "\n";
   }
 
-  const std::string up_;
-  std::string scene_;
-  std::set<std::string> gone_;
-  const Lab lab_;
-  const Hosts hosts_;
+  // Returns false if there is nothing more to run, because the cluster is healthy or because no
+  // command is offered.
+  bool await_command() {
+    std::string gist;
+    auto since = Steady::now();
+    while (true) {
+      outcome_.failure = cluster_.find_illness();
+      const Advice_Shown advice = read_advice(cluster_);
+      outcome_.last_advice = advice.text;
+      if (std::exchange(gist, advice.gist) != advice.gist) since = Steady::now();
+      const double unchanged = seconds_since(since);
+      if (advice.starts_with_command && unchanged >= reading_time) return true;
+
+      if (!advice.starts_with_command && outcome_.failure.empty()) {
+        if (cluster_.await_delayed_actions()) continue;
+        outcome_.failure = cluster_.find_remaining_problems();
+        if (outcome_.failure.empty()) return false;
+      }
+      if (!advice.starts_with_command && is_expected_end(advice)) return false;
+      if (advice.has_command && unchanged >= patience_for_alternative) return true;
+      if (unchanged >= patience) return false;
+      std::this_thread::sleep_for(unchanged < 10 ? 1500ms : 4s);
+    }
+  }
+
+  bool is_expected_end(const Advice_Shown& advice) const {
+    return !scene_.ends.empty() && std::regex_search(advice.text, std::regex(scene_.ends));
+  }
+
+  void run(const std::string& command) {
+    outcome_.commands.push_back(command);
+    std::cout << "  " << outcome_.last_advice << "\n    " << command << '\n' << std::flush;
+    const Ran ran = cluster_.type(parse_typed_command(command).value());
+    // The last line of a successful command is its result.
+    const std::string shown = ran.status == 0
+                                  ? ran.output.substr(ran.output.rfind('\n') + 1)
+                                  : ran.output + "\nexit status " + std::to_string(ran.status);
+    std::cout << indented(shown) << std::flush;
+  }
+
+  Scene_Cluster& cluster_;
+  const Scene& scene_;
+  Outcome outcome_;
 };
 
-// `part`: only scenes whose name has that text.
-void play(std::size_t from, std::size_t to, const std::string& part = "") {
+// A row of the table of results.
+struct Scene_Result {
+  std::string scene;
+  std::string result;
+  std::size_t steps = 0;
+  std::optional<std::size_t> lost_rows = std::nullopt;
+  bool is_as_expected = false;
+};
+
+Scene_Result judge(const Scene& scene, const Outcome& outcome) {
+  Scene_Result row{scene.name, "healed", outcome.commands.size(), outcome.lost_rows};
+  if (!outcome.failure.empty()) row.result = outcome.failure + ". " + outcome.last_advice;
+  row.is_as_expected = scene.ends.empty()
+                           ? outcome.failure.empty() && outcome.lost_rows.has_value()
+                           : std::regex_search(outcome.last_advice, std::regex(scene.ends));
+  const auto fail = [&](const std::string& why) {
+    row.result = why + "; " + row.result;
+    row.is_as_expected = false;
+  };
+  if (outcome.lost_rows > scene.rows) fail("too many rows are lost");
+  const std::string first = outcome.commands.empty() ? "" : outcome.commands.front();
+  if (!std::regex_search(first, std::regex(scene.begins))) {
+    fail("the first command lacks \"" + scene.begins + "\"");
+  }
+  return row;
+}
+
+// `options`: for `lab/lab up`.
+Scene_Result play(const Scene& scene, const std::string& options) try {
+  std::cout << scene.name << ": " << scene.description << '\n' << std::flush;
+  Scene_Cluster cluster(scene, options);
+  cluster.apply_fault();
+  std::this_thread::sleep_for(reaction_time);
+  const auto is_broken = [&] {
+    return !cluster.find_illness().empty() || !read_advice(cluster).text.empty();
+  };
+  if (!eventually(30, is_broken)) return {scene.name, "not played: the fault has no effect"};
+  return judge(scene, Robot(cluster, scene).repair());
+} catch (const std::runtime_error& error) {
+  return {scene.name, "not played: " + primgr::one_line(error.what())};
+} catch (const doctest::detail::TestFailureException&) {
+  // The other scenes are still worth their time.
+  return {scene.name, "not played: the lab failed"};
+}
+
+void print_results(const std::vector<Scene_Result>& rows) {
+  std::size_t width = 0;
+  for (const Scene_Result& row : rows) width = std::max(width, row.scene.size());
+  const auto print = [&](const std::string& scene, const std::string& steps,
+                         const std::string& lost, const std::string& result) {
+    std::cout << std::left << std::setw(static_cast<int>(width)) << scene << " | " << std::right
+              << std::setw(5) << steps << " | " << std::setw(9) << lost << " | " << result << '\n';
+  };
+  std::cout << '\n';
+  print("scene", "steps", "lost rows", "result");
+  for (const Scene_Result& row : rows) {
+    print(row.scene, std::to_string(row.steps),
+          row.lost_rows ? std::to_string(*row.lost_rows) : "unknown", row.result);
+  }
+  std::cout << '\n' << std::flush;
+}
+
+void play_all(const std::vector<Scene>& scenes, const std::string& options) {
   if (!hosts_possible("the operator who types what --status prints")) return;
-  std::optional<Robot> robot;
-  for (std::size_t i = from; i < to; ++i) {
-    const std::string& name = scenes[i].name;
-    CAPTURE(name);
-    if (name.find(part) == name.npos) continue;
-    if (!robot || !robot->fits(scenes[i])) {
-      robot.reset();  // its cluster has the same name
-      robot.emplace(scenes[i].up);
-    }
-    robot->break_it(scenes[i]);
-    const std::string illness = robot->heal();
-    CHECK(illness == "");
-    if (!illness.empty()) robot.reset();
+  std::vector<Scene_Result> rows;
+  for (const Scene& scene : scenes) {
+    rows.push_back(play(scene, options));
+    std::cout << "  " << scene.name << ": " << rows.back().result << '\n' << std::flush;
+  }
+  print_results(rows);
+  for (const Scene_Result& row : rows) {
+    CHECK_MESSAGE(row.is_as_expected, row.scene, ": ", row.result);
   }
 }
 
-constexpr std::size_t short_part = 4;
+std::string variable_or(const char* name, const char* otherwise) {
+  const char* const value = std::getenv(name);
+  return value != nullptr && *value != '\0' ? value : otherwise;
+}
+
+// For `make robot`: each kind of cluster is made once, and then copied. Small WAL segments make
+// the copies small, and let a scene fill a disk quickly.
+void play_on_copies(const std::vector<Scene>& scenes) {
+  const std::string cache = std::filesystem::absolute("build/robot-hosts");
+  std::filesystem::create_directories(cache);
+  shell("find " + shell_word(cache) + " -mindepth 1 -maxdepth 1 -mmin +180 -exec rm -r {} +");
+  setenv("LAB_CACHE", cache.c_str(), 1);
+  play_all(scenes, "--wal-segsize 1 --hosts " + shell_word(variable_or("HOSTS", "debian")));
+}
 
 }  // namespace
 
-TEST_CASE("who types what --status prints has a healthy cluster, after a crash and mistakes") {
-  play(0, short_part - 1);
+TEST_SUITE_BEGIN("lab");
+
+TEST_CASE("who types what --status prints has a healthy cluster, after a crash") {
+  play_all(read_scenes(own_scenes, "primary-killed"), "--hosts debian");
 }
+
+TEST_CASE("who types what --status prints has a healthy cluster, after a manual promotion") {
+  play_all(read_scenes(own_scenes, "promoted-without-repmgr"), "--hosts debian");
+}
+
 TEST_CASE("who types what --status prints has a healthy cluster, after a host is lost") {
-  play(short_part - 1, short_part);
+  play_all(read_scenes(own_scenes, "primary-host-lost"), "--hosts debian");
 }
-TEST_CASE("robot: the other scenes" * doctest::skip(!getenv("ROBOT"))) {
-  const std::string wanted = getenv("ROBOT");
-  play(short_part, std::size(scenes), wanted == "all" ? "" : wanted);
+
+TEST_CASE("robot: the scenes of a directory" * doctest::skip(std::getenv("ROBOT") == nullptr)) {
+  const std::string words = variable_or("ROBOT", "all");
+  play_on_copies(read_scenes(variable_or("SCENES", own_scenes), words == "all" ? "" : words));
 }
-TEST_CASE("robot: what the model draws" * doctest::skip(!getenv("SEED"))) {
-  if (!hosts_possible("the operator who types what --status prints")) return;
-  const auto seed = static_cast<unsigned>(std::atoi(getenv("SEED")));
-  const auto drawn = primgr::prove::draw_faults(seed);
-  CAPTURE(drawn.what);
-  const char* up = seed % 2 ? "--no-repmgrd --nodes 2 --witness --names n1,n2,n3" : "--no-repmgrd";
-  const Scene scene{drawn.what, drawn.lines, {}, up};
-  Robot robot(scene.up);
-  robot.break_it(scene);
-  std::this_thread::sleep_for(6s);  // an operator comes later than what the nodes knew before
-  CHECK(robot.heal(drawn.first) == "");
+
+TEST_CASE("robot: what the model draws" * doctest::skip(std::getenv("SEED") == nullptr)) {
+  const auto seed = static_cast<unsigned>(from_environment("SEED", 0));
+  const primgr::prove::Drawn_Faults drawn = primgr::prove::draw_faults(seed);
+  Scene scene;
+  scene.name = "seed " + std::to_string(seed);
+  scene.description = drawn.what;
+  scene.up = seed % 2 == 1 ? "--no-repmgrd --nodes 2 --witness --names n1,n2,n3" : "--no-repmgrd";
+  scene.fault = drawn.lines;
+  scene.begins = std::regex_replace(drawn.first, std::regex(R"([^\w -])"), R"(\$&)");
+  play_on_copies({scene});
 }
 
 TEST_SUITE_END();
+
+}  // namespace robot

@@ -1,0 +1,177 @@
+#include "tests/lab/robot_scene.hpp"
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <iterator>
+#include <regex>
+#include <sstream>
+
+#include "base/error.hpp"
+#include "base/file.hpp"
+#include "base/text.hpp"
+#include "tests/support.hpp"
+
+namespace robot {
+
+namespace {
+
+using primgr::Input_Error;
+
+std::vector<std::string> split_words(const std::string& text) {
+  std::istringstream words(text);
+  return {std::istream_iterator<std::string>(words), {}};
+}
+
+std::string checked_regex(const std::string& text) try {
+  const std::regex compiled(text);
+  return text;
+} catch (const std::regex_error&) {
+  throw Input_Error("\"" + text + "\" is not a regular expression");
+}
+
+bool is_scene_key(const std::string& key) {
+  static const std::set<std::string> keys = {"up",     "lost", "rows",  "allow", "alias",
+                                             "begins", "ends", "fault", "also",  "right",
+                                             "first",  "said", "answer"};
+  return keys.contains(key);
+}
+
+// `key`: empty for the description.
+void add_value(Scene& scene, const std::string& key, const std::string& value) {
+  if (key.empty()) scene.description += (scene.description.empty() ? "" : " ") + value;
+  if (key == "up") scene.up += (scene.up.empty() ? "" : " ") + value;
+  if (key == "allow") scene.allow = checked_regex(value);
+  if (key == "begins") scene.begins = checked_regex(value);
+  if (key == "ends") scene.ends = checked_regex(value);
+  if (key == "fault") scene.fault.push_back(value);
+  if (key == "lost") {
+    for (const std::string& node : split_words(value)) scene.lost.insert(node);
+  }
+  if (key == "rows") {
+    const auto rows = primgr::whole_number<std::size_t>(value);
+    if (!rows) throw Input_Error("\"" + value + "\" is not a number of rows");
+    scene.rows = *rows;
+  }
+  if (key == "alias") {
+    for (const std::string& alias : split_words(value)) {
+      const std::vector<std::string> names = primgr::split(alias, '=');
+      if (names.size() != 2) throw Input_Error("\"" + alias + "\" is not NAME=NODE");
+      scene.aliases[names[0]] = names[1];
+    }
+  }
+  if (key == "also") {
+    const auto command = parse_typed_command(value);
+    if (!command) throw Input_Error("\"" + value + "\" is not USER@NODE$ COMMAND");
+    scene.also.push_back(*command);
+  }
+}
+
+}  // namespace
+
+std::optional<Typed_Command> parse_typed_command(const std::string& line) {
+  static const std::regex prompt(R"(^ *([a-z_]\w*)@([\w.-]+)[$#] )");
+  std::smatch found;
+  if (!std::regex_search(line, found, prompt)) return std::nullopt;
+  return Typed_Command{found[1], found[2], found.suffix()};
+}
+
+Scene parse_scene(const std::string& path, const std::string& text) {
+  static const std::regex key_and_colon("^([a-z]+):");
+  Scene scene;
+  scene.name = std::filesystem::path(path).filename();
+  std::string key;
+  int number = 0;
+  for (std::string line : primgr::split(text, '\n')) {
+    ++number;
+    try {
+      if (std::smatch found; number > 1 && std::regex_search(line, found, key_and_colon)) {
+        key = found[1];
+        if (!is_scene_key(key)) throw Input_Error("unknown key \"" + key + "\"");
+        line.erase(0, key.size() + 1);
+      }
+      const std::string value(primgr::trimmed(line));
+      if (!value.empty() && !value.starts_with('#')) add_value(scene, key, value);
+    } catch (const Input_Error& error) {
+      throw Input_Error(path + ":" + std::to_string(number) + ": " + error.what());
+    }
+  }
+  if (scene.fault.empty()) throw Input_Error(path + ": there is no fault");
+  return scene;
+}
+
+std::vector<Scene> read_scenes(const std::string& directory, const std::string& words) {
+  const std::vector<std::string> wanted = split_words(words);
+  std::set<std::string> paths;
+  std::error_code error;
+  for (const auto& entry : std::filesystem::directory_iterator(directory, error)) {
+    const std::string name = entry.path().filename();
+    const auto is_in_name = [&](const std::string& word) {
+      return name.find(word) != std::string::npos;
+    };
+    if (wanted.empty() || std::ranges::any_of(wanted, is_in_name)) paths.insert(entry.path());
+  }
+  if (error) throw Input_Error(directory + ": " + error.message());
+  if (paths.empty()) {
+    throw Input_Error(directory + " has no scene" + (wanted.empty() ? "" : " named " + words));
+  }
+  std::vector<Scene> scenes;
+  scenes.reserve(paths.size());
+  for (const std::string& path : paths)
+    scenes.push_back(parse_scene(path, primgr::read_file(path)));
+  return scenes;
+}
+
+TEST_SUITE_BEGIN("scenes");
+
+TEST_CASE("a scene has a description, values and actions") {
+  const Scene scene = parse_scene("scenes/example", R"(Two hosts
+are gone.
+lost: n1 n2
+rows: 5
+alias: db3=n3
+right: a note
+fault:
+  # A comment.
+  cut n1
+  root@n3# echo a: b
+answer:
+  root@n3# true
+also:
+  postgres@n3$ psql -c 'SELECT 1'
+)");
+  CHECK(scene.name == "example");
+  CHECK(scene.description == "Two hosts are gone.");
+  CHECK(scene.lost == std::set<std::string>{"n1", "n2"});
+  CHECK(scene.rows == 5);
+  CHECK(scene.aliases.at("db3") == "n3");
+  CHECK(scene.fault == std::vector<std::string>{"cut n1", "root@n3# echo a: b"});
+  REQUIRE(scene.also.size() == 1);
+  CHECK(scene.also[0].user == "postgres");
+  CHECK(scene.also[0].node == "n3");
+  CHECK(scene.also[0].text == "psql -c 'SELECT 1'");
+}
+
+TEST_CASE("a mistake in a scene is reported with its file and line") {
+  const auto error_in = [](const std::string& text) {
+    return error_of([&] { parse_scene("x", "A scene.\n" + text); });
+  };
+  CHECK(error_in("faults:\n  kill n1") == "x:2: unknown key \"faults\"");
+  CHECK(error_in("rows: many") == "x:2: \"many\" is not a number of rows");
+  CHECK(error_in("allow: (") == "x:2: \"(\" is not a regular expression");
+  CHECK(error_in("alias: db3") == "x:2: \"db3\" is not NAME=NODE");
+  CHECK(error_in("also:\n  true") == "x:3: \"true\" is not USER@NODE$ COMMAND");
+  CHECK(error_in("up: --witness") == "x: there is no fault");
+}
+
+TEST_CASE("the scenes of make robot can be read, and are selected by words of their names") {
+  CHECK(read_scenes("tests/lab/scenes").size() > 20);
+  CHECK(read_scenes("tests/lab/scenes", "primary-killed primary-host-lost").size() == 2);
+  CHECK(error_of([] { read_scenes("tests/lab/scenes", "nothing"); }) ==
+        "tests/lab/scenes has no scene named nothing");
+}
+
+TEST_SUITE_END();
+
+}  // namespace robot

@@ -1,0 +1,68 @@
+// A scene of `make robot`: how to break a cluster, and what must hold after the repairs.
+//
+// A scene is a text file. It begins with a description, which is followed by these keys. All are
+// optional except `fault`.
+//
+//   up: OPTIONS      for `lab/lab up`
+//   lost: NODES      hosts that are gone for good, and need not come back
+//   rows: COUNT      how many acknowledged rows may be lost; default 0
+//   allow: REGEX     problems that `primgr --check-cluster` may still report in the end
+//   alias: NAME=NODE other names of hosts, as after a node was renamed
+//   begins: REGEX    what the first command must contain
+//   ends: REGEX      no command can heal this cluster, and the last advice must contain this
+//   fault:           what breaks the cluster, one indented line for each action
+//   also:            commands that must succeed in the end, one indented line for each
+//
+// The keys `right`, `first`, `said` and `answer` are notes for the reader, and are ignored. So are
+// lines that begin with #. An action is one of these:
+//
+//   USER@NODE$ COMMAND   runs on that host, by `lab/lab type`; root's prompt ends with #
+//   sh COMMAND           runs on this machine, by `lab/lab sh`
+//   rows COUNT [NODE]    writes rows through HAProxy, or directly on that node
+//   sleep SECONDS
+//   later SECONDS VERB   a verb of lab/lab that runs while the repairs are under way
+//   VERB                 any other verb of lab/lab
+
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+namespace robot {
+
+// A line of the form USER@NODE$ COMMAND.
+struct Typed_Command {
+  std::string user;
+  std::string node;
+  std::string text;
+};
+
+// None: the line has no prompt.
+std::optional<Typed_Command> parse_typed_command(const std::string& line);
+
+struct Scene {
+  std::string name;
+  std::string description;
+  std::string up;
+  std::set<std::string> lost;
+  std::size_t rows = 0;
+  std::string allow;
+  std::map<std::string, std::string> aliases;
+  std::string begins;
+  std::string ends;
+  std::vector<std::string> fault;
+  std::vector<Typed_Command> also;
+};
+
+// Throws Input_Error, which names the file and the line.
+Scene parse_scene(const std::string& path, const std::string& text);
+
+// The scenes of a directory, in the order of their names. `words`: only those whose name contains
+// one of these words; empty: all. Throws Input_Error, also if there is none.
+std::vector<Scene> read_scenes(const std::string& directory, const std::string& words = "");
+
+}  // namespace robot
