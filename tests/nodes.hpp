@@ -107,8 +107,8 @@ struct Nodes {
     at(id)["nodes"][0]["active"] = false;
   }
 
-  // What --status offers first, and then.
-  std::vector<std::string> steps() const {
+  // The nodes as the diagnosis gets them.
+  std::vector<Told_Node> told() const {
     std::vector<Told_Node> members;
     for (int i = 1; i <= 3; ++i) {
       const Json& document = documents[static_cast<std::size_t>(i - 1)];
@@ -119,6 +119,11 @@ struct Nodes {
       members.back().is_claimant = claimed.contains(i);
     }
     use_newest_rows(members, {});
+    return members;
+  }
+  // What --status offers first, and then.
+  std::vector<std::string> steps() const {
+    const std::vector<Told_Node> members = told();
     std::vector<std::string> texts;
     for (const Step& step : make_steps(diagnose(members))) {
       CAPTURE(step.why);

@@ -94,16 +94,23 @@ struct Snapshot {
   std::unique_ptr<Cluster_View> view;
 };
 
-// Keeps other repairs of this cluster out, whether root or the server's owner runs them. Either of
-// the two paths may be missing or be replaced meanwhile. Throws std::runtime_error.
+// Keeps other repairs of this cluster out. Root and the server's owner both lock the data
+// directory, which no other user can open. It may be missing, so root also takes a lock of its own.
+// Throws std::runtime_error.
 std::vector<Descriptor> lock_out_repairs(const ops::Host& host) {
   std::vector<Descriptor> locks;
-  for (const std::string& path : {host.repmgr.conf_path, host.postgres.data_directory}) {
-    Descriptor lock(open(path.c_str(), O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC));
+  // The owner chooses this path, and opening a device could have an effect.
+  locks.emplace_back(
+      open(host.postgres.data_directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (geteuid() == 0) {
+    const std::string path =
+        "/run/primgr-repair-" + std::to_string(host.agent.config.listen.port) + ".lock";
+    locks.emplace_back(open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
+  }
+  for (const Descriptor& lock : locks) {
     if (lock && flock(lock.get(), LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
       throw std::runtime_error("--repair: another repair is running on this host");
     }
-    locks.push_back(std::move(lock));
   }
   return locks;
 }

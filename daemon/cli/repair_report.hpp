@@ -10,7 +10,7 @@
 
 namespace primgr {
 
-// doc/runbook.md describes the fields of the JSON object.
+// doc/repair.md describes the fields of the JSON object.
 class Repair_Report {
  public:
   enum class Outcome { done, planned, not_needed, refused, declined, failed };

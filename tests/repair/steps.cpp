@@ -7,7 +7,7 @@
 #include "base/file.hpp"
 #include "tests/nodes.hpp"
 
-TEST_SUITE_BEGIN("steps");
+TEST_SUITE_BEGIN("repair");
 
 TEST_CASE("a command is built from the fixed list, whatever the answer holds") {
   const auto command = [](const Json& changes) {
@@ -33,6 +33,18 @@ TEST_CASE("the page knows every repair") {
     CAPTURE(name);
     CHECK(page.find(repair.command ? name + ", \"" + repair.command + "\"" : name) !=
           std::string::npos);
+  }
+}
+
+TEST_CASE("doc/repair.md lists every repair of --repair, with its argument") {
+  const std::string page = read_file("doc/repair.md");
+  for (const Repair_Definition& repair : repair_definitions()) {
+    if (!repair.is_planned_on_host()) continue;
+    std::string usage = repair.name;
+    if (repair.targets == Targets::one) usage += " NODE";
+    if (repair.targets == Targets::optional) usage += " [NODE]";
+    CAPTURE(usage);
+    CHECK(page.find("\n| `" + usage + "` | ") != std::string::npos);
   }
 }
 

@@ -1,0 +1,252 @@
+// primgr --repair on hosts: each command is run as --status prints it.
+
+#include <doctest/doctest.h>
+
+#include <nlohmann/json.hpp>
+#include <regex>
+
+#include "base/text.hpp"
+#include "tests/lab/hosts.hpp"
+
+namespace {
+
+bool mentions(const Ran& ran, const std::string& text) {
+  return ran.output.find(text) != std::string::npos;
+}
+
+class Repair_Lab {
+ public:
+  explicit Repair_Lab(const std::string& options) : lab(options), hosts(lab) {}
+
+  Ran status() const { return hosts.run("n2", "root", "primgr --status"); }
+
+  // Waits until --status suggests that repair on that host, and returns the command.
+  Command suggested(const std::string& host, const std::string& repair) const {
+    const std::regex line("\n    ([a-z]+)@" + host + "[#$] (primgr --repair " + repair + ")(\n|$)");
+    std::string text;
+    std::smatch found;
+    const bool is_suggested = eventually(90, [&] {
+      text = status().output;
+      return std::regex_search(text, found, line);
+    });
+    REQUIRE_MESSAGE(is_suggested, "--status does not suggest ", repair, ":\n", text);
+    return {found[1], {host}, found[2], ""};
+  }
+  // Runs the suggested repair, which succeeds only when the daemon no longer reports the problem.
+  void repair(const std::string& host, const std::string& name) const {
+    const Command command = suggested(host, name);
+    const Ran ran = hosts.run(host, command.user, command.text);
+    REQUIRE_MESSAGE(ran.status == 0, ran.output);
+  }
+  void await_health() const {
+    const auto needs_nothing = [&] {
+      const primgr::Json cluster = primgr::parse_json(lab.ask("n2", "/cluster").body, 9);
+      return cluster.is_object() && primgr::list_at(cluster, "steps").empty();
+    };
+    REQUIRE_MESSAGE(eventually(60, needs_nothing), status().output);
+  }
+
+  void as_postgres(const std::string& host, const std::string& command) const {
+    hosts.must(host, "postgres", command);
+  }
+  void set_and_reload(const std::string& host, const std::string& setting) const {
+    lab.sql(host, "ALTER SYSTEM SET " + setting);
+    lab.sql(host, "SELECT pg_reload_conf()");
+  }
+  // Leaves a session in a transaction that has run that statement.
+  void hold(const std::string& host, const std::string& statement) const {
+    as_postgres(host, "setsid psql -Xd repmgr -c " +
+                          shell_word("BEGIN; " + statement + "; SELECT pg_sleep(300)") +
+                          " >/dev/null 2>&1 </dev/null &");
+    REQUIRE(eventually(30, [&] {
+      return lab.sql(host, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") ==
+             "1";
+    }));
+  }
+
+  const Lab lab;
+  const Hosts hosts;
+};
+
+}  // namespace
+
+TEST_SUITE_BEGIN("lab");
+
+TEST_CASE("repair: a clone deletes nothing early and keeps links and the node's own files") {
+  if (!hosts_possible("a clone by --repair")) return;
+  const Repair_Lab cluster("--hosts debian");
+  const Lab& lab = cluster.lab;
+  const Hosts& hosts = cluster.hosts;
+  const std::string data = lab.sql("n3", "SHOW data_directory");
+  const std::string unit = "postgresql@" + primgr::split(data, '/').at(4) + "-main";
+  for (const std::string& node : lab.nodes()) {
+    hosts.must(node, "root", "install -d -o postgres -m 700 /var/lib/space /var/lib/disk");
+  }
+  lab.sql("n1", "CREATE TABLESPACE space LOCATION '/var/lib/space'");
+  lab.sql("n1", "CREATE TABLE kept TABLESPACE space AS SELECT 1 AS n");
+  REQUIRE(eventually(30, [&] { return lab.sql("n3", "SELECT to_regclass('kept')") == "kept"; }));
+  hosts.must("n3", "root", "systemctl stop " + unit);
+  cluster.as_postgres("n3", "set -e; cd /var/lib/disk; mv " + data + " data; ln -s $PWD/data " +
+                                data +
+                                "; mv data/pg_wal wal; ln -s $PWD/wal data/pg_wal; "
+                                "echo own >data/server.key; rm data/standby.signal");
+  hosts.must("n3", "root", "systemctl start " + unit);
+  const Command clone = cluster.suggested("n3", "clone n1");
+  const std::string postmaster = "head -n 1 " + data + "/postmaster.pid";
+  const std::string running = hosts.run("n3", "root", postmaster).output;
+
+  const Ran wrong_host = hosts.run("n1", "root", clone.text);
+  CHECK(wrong_host.status == 69);
+  CHECK(mentions(wrong_host, "n1 is the primary and has a quorum"));
+
+  const primgr::Json plan =
+      primgr::parse_json(hosts.run("n3", "root", clone.text + " --dry-run --json").output, 9);
+  CHECK(primgr::text_at(plan, "outcome") == "planned");
+  CHECK_FALSE(primgr::list_at(plan, "warnings").empty());
+
+  const std::string hba = lab.sql("n1", "SHOW hba_file");
+  const std::string reload = " " + hba + " && psql -Xc 'SELECT pg_reload_conf()'";
+  cluster.as_postgres("n1", "sed -i '1i host replication all all reject'" + reload);
+  REQUIRE(eventually(
+      30, [&] { return hosts.run("n3", "root", clone.text + " --dry-run").status != 0; }));
+  const Ran rejected = hosts.run("n3", "root", clone.text);
+  CHECK(rejected.status == 69);
+  CHECK(mentions(rejected, "Cannot log in to n1 for replication"));
+  CHECK(hosts.run("n3", "root", postmaster).output == running);
+  CHECK(eventually(30, [&] {
+    const Ran status = cluster.status();
+    return mentions(status, "pg_hba.conf") && !mentions(status, "# " + clone.text);
+  }));
+  cluster.as_postgres("n1", "sed -i 1d" + reload);
+
+  // At this rate, the copy takes many minutes.
+  hosts.must("n3", "root", "echo \"pg_basebackup_options='--max-rate=32k'\" >>/etc/repmgr.conf");
+  hosts.must("n3", "root", "systemd-run -q --unit=clone " + clone.text);
+  REQUIRE(eventually(
+      60, [&] { return hosts.run("n3", "root", "test -d " + data + "/primgr-new").status == 0; }));
+  CHECK(mentions(hosts.run("n3", "root", clone.text), "another repair is running"));
+  hosts.must("n3", "root", "systemctl kill -s KILL clone; sed -i '$d' /etc/repmgr.conf");
+  hosts.must("n3", "root", "test -s " + data + "/global/pg_control");
+
+  Ran cloned;
+  CHECK(eventually(30, [&] {
+    cloned = hosts.run("n3", "root", clone.text);
+    return !mentions(cloned, "another repair is running");
+  }));
+  REQUIRE_MESSAGE(cloned.status == 0, cloned.output);
+  CHECK(mentions(cloned, "The old data are in /var/lib/disk/data.primgr-old-"));
+  CHECK(lab.sql("n3", "SELECT n FROM kept") == "1");
+  CHECK(
+      hosts.run("n3", "root", "cd " + data + "; pwd -P; readlink pg_wal; cat server.key").output ==
+      "/var/lib/disk/data\n/var/lib/disk/wal\nown");
+  CHECK(mentions(hosts.run("n3", "root", clone.text), "n3 is already streaming from n1"));
+}
+
+TEST_CASE("repair: a rejoin asks on a terminal and needs no daemon on its host") {
+  if (!hosts_possible("a rejoin by --repair")) return;
+  const Repair_Lab cluster("--hosts redhat --no-repmgrd --repmgr-set failover=manual");
+  const Lab& lab = cluster.lab;
+  const Hosts& hosts = cluster.hosts;
+  const std::string data = lab.sql("n1", "SHOW data_directory");
+  for (const std::string& node : lab.nodes()) {
+    cluster.as_postgres(node, "echo " + node + " >" + data + "/server.key");
+  }
+  lab.run("kill n1");
+  lab.run("takeover n2");
+  const Command rejoin = cluster.suggested("n1", "rejoin n2");
+  hosts.must("n1", "root", "systemctl stop primgr");
+  const auto on_terminal = [&](const std::string& answer) {
+    return hosts.run("n1", "root",
+                     "echo " + answer + " | script -qec " + shell_word(rejoin.text) + " /dev/null");
+  };
+
+  const Ran declined = on_terminal("n");
+  CHECK_MESSAGE(mentions(declined, "Continue? [y/N]"), declined.output);
+  CHECK(declined.status == 69);
+  hosts.must("n1", "root", "test ! -e " + data + "/standby.signal");
+
+  const Ran rejoined = on_terminal("y");
+  REQUIRE_MESSAGE(rejoined.status == 0, rejoined.output);
+  CHECK(mentions(rejoined, "pg_rewind"));
+  CHECK_FALSE(mentions(rejoined, "pg_basebackup"));
+  CHECK(mentions(rejoined, "n1 is streaming from n2"));
+  CHECK(hosts.run("n1", "root", "cat " + data + "/server.key").output == "n1");
+}
+
+TEST_CASE("repair: settings and sessions that stop replay or writes") {
+  if (!hosts_possible("repairs of settings")) return;
+  const Repair_Lab cluster("--hosts debian");
+  const Lab& lab = cluster.lab;
+
+  lab.sql("n3", "SELECT pg_wal_replay_pause()");
+  cluster.suggested("n3", "resume-replay");
+  const Ran offered = cluster.hosts.run("n3", "root", "primgr --repair");
+  CHECK(mentions(offered, "To run this: primgr --repair resume-replay"));
+  cluster.hosts.must("n3", "root", "primgr --repair --yes");
+  CHECK(lab.sql("n3", "SELECT pg_is_wal_replay_paused()") == "f");
+
+  cluster.set_and_reload("n3", "recovery_min_apply_delay = '1h'");
+  cluster.repair("n3", "clear-apply-delay");
+
+  lab.sql("n3", "ALTER SYSTEM SET recovery_target_name = 'here'");
+  lab.run("restart n3");
+  lab.sql("n1", "SELECT pg_create_restore_point('here')");
+  lab.sql("n1", "CREATE TABLE busy AS SELECT 1 AS n");
+  cluster.repair("n3", "clear-recovery-target");
+
+  cluster.set_and_reload("n3", "max_standby_streaming_delay = -1");
+  REQUIRE(eventually(30, [&] { return lab.sql("n3", "SELECT to_regclass('busy')") == "busy"; }));
+  cluster.hold("n3", "SELECT * FROM busy");
+  lab.sql("n1", "DROP TABLE busy");
+  cluster.repair("n3", "cancel-queries");
+
+  cluster.set_and_reload("n1", "synchronous_standby_names = 'gone'");
+  cluster.repair("n1", "commit-without-standby");
+
+  cluster.set_and_reload("n1", "default_transaction_read_only = on");
+  cluster.repair("n1", "allow-writes");
+
+  cluster.hold("n1", "LOCK repmgr.nodes");
+  cluster.repair("n1", "unlock-nodes");
+  cluster.await_health();
+}
+
+TEST_CASE("repair: the configuration of primgr and repmgr, limits and slots") {
+  if (!hosts_possible("repairs of configuration")) return;
+  const Repair_Lab cluster("--hosts debian");
+  const Lab& lab = cluster.lab;
+  const auto configure_primgr = [&](const std::string& line) {
+    cluster.hosts.must(
+        "n3", "root", "echo " + shell_word(line) + " >>/etc/primgr.conf; systemctl restart primgr");
+  };
+  const auto configure_repmgr = [&](const std::string& host, const std::string& line) {
+    cluster.hosts.must(host, "root",
+                       "echo " + line + " >>/etc/repmgr.conf; systemctl restart repmgrd; true");
+  };
+
+  configure_primgr("consensus = cluster");
+  cluster.repair("n3", "set-consensus");
+  configure_primgr("conninfo = host=127.0.0.1 user=primgr dbname=repmgr");
+  cluster.repair("n3", "reset-conninfo");
+
+  configure_repmgr("n3", "reconnect_attempts=three");
+  cluster.repair("n3", "remove-invalid-setting");
+  for (const char* standby : {"n2", "n3"}) configure_repmgr(standby, "failover=manual");
+  cluster.repair("n2", "enable-failover");
+
+  lab.sql("n1", "SELECT pg_create_physical_replication_slot('forgotten', true)");
+  lab.sql("n1",
+          "DO $$ BEGIN FOR i IN 1..65 LOOP PERFORM pg_logical_emit_message(false, '', ''), "
+          "pg_switch_wal(); END LOOP; END $$");
+  cluster.repair("n1", "drop-slots");
+  CHECK(lab.sql("n1", "SELECT count(*) FROM pg_replication_slots") == "0");
+
+  cluster.hosts.must("n1", "postgres", "repmgr -f /etc/repmgr.conf service pause");
+  lab.sql("n1", "ALTER SYSTEM SET max_prepared_transactions = 5");
+  lab.run("restart n1");
+  for (const char* standby : {"n2", "n3"}) cluster.repair(standby, "raise-limits n1");
+  cluster.repair("n1", "unpause-repmgrd");
+  CHECK(lab.sql("n3", "SHOW max_prepared_transactions") == "5");
+}
+
+TEST_SUITE_END();

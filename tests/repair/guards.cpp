@@ -1,0 +1,120 @@
+// Whether a repair that was typed, or one that runs unattended, is right for the cluster now.
+
+#include "ops/advice/guards.hpp"
+
+#include <doctest/doctest.h>
+
+#include "tests/nodes.hpp"
+
+namespace {
+
+// "approved", or the reason for the refusal.
+std::string judged(const Nodes& nodes, const std::string& host, Repair repair,
+                   const std::string& target = "") {
+  const std::vector<Told_Node> told = nodes.told();
+  const Cluster_View view(told);
+  const auto verdict = judge_repair(view, *view.find(host), repair, target);
+  return verdict.approved ? "approved" : verdict.refusal;
+}
+
+// The command that would run unattended on that host, or the reason why none does.
+std::string unattended(const Nodes& nodes, const std::string& host) {
+  const std::vector<Told_Node> told = nodes.told();
+  const Cluster_View view(told);
+  const auto verdict = find_unattended_repair(view, *view.find(host));
+  return verdict.approved ? make_step(*verdict.approved).command : verdict.refusal;
+}
+
+// n1 has crashed. n2 is the primary, and n3 streams from it.
+Nodes after_failover() {
+  Nodes nodes;
+  nodes.down(1, "stopped");
+  nodes.promoted(2);
+  nodes.writes(2, "Primary", 3);
+  nodes.at(2)["votes"]["counted"] = 2;
+  nodes.at(2)["votes"]["voters"][0]["counts"] = false;
+  nodes.at(2)["standbys"] = {{{"name", "n3"}, {"lagBytes", 0}}};
+  nodes.follows(3, "n2");
+  nodes.at(3)["timeline"] = 2;
+  nodes.at(3)["nodes"] = nodes.at(2)["nodes"];
+  return nodes;
+}
+
+}  // namespace
+
+TEST_SUITE_BEGIN("repair");
+
+TEST_CASE("a repair is refused on the wrong host, towards the wrong node, and a second time") {
+  Nodes nodes = after_failover();
+  REQUIRE(nodes.next() == "root@n1 primgr --repair rejoin n2");
+  CHECK(judged(nodes, "n1", Repair::rejoin, "n2") == "approved");
+  CHECK(judged(nodes, "n2", Repair::rejoin, "n2") ==
+        "n2 is the primary and has a quorum. The next step is: root@n1# primgr --repair rejoin n2");
+  CHECK(judged(nodes, "n1", Repair::rejoin, "n3").starts_with("the primary is n2, not n3."));
+  CHECK(judged(nodes, "n1", Repair::rejoin, "n9") == "the cluster has no node named n9.");
+  CHECK(judged(nodes, "n3", Repair::clone, "n2").starts_with("n3 is already streaming from n2."));
+  CHECK(judged(nodes, "n1", Repair::start).starts_with("n1 does not need this repair now."));
+}
+
+TEST_CASE("nothing is promoted or stopped in a healthy cluster") {
+  const Nodes nodes;
+  CHECK(judged(nodes, "n2", Repair::promote) ==
+        "n2 does not need this repair now. The cluster needs no repair.");
+  CHECK(judged(nodes, "n1", Repair::stop) ==
+        "n1 does not need this repair now. The cluster needs no repair.");
+}
+
+TEST_CASE("a standby that does not stream may be cloned, unless its vote is needed") {
+  Nodes nodes;
+  nodes.at(3)["replication"]["streaming"] = false;
+  nodes.at(1)["standbys"].erase(1);
+  CHECK(judged(nodes, "n3", Repair::clone, "n1") == "approved");
+  nodes.at(1)["votes"]["counted"] = 2;
+  nodes.at(1)["votes"]["voters"][1]["counts"] = false;
+  CHECK(
+      judged(nodes, "n3", Repair::clone, "n1").starts_with("n1 would lose its quorum without n3"));
+}
+
+TEST_CASE("unattended, an old primary rejoins a primary that has a quorum") {
+  Nodes nodes = after_failover();
+  CHECK(unattended(nodes, "n1") == "primgr --repair rejoin n2");
+  CHECK(unattended(nodes, "n2") == "n2 is the primary and has a quorum");
+  CHECK(unattended(nodes, "n3") == "n3 does not need to follow another node");
+
+  SUBCASE("but not while repmgrd is paused") {
+    nodes.at(3)["repmgr"]["paused"] = true;
+    CHECK(unattended(nodes, "n1") == "repmgrd is paused");
+  }
+  SUBCASE("but not if it is unknown whether repmgrd is paused") {
+    nodes.at(2)["repmgr"]["paused"] = nullptr;
+    CHECK(unattended(nodes, "n1") == "it is not known whether repmgrd is paused");
+  }
+  SUBCASE("but not without that quorum") {
+    nodes.writes(2, "Unknown", 1);
+    CHECK(unattended(nodes, "n1") == "no single primary has a quorum");
+  }
+  SUBCASE("but not again after a failure") {
+    nodes.at(1)["repair"]["failed"] = {{"name", "rejoin"}, {"target", "n2"}, {"agoSeconds", 5}};
+    CHECK(unattended(nodes, "n1") == "a repair has failed recently");
+  }
+}
+
+TEST_CASE("unattended, a standby follows the primary, once repmgrd has had its turn") {
+  Nodes nodes;
+  nodes.at(3)["replication"]["streaming"] = false;
+  nodes.at(1)["standbys"].erase(1);
+  CHECK(unattended(nodes, "n3") == "primgr --repair follow n1");
+  nodes.at(1)["stateSeconds"] = 3;
+  CHECK(unattended(nodes, "n3") == "n1 was promoted just now");
+}
+
+TEST_CASE("unattended, a stopped standby is not started, and no standby is promoted") {
+  Nodes nodes;
+  nodes.down(3, "stopped");
+  CHECK(unattended(nodes, "n3") == "n3 is not an old primary");
+  nodes.no_repmgrd();
+  nodes.gone(1);
+  CHECK(unattended(nodes, "n2") == "no single primary has a quorum");
+}
+
+TEST_SUITE_END();
