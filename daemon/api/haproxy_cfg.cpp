@@ -115,8 +115,8 @@ std::map<std::string, std::string> addresses_of(const std::set<std::string>& hos
 }
 
 constexpr std::string_view resolvers = R"(
-# Some nodes have a name that did not resolve when this file was made. HAProxy goes on asking DNS for it, and uses them when
-# it has their address. If /etc/hosts has that, they keep it: HAProxy takes it away after the last retry, in 63 years.
+# Some host names did not resolve when this file was generated. HAProxy keeps querying DNS for them, and uses each node as
+# soon as it has an address. The number of retries is so high because HAProxy drops an address from /etc/hosts after the last.
 resolvers system
     parse-resolv-conf
     resolve_retries 2000000000

@@ -1,39 +1,42 @@
--- What deploy/examples/fence needs in the database. Run it once, on the primary, as superuser, in the
--- database that holds the repmgr extension, when the role primgr is there:
+-- The database function that the example hook `fence` calls. After `primgr --setup` has created the role primgr, run
+-- this file once on the primary, as a superuser, in the database that contains the repmgr extension:
 --
 --     psql -X -v ON_ERROR_STOP=1 -d repmgr -f fence.sql
 --
--- On each node, put these two lines above all others in pg_hba.conf, make the file that they name in
--- the same folder, and reload:
+-- On each node, create the empty file primgr_fence in the directory of pg_hba.conf. PostgreSQL 16 and later do not
+-- start if it is missing.
+--
+--     sudo -u postgres touch /etc/postgresql/15/main/primgr_fence
+--
+-- Then put these two rules at the top of pg_hba.conf, and reload PostgreSQL:
 --
 --     local   template0,@primgr_fence   all         reject
 --     host    template0,@primgr_fence   all   all   reject
 --
---     sudo -u postgres touch /etc/postgresql/15/main/primgr_fence
+-- While the node is fenced, the file lists every database except this one, so that primgr, repmgr, replication and
+-- `psql -d repmgr` still work. Otherwise it is empty, and the rules match only template0, which never accepts
+-- connections.
 --
--- Closed, that file names every database but this one, so that primgr, repmgr and replication, and an
--- operator with `psql -d repmgr`, get in. Open, it is empty; template0 lets nobody in anyway. From
--- PostgreSQL 16 on a missing file keeps a server from starting.
---
--- Why a file, not ALTER DATABASE … CONNECTION LIMIT 0: it holds for superusers too, and it is this node's
--- alone. A catalog is replicated, so a standby could inherit closed databases, and open them only when it
--- is promoted; and writing to it would wait for a synchronous standby that a cut off primary does not
--- have, and would make its WAL diverge. No limit that an operator has set has to be put back, either.
+-- A file is used instead of ALTER DATABASE … CONNECTION LIMIT 0 because it also applies to superusers, affects only
+-- this node, and leaves your own connection limits alone. A change to the catalog would be replicated, so a standby
+-- could inherit the fence and be unable to lift it until it is promoted. On an isolated primary, that change would
+-- also wait for an unreachable synchronous standby, and make the WAL diverge.
 
 BEGIN;
 CREATE SCHEMA IF NOT EXISTS primgr;
 GRANT USAGE ON SCHEMA primgr TO primgr;
 
--- Closes this server to clients and ends their sessions, or opens it. A standby is always opened: it
--- takes no writes. Returns how many sessions it has ended. It may be repeated: a session that was just
--- beginning is ended by the next call.
+-- With true, rejects new connections and terminates the existing sessions. With false, admits clients again. A standby
+-- is never fenced, because it accepts no writes. Returns the number of terminated sessions. A repeated call also
+-- terminates sessions that were still starting during the previous one.
 CREATE FUNCTION primgr.fence(closed boolean) RETURNS bigint
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog AS $$
 DECLARE
   file text := regexp_replace(current_setting('hba_file'), '[^/]*$', 'primgr_fence');
 BEGIN
   closed := closed AND NOT pg_is_in_recovery();
-  -- A delimiter and a quote that are in no name, so that names stand there as pg_hba.conf quotes them.
+  -- The delimiter and the quote occur in no database name, so COPY writes the names as they are quoted for
+  -- pg_hba.conf.
   EXECUTE format($copy$
     COPY (SELECT '"' || replace(datname, '"', '""') || '"' FROM pg_database
           WHERE %L AND datname <> current_database())

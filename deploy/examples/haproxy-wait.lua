@@ -1,21 +1,21 @@
--- haproxy-wait.lua: clients wait for a server, 10 s at most, instead of getting an error: an application that does not
--- try again sees a change of primary as a slow connection. HAProxy's file has in its section `global`
+-- haproxy-wait.lua: makes new connections wait up to 10 s for a primary instead of failing. An application that cannot
+-- retry then sees a short failover as a slow connection. Add this line to the section `global` of haproxy.cfg:
 --
 --     lua-load /etc/haproxy/haproxy-wait.lua
 --
--- and in the section postgres_write these lines in place of both `tcp-request connection reject`:
+-- In the section postgres_write, replace both `tcp-request connection reject` rules with these lines:
 --
 --     tcp-request inspect-delay 11s
 --     tcp-request content lua.wait_for_one_server
 --     tcp-request content reject if { srv_is_up(start/first_checks) }
 --     tcp-request content reject if { nbsrv(postgres_write) gt 1 }
 --
--- Connections that wait count for maxconn. A very busy HAProxy may forget to wake one, which then waits until the end of
--- inspect-delay: so that is only a little longer than the 10 s.
+-- Waiting connections count towards maxconn. A very busy HAProxy may fail to wake a connection, which then waits until
+-- inspect-delay has passed. Keep that delay only slightly longer than the 10 s.
 
 core.register_action("wait_for_one_server", { "tcp-req" }, function(txn)
   local over = core.now().sec + 10
-  -- The section `start` has two servers until each server was checked.
+  -- The backend `start` has two servers up until the first checks have finished.
   while (txn.f:nbsrv("start") > 1 or txn.f:nbsrv("postgres_write") ~= 1) and core.now().sec < over do
     core.msleep(20)
   end
