@@ -291,10 +291,10 @@ TEST_CASE("haproxy.cfg: writes go to the one Primary, soon, and to none where th
   CHECK(at_once);
 }
 
-TEST_CASE("doc/loadbalancer.md: a PgBouncer behind HAProxy that is absent is noticed") {
+TEST_CASE("doc/other-load-balancers.md: a PgBouncer behind HAProxy that is absent is noticed") {
   if (!lab_possible("a PgBouncer behind HAProxy")) return;
   Fake_Cluster cluster;
-  const std::string page = read_file("doc/loadbalancer.md");
+  const std::string page = read_file("doc/other-load-balancers.md");
   const auto begin = page.find("    option httpchk\n    http-check connect default port 5999\n");
   REQUIRE(begin != page.npos);
   std::string lines = page.substr(begin, page.find("\n\n", begin) + 1 - begin);

@@ -104,7 +104,7 @@ void check_up(const std::map<std::string, std::string>& expected) {
 void check_load_balancers(const Lab& lab) {
   std::ofstream(lab_folder() + "/haproxy.cfg") << patroni_configuration(lab);
   lab.run("haproxy start");
-  const std::string page = read_file("doc/loadbalancer.md");
+  const std::string page = read_file("doc/other-load-balancers.md");
   for (int i = 0; i < 2; ++i) {
     CHECK(page.find("option httpchk " + patroni_checks[i].httpchk + "\n") != page.npos);
   }

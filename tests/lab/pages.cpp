@@ -127,33 +127,59 @@ TEST_CASE("each piece of a configuration file in a page is accepted by its progr
 
 // ---- commands -----------------------------------------------------------------------------------
 
-TEST_CASE("the commands of doc/operations.md and doc/runbook.md work as they stand") {
+TEST_CASE("the commands of the guides and of Troubleshooting work as they stand") {
   if (!hosts_possible("doc/runbook.md")) return;
-  const std::string operations = read_file("doc/operations.md"),
-                    runbook = read_file("doc/runbook.md");
   const Lab lab("--hosts debian --ssh --no-repmgrd");
   const Hosts hosts(lab);
   const auto follow = [&](const std::string& page, const std::string& heading) {
-    for (const Command& command : commands_of(text_below(page, heading))) hosts.follow(command);
+    const std::string section = text_below(read_file("doc/" + page), heading);
+    for (const Command& command : commands_of(section)) hosts.follow(command);
   };
-  follow(operations, "## Take a standby out of reads");
-  follow(operations, "## Rename or move a node");
-  follow(runbook, "## repmgr.nodes is blocked");
+  const auto has_all_votes = [&](const std::string& node) {
+    return eventually(30, [&] { return lab.metric(node, "primgr_votes") == 3; });
+  };
+  const auto admits_clients = [&](const std::string& node) {
+    return hosts.run(node, "postgres", "psql -Xc 'SELECT 1' -d postgres").status == 0;
+  };
+  // Makes `standby` the primary, and starts the old primary again.
+  const auto fail_over = [&](const std::string& primary, const std::string& standby) {
+    lab.run("kill " + primary);
+    hosts.must(standby, "postgres", "repmgr standby promote");
+    hosts.must("n3", "postgres", "repmgr standby follow");
+    REQUIRE(lab.answers(standby, 200));
+    lab.run("start " + primary);
+    REQUIRE(lab.answers(primary, 509));
+  };
+  follow("operations.md", "## Drain a standby");
+  follow("operations.md", "## Pause automatic failover");
+  REQUIRE(has_all_votes("n1"));
+  follow("nodes.md", "## Rename or move a node");
+  follow("runbook.md", "## repmgr.nodes is blocked");
 
-  lab.run("kill n1");
-  hosts.must("n2", "postgres", "repmgr standby promote");
-  hosts.must("n3", "postgres", "repmgr standby follow");
-  REQUIRE(lab.answers("n2", 200));
-  lab.run("start n1");
-  follow(runbook, "## After a failover");
+  fail_over("n1", "n2");
+  follow("runbook.md", "### Rejoin with repmgr alone");
   CHECK(lab.answers("n1", 202));
+  hosts.must("n1", "postgres", "repmgr standby switchover --siblings-follow");
+  REQUIRE(has_all_votes("n1"));
+
+  // These hosts have the program, but not the package with its examples.
+  REQUIRE(shell("cp -r deploy/examples " + lab_folder()).status == 0);
+  for (const std::string& node : lab.nodes()) {
+    hosts.must(node, "root", "install -D -t /usr/share/doc/primgr/examples /run/lab/examples/*");
+  }
+  follow("hooks.md", "### Install the fence");
+  CHECK(admits_clients("n1"));
+  fail_over("n1", "n2");
+  CHECK(eventually(20, [&] { return !admits_clients("n1"); }));
+  follow("runbook.md", "## After a failover");
+  CHECK(lab.answers("n1", 202));
+  CHECK(eventually(20, [&] { return admits_clients("n1"); }));
 
   hosts.must("n1", "postgres", "repmgr standby switchover --siblings-follow");
-  REQUIRE(lab.answers("n1", 200));
-  CHECK(eventually(20, [&] { return lab.metric("n1", "primgr_votes") == 3; }));
+  REQUIRE(has_all_votes("n1"));
   lab.run("cut n1");
   lab.run("cut n2");
-  follow(runbook, "## The last node is left");
+  follow("runbook.md", "## Quorum is lost for good");
   CHECK(lab.answers("n3", 200));
   CHECK(eventually(20, [&] { return lab.metric("n3", "primgr_voters") == 1; }));
 }

@@ -54,10 +54,10 @@ class Upgrade {
 
   void run() const {
     const std::string page = read_file("doc/upgrade.md");
-    const std::vector<Command> up = commands_of(text_below(page, "## Node by node"));
+    const std::vector<Command> up = commands_of(text_below(page, "## Rolling upgrade"));
     REQUIRE(up.size() == 3);
     const Command &install = up[0], &wait = up[1], &set_up = up[2];
-    std::vector<Command> back = commands_of(text_below(page, "## The way back"));
+    std::vector<Command> back = commands_of(text_below(page, "## Rollback"));
     for (Command& command : back)
       command.text = std::regex_replace(command.text, std::regex(R"(primgr_\S*deb)"), old_package_);
     back.push_back(wait);
@@ -68,8 +68,9 @@ class Upgrade {
       for (const std::string& node : lab_.nodes()) hosts_.follow(set_up, node);
     });
     step("the new haproxy.cfg", [&] {
+      const std::string haproxy = read_file("doc/loadbalancer.md");
       for (const Command& command :
-           commands_of(text_below(read_file("doc/loadbalancer.md"), "## HAProxy")))
+           commands_of(text_below(haproxy, "## Install the configuration")))
         hosts_.follow(command);
     });
     hosts_.must("n1", "root", "primgr --check-cluster");
