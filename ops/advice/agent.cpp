@@ -20,6 +20,23 @@ bool is_missed_recently(const Cluster_View& view, const Told_Node& node) {
   });
 }
 
+// A daemon that does not answer cannot tell its configuration file. If the other nodes have one of
+// their own, its host probably has several clusters, and primgr.service belongs to another one.
+Advice restart_primgr(const Cluster_View& view, const Told_Node& node) {
+  const auto has_own_config = [](const Told_Node& other) {
+    return is_system_config(other.config_file);
+  };
+  if (std::ranges::any_of(view.all, has_own_config)) {
+    return Advice(Repair::by_hand, node,
+                  "primgr on {node} does not answer ({value}), but its host does. Restart the "
+                  "primgr service of this cluster there, such as primgr@NAME.")
+        .with_value(node.error);
+  }
+  return Advice(Repair::restart_primgr, node,
+                "primgr on {node} does not answer ({value}), but its host does.")
+      .with_value(node.error);
+}
+
 // The node on which roles and privileges have to be created for `node`.
 const Told_Node& where_roles_are_made(const Cluster_View& view, const Told_Node& node) {
   if (view.writers.empty()) return view.last ? *view.last : node;
@@ -110,11 +127,8 @@ Advices primgr_is_down(const Cluster_View& view) {
       return {Advice(Repair::by_hand, *node, "primgr on {node} gives no usable answer: {value}")
                   .with_value(with_advice(node->error, node->row.name))};
     }
-    return or_else({Advice(Repair::restart_primgr, *node,
-                           "primgr on {node} does not answer ({value}), but its host does.")
-                        .with_value(node->error)},
-                   "If primgr is running there",
-                   {{Repair::by_hand, *node, "Open port 5999 of {node} for the other nodes."}});
+    return or_else({restart_primgr(view, *node)}, "If primgr is running there",
+                   {{Repair::by_hand, *node, "Open primgr's port on {node} for the other nodes."}});
   }
   return {};
 }

@@ -20,9 +20,11 @@ class Repair_Lab {
 
   Ran status() const { return hosts.run("n2", "root", "primgr --status"); }
 
-  // Waits until --status suggests that repair on that host, and returns the command.
+  // Waits until --status suggests that repair on that host, and returns the command. Both are
+  // regular expressions.
   Command suggested(const std::string& host, const std::string& repair) const {
-    const std::regex line("\n    ([a-z]+)@" + host + "[#$] (primgr --repair " + repair + ")(\n|$)");
+    const std::regex line("\n    ([a-z]+)@(" + host + ")[#$] (primgr --repair " + repair +
+                          ")(\n|$)");
     std::string text;
     std::smatch found;
     const bool is_suggested = eventually(90, [&] {
@@ -30,12 +32,12 @@ class Repair_Lab {
       return std::regex_search(text, found, line);
     });
     REQUIRE_MESSAGE(is_suggested, "--status does not suggest ", repair, ":\n", text);
-    return {found[1], {host}, found[2], ""};
+    return {found[1], {found[2]}, found[3], ""};
   }
   // Runs the suggested repair, which succeeds only when the daemon no longer reports the problem.
   void repair(const std::string& host, const std::string& name) const {
     const Command command = suggested(host, name);
-    const Ran ran = hosts.run(host, command.user, command.text);
+    const Ran ran = hosts.run(command.hosts.front(), command.user, command.text);
     REQUIRE_MESSAGE(ran.status == 0, ran.output);
   }
   void await_health() const {
@@ -142,9 +144,9 @@ TEST_CASE("repair: a clone deletes nothing early and keeps links and the node's 
   CHECK(mentions(hosts.run("n3", "root", clone.text), "n3 is already streaming from n1"));
 }
 
-TEST_CASE("repair: a rejoin asks on a terminal and needs no daemon on its host") {
+TEST_CASE("repair: a rejoin that asks on a terminal and needs no daemon; then a switchover") {
   if (!hosts_possible("a rejoin by --repair")) return;
-  const Repair_Lab cluster("--hosts redhat --no-repmgrd --repmgr-set failover=manual");
+  const Repair_Lab cluster("--hosts redhat --ssh --no-repmgrd --repmgr-set failover=manual");
   const Lab& lab = cluster.lab;
   const Hosts& hosts = cluster.hosts;
   const std::string data = lab.sql("n1", "SHOW data_directory");
@@ -171,6 +173,12 @@ TEST_CASE("repair: a rejoin asks on a terminal and needs no daemon on its host")
   CHECK_FALSE(mentions(rejoined, "pg_basebackup"));
   CHECK(mentions(rejoined, "n1 is streaming from n2"));
   CHECK(hosts.run("n1", "root", "cat " + data + "/server.key").output == "n1");
+
+  hosts.must("n1", "root", "systemctl start primgr");
+  REQUIRE(lab.answers("n1", 202));
+  lab.run("cut n2 hub");
+  cluster.repair("n[13]", "switchover");
+  CHECK(lab.sql("n2", "SELECT pg_is_in_recovery()") == "t");
 }
 
 TEST_CASE("repair: settings and sessions that stop replay or writes") {
@@ -215,23 +223,30 @@ TEST_CASE("repair: the configuration of primgr and repmgr, limits and slots") {
   if (!hosts_possible("repairs of configuration")) return;
   const Repair_Lab cluster("--hosts debian");
   const Lab& lab = cluster.lab;
-  const auto configure_primgr = [&](const std::string& line) {
+  const auto configure_primgr = [&](const std::string& host, const std::string& line) {
     cluster.hosts.must(
-        "n3", "root", "echo " + shell_word(line) + " >>/etc/primgr.conf; systemctl restart primgr");
+        host, "root", "echo " + shell_word(line) + " >>/etc/primgr.conf; systemctl restart primgr");
   };
   const auto configure_repmgr = [&](const std::string& host, const std::string& line) {
     cluster.hosts.must(host, "root",
                        "echo " + line + " >>/etc/repmgr.conf; systemctl restart repmgrd; true");
   };
 
-  configure_primgr("consensus = cluster");
+  configure_primgr("n3", "consensus = cluster");
   cluster.repair("n3", "set-consensus");
-  configure_primgr("conninfo = host=127.0.0.1 user=primgr dbname=repmgr");
+  configure_primgr("n3", "conninfo = host=127.0.0.1 user=primgr dbname=repmgr");
   cluster.repair("n3", "reset-conninfo");
+
+  lab.sql("n1", "CREATE ROLE watcher LOGIN");
+  cluster.as_postgres("n1",
+                      "sed -i '1i local repmgr watcher trust' " + lab.sql("n1", "SHOW hba_file"));
+  lab.sql("n1", "SELECT pg_reload_conf()");
+  configure_primgr("n1", "conninfo = host=/var/run/postgresql user=watcher dbname=repmgr");
+  cluster.repair("n1", "grant-role");
 
   configure_repmgr("n3", "reconnect_attempts=three");
   cluster.repair("n3", "remove-invalid-setting");
-  for (const char* standby : {"n2", "n3"}) configure_repmgr(standby, "failover=manual");
+  configure_repmgr("n2", "failover=manual");
   cluster.repair("n2", "enable-failover");
 
   lab.sql("n1", "SELECT pg_create_physical_replication_slot('forgotten', true)");

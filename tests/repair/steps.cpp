@@ -59,6 +59,15 @@ TEST_CASE("a repair is not suggested after it has failed, nor to an older versio
   CHECK(nodes.next().ends_with("run primgr --status there."));
 }
 
+TEST_CASE("with several clusters on a host, no command acts on the wrong one") {
+  Nodes nodes;
+  nodes.down(3, "stopped");
+  for (Json& node : nodes.documents) node["repair"]["config"] = "/etc/primgr/b.conf";
+  CHECK(nodes.next() == "root@n3 primgr --repair start --config /etc/primgr/b.conf");
+  nodes.gone(3, Cause::refused);
+  CHECK(nodes.steps().at(0).ends_with("such as primgr@NAME."));
+}
+
 TEST_CASE("an inactive slot that retains much WAL has a repair") {
   Nodes nodes;
   nodes.at(1)["slotDetails"] = {{{"name", "gone"}, {"active", false}, {"retainedBytes", 1e6}}};
