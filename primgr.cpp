@@ -145,7 +145,7 @@ Reason describe_error(httplib::Error error) {
   const int refused = error == Error::SSLConnection ? Tls::verify_error : X509_V_OK;
   if (error == Error::Connection) return "connection refused or host unreachable";
   if (error == Error::SSLServerVerification) {
-    return {Cause::certificate, "not signed by an authority that this host trusts"};
+    return {Cause::certificate, "not signed by a CA that this host trusts"};
   }
   if (error == Error::SSLServerHostnameVerification || refused == X509_V_ERR_HOSTNAME_MISMATCH ||
       refused == X509_V_ERR_IP_ADDRESS_MISMATCH) {
@@ -706,7 +706,8 @@ class Httplib_Server : public Http_Server, private httplib::Server {
     Answer answer = handler_({request.method, path_of(request), params_of(request),
                               request.remote_addr, wants_page(request.get_header_value("Accept")),
                               state, !state.empty() && request.is_connection_closed(),
-                              request.get_header_value(authentication_header)});
+                              request.get_header_value(authentication_header),
+                              request.get_header_value("User-Agent")});
     to.status = answer.status;
     for (const auto& [name, value] : answer.headers) to.set_header(name, value);
     to.set_content(std::move(answer.body), answer.type);

@@ -356,8 +356,9 @@ Report Repmgr_Node::get_report() const {
 }
 
 void Repmgr_Node::set_drain(std::optional<Drain> drain) {
-  const std::string line = drain ? describe_drain(*drain) + ": it takes no new reads"
-                                 : "no longer drained: it takes reads again";
+  const std::string line =
+      drain ? describe_drain(*drain) + ": this node receives no new read connections"
+            : "no longer drained: this node serves reads again";
   {
     const Mutex_Lock lock(mutex_);
     if (drain == drain_) return;

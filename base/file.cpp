@@ -57,11 +57,12 @@ std::string read_file(const std::string& path) {
     if (n < 0) throw failed();
     text.append(part, static_cast<std::size_t>(n));
   }
-  if (text.size() > limit) throw Input_Error(path + ": larger than 1 MB: this is no such file");
+  if (text.size() > limit)
+    throw Input_Error(path + ": larger than 1 MB, which is too large for this kind of file");
   if (const auto nul = text.find('\0'); nul != text.npos) {
     const bool is_utf16 = nul < 2 || text.starts_with("\xFF\xFE") || text.starts_with("\xFE\xFF");
     throw Input_Error(path + (is_utf16 ? ": is UTF-16 text: save it as UTF-8"
-                                       : ": has a NUL byte: this is no text"));
+                                       : ": contains a NUL byte, so it is not a text file"));
   }
   if (text.starts_with("\xEF\xBB\xBF")) text.erase(0, 3);
   return text;
@@ -74,7 +75,7 @@ std::string folder_problem(const std::string& path) {
   if (may_write(path)) return {};
   if (errno != ENOENT) return path + ": " + std::strerror(errno);
   const std::string parent = std::filesystem::path(path + "/..").lexically_normal();
-  return may_write(parent) ? "" : path + ": cannot make it: " + std::strerror(errno);
+  return may_write(parent) ? "" : path + ": cannot create it: " + std::strerror(errno);
 }
 
 Descriptor open_in(const std::string& folder, const std::string& path, int flags) {

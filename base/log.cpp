@@ -49,7 +49,7 @@ void Stderr_Log::put_line(const std::string& line) const {
     return written > 0;
   };
   constexpr const char* were_lost =
-      " lines of this log were lost: nobody took them from standard error";
+      " lines of this log were lost, because standard error was not read in time";
   if (lost_ > 0 && put(print(Log_Level::warning, std::to_string(lost_) + were_lost))) lost_ = 0;
   if (lost_ > 0 || !put(line)) ++lost_;
 }

@@ -14,7 +14,7 @@ Thread_Pool::Thread_Pool(const Limits& limits) : limits_(limits) {
   while (threads_ < limits_.min) {
     if (add_thread()) continue;
     shut_down();
-    throw std::system_error(EAGAIN, std::generic_category(), "no threads, or no memory for them");
+    throw std::system_error(EAGAIN, std::generic_category(), "cannot start a thread");
   }
 }
 

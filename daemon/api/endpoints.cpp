@@ -134,7 +134,8 @@ Answer get_reported_primary(Repmgr_Node& node, const Params& params) {
 Answer get_lists(const Repmgr_Node& node, const Params& params) {
   const auto scope = read_lists_question(params, node.name());
   if (!scope)
-    return {400, error_body("use /lists?node=n2; if there is a parameter system, it is a number")};
+    return {400,
+            error_body("use /lists?node=NAME; the optional parameter system must be a number")};
   return lists_answer(node.read([&](const Core& core, Now) {
     return Served_Lists{core.served_lists(*scope), core.addresses()};
   }));
@@ -219,7 +220,7 @@ void Endpoints::note_check(const Request& request, Check_For purpose, int status
        balancer->state->is_used()
            ? name + " sends writes here, " + print_milliseconds(std::max(since, Time::zero())) +
                  " ms after this node became " + to_string(report.decision.state)
-           : name + " sends no more writes here, " + print_milliseconds(*balancer->used_for) +
+           : name + " stopped sending writes here, " + print_milliseconds(*balancer->used_for) +
                  " ms after the last 200 of this node");
 }
 
@@ -276,7 +277,7 @@ Answer Endpoints::reads(const Request& request) {
   for (const auto& [key, value] : request.params) {
     if (key != "lag" && key != "delay") continue;
     try {
-      if (request.params.count(key) > 1) throw Input_Error("the parameter is there twice");
+      if (request.params.count(key) > 1) throw Input_Error("the parameter is given twice");
       if (key == "lag") max_bytes = read_lag(value);
       if (key == "delay") max_delay = parse_duration(value, 0s, 24h * 365);
     } catch (const Input_Error& error) {
@@ -307,7 +308,8 @@ Answer Endpoints::reads(const Request& request) {
       const Sync_Report known = node_.request_synchrony();
       body["synchronous"] = known.sync.empty() ? Json(nullptr) : Json(known.sync == "sync");
       if (reason.empty() && known.sync != endpoint.synchrony) {
-        reason = known.sync.empty() ? known.why : "to the primary this standby is " + known.sync;
+        reason =
+            known.sync.empty() ? known.why : "the primary reports this standby as " + known.sync;
       }
     }
   }
@@ -322,7 +324,8 @@ Answer Endpoints::standby(const Request& request) {
   const std::string name = param(request.params, "name");
   if (name.empty()) return {400, error_body("the parameter name is missing: use /standby?name=n2")};
   return standby_answer(node_.read([&](const Core& core, Now now) {
-    if (core.state_at(now) != State::primary) return unknown_sync("it is not Primary");
+    if (core.state_at(now) != State::primary)
+      return unknown_sync("it is not a primary with a quorum");
     return find_standby(core.facts.replication, name, now.time);
   }));
 }
@@ -376,7 +379,7 @@ void Endpoints::use_addresses(Peer_Addresses addresses) {
 // `site`: only the nodes of that site.
 Answer Endpoints::haproxy(const Request& request) {
   std::vector<Node> nodes = node_.get_all_nodes();
-  if (nodes.empty()) return {503, error_body("repmgr.nodes was not read yet")};
+  if (nodes.empty()) return {503, error_body("repmgr.nodes has not been read yet")};
   if (request.params.contains("site")) {
     const std::string site = param(request.params, "site");
     std::erase_if(nodes, [&](const Node& node) { return node.site != site; });

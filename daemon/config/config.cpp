@@ -123,7 +123,7 @@ void lengthen_lease(Config& config, const Places& places) {
   if (!is_short()) return;
   const std::string why =
       place_of(places, {"vote_lease", "check_delay", "refresh_interval", "peer_timeout"}) +
-      "vote_lease (" + print_duration(set) + ") less 1 % and check_delay (" +
+      "vote_lease (" + print_duration(set) + ") minus 1 % and minus check_delay (" +
       print_duration(node.check_delay) + ") must be longer than refresh_interval + peer_timeout (" +
       print_duration(renewal) + "), so that votes are renewed before they expire";
   node.vote_lease = std::chrono::floor<std::chrono::seconds>(renewal + node.check_delay);
@@ -144,12 +144,12 @@ void check_combinations(Config& config, const Places& places) {
   }
   if (config.tls.cert.empty() != config.tls.key.empty()) {
     throw Input_Error(place_of(places, {"tls_cert", "tls_key"}) +
-                      "tls_cert and tls_key go together: set " +
+                      "tls_cert and tls_key must be set together: set " +
                       (config.tls.key.empty() ? "tls_key" : "tls_cert") + " too");
   }
   if (config.tls.cert.empty() && !config.tls.ca.empty()) {
     throw Input_Error(place_of(places, {"tls_ca"}) +
-                      "tls_ca goes with tls_cert and tls_key: set them too");
+                      "tls_ca requires tls_cert and tls_key: set them too");
   }
 }
 
@@ -330,7 +330,7 @@ void Reload::run(bool asked) {
   live = std::move(read);
   due = false;
   if (!changes.on_reload.empty()) {
-    log(Log_Level::info, "reload: in force now: " + joined(changes.on_reload));
+    log(Log_Level::info, "reload: applied: " + joined(changes.on_reload));
   }
   if (!changes.on_restart.empty()) {
     log(Log_Level::warning, "reload: restart primgr to apply: " + joined(changes.on_restart));

@@ -269,7 +269,7 @@ std::optional<Repmgrd_Times> times_for(Time outage) {
 
 Repmgr_Settings settings_for_outage(Time outage, const Repmgr_Settings& present) {
   const auto times = times_for(outage);
-  if (!times) throw Input_Error("--outage: the shortest is " + print_duration(shortest_outage));
+  if (!times) throw Input_Error("--outage: the minimum is " + print_duration(shortest_outage));
   Repmgr_Settings wanted = {{"reconnect_attempts", std::to_string(times->attempts)},
                             {"reconnect_interval", std::to_string(times->interval)},
                             {"monitor_interval_secs", std::to_string(times->monitor)}};
@@ -309,7 +309,7 @@ std::string describe_unknowns(const std::vector<std::string>& unknowns) {
   const bool can_refuse = std::ranges::any_of(unknowns, [](const std::string& name) {
     return name == "failover_validation_command" || name == "primary_visibility_consensus";
   });
-  return std::string(" primgr cannot know how much longer it takes") +
+  return std::string(" primgr cannot estimate how much longer it takes") +
          (can_refuse ? ", or whether repmgrd promotes at all" : "") + ": that depends on " +
          joined(unknowns) + ".";
 }
@@ -323,10 +323,10 @@ std::string describe_downtime(const Repmgrd_Times& times) {
   const std::string no_limit = "perhaps for a quarter of an hour";
   std::string text;
   if (unknowns.empty()) {
-    text = "Nobody writes for about " + crash + " after a crash, and " +
+    text = "Writes stop for about " + crash + " after a crash, and " +
            (lost ? "for " + whole_seconds(*lost) : no_limit) + " if the host is lost.";
   } else {
-    text = "Nobody writes for at least " + crash + " after a crash, and " +
+    text = "Writes stop for at least " + crash + " after a crash, and " +
            (lost ? "for at least " + whole_seconds(*lost) : no_limit) +
            " after the loss of the host." + describe_unknowns(unknowns);
   }
@@ -337,7 +337,7 @@ std::string describe_downtime(const Repmgrd_Times& times) {
   constexpr Time long_downtime = 20s;
   if (lost && *lost <= long_downtime) return text;
   return text + " `primgr --setup --outage " + print_duration(suggested_outage) +
-         "` on each node makes that " + whole_seconds(suggested_outage) + ".";
+         "` on each node reduces that to " + whole_seconds(suggested_outage) + ".";
 }
 
 std::string describe_failover(const Repmgr_Settings& settings) {

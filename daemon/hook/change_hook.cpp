@@ -263,7 +263,7 @@ std::string describe(const Run_End& end, Time timeout) {
   const std::string above = "; its output is in the lines before this one";
   if (end.succeeded()) return "finished after " + print_milliseconds(end.took) + " ms";
   if (end.error) return why_not_started(end.error);
-  if (end.stopped) return "was stopped because primgr stops";
+  if (end.stopped) return "was stopped because primgr is shutting down";
   if (end.late) {
     return "was stopped because it took longer than on_change_timeout (" + print_duration(timeout) +
            ")" + above;

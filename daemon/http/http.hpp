@@ -57,6 +57,7 @@ struct Request {
   std::string server_state = {};      // the field X-Haproxy-Server-State; empty: it has none
   bool abandoned = false;             // the client has closed its side: it waits no longer
   std::string authentication = {};    // the value of its authentication_header
+  std::string user_agent = {};        // the field User-Agent; empty: it has none
 };
 
 // Whether an Accept field is a browser's, which names text/html first. Those of load balancers do

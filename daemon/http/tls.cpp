@@ -105,7 +105,7 @@ void Tls::reload(bool force, const std::vector<std::string>& hosts) {
         throw Input_Error("tls_cert: " + files_.cert + " is not for " + lost_host_ +
                           ", where other nodes reach this one: add that to its subjectAltName");
       }
-      log_(Log_Level::info, "tls: read " + files_.cert + " again");
+      log_(Log_Level::info, "tls: reloaded " + files_.cert);
       expiry_logged_at_ = {};
       const Mutex_Lock lock(mutex_);
       context_ = loaded;

@@ -362,8 +362,8 @@ int run_daemon(const Config& config, const std::function<Config()>& read_again, 
   while (signal != SIGTERM && signal != SIGINT) {
     try {
       signal = loop.wait_for_signal(signal_fd.get());
-      if (signal == SIGTERM) log(Log_Level::info, "primgr stops on SIGTERM");
-      if (signal == SIGINT) log(Log_Level::info, "primgr stops on SIGINT");
+      if (signal == SIGTERM) log(Log_Level::info, "primgr is shutting down on SIGTERM");
+      if (signal == SIGINT) log(Log_Level::info, "primgr is shutting down on SIGINT");
       reload.run(signal == SIGHUP);
       if (signal == SIGHUP) loop.run(true);
       if (signal == SIGUSR1) connected.node.look_now();

@@ -75,7 +75,7 @@ void Grant_File::check_writable(const std::string& path) {
       errno == ENOENT ? folder_problem(folder_of(path)) : path + ": " + std::strerror(errno);
   if (why.empty()) return;
   throw Input_Error("state_file: " + why +
-                    ": let the user of primgr write this file, which its votes need");
+                    ": primgr needs this file to vote, so make it writable for primgr's user");
 }
 
 std::optional<Grant> Grant_File::load(std::string& why) {

@@ -80,11 +80,10 @@ void Persistent_State::load_voters(bool whole_cluster) {
   auto voters = text ? parse_held(*text, whole_cluster, why) : std::nullopt;
   if (voters) saved_.voters = std::move(*voters);
   if (why.empty()) return;
-  saved_.voters.unreadable =
-      std::string("state_directory: ") + voters_file + ": " + why +
-      ": this node may have forgotten a list of voters, so its vote counts only beside those of "
-      "all other voters, until a Primary has sent it the list. If the file can be read again "
-      "before, restart primgr";
+  saved_.voters.unreadable = std::string("state_directory: ") + voters_file + ": " + why +
+                             ": this node may have lost its stored membership. Until the primary "
+                             "sends it the membership, its vote counts only if all other voters "
+                             "agree. If the file becomes readable before then, restart primgr";
   log_(Log_Level::error, saved_.voters.unreadable);
 }
 

@@ -182,8 +182,9 @@ State_Directory::Lock State_Directory::lock_folder(const std::string& path, Desc
   if (lock.in_use())
     return {path + " is in use by another process: each daemon needs its own", true};
   if (!lock.owner_has_ended) return {"cannot lock " + path + ": " + std::strerror(lock.error)};
-  return {"the disk of " + path + " does not respond to the primgr that was there before (pid " +
-          lock.owner + ")"};
+  return {"the disk of " + path +
+          " does not respond, and still blocks the previous primgr process (pid " + lock.owner +
+          ")"};
 }
 
 void State_Directory::read_file(Shared& shared, const std::string& name, File& file) {

@@ -288,7 +288,7 @@ Answer Authenticator::serve(const Peer_Request& request, const std::function<Ans
       next = issue_challenge();
     }
     Answer answer =
-        is_stale ? refusal(status_stale, "the request is stale, or was sent before") : respond();
+        is_stale ? refusal(status_stale, "the request is stale, or is a replay") : respond();
     const std::string terms =
         joined({std::to_string(own_id), next, or_no_value(oldest_accepted)}, " ");
     const std::string signature =
@@ -299,9 +299,9 @@ Answer Authenticator::serve(const Peer_Request& request, const std::function<Ans
   }
 
   const bool is_refused = request.changes_state && !oldest_accepted.empty();
-  Answer answer = is_refused
-                      ? refusal(status_unauthenticated, "only nodes that have the cluster key vote")
-                      : respond();
+  Answer answer = is_refused ? refusal(status_unauthenticated,
+                                       "a request for a vote must be signed with the cluster key")
+                             : respond();
   if (is_signed || is_refused) {
     answer.headers.emplace_back(authentication_header, keys.empty() ? has_no_key : has_other_keys);
   }

@@ -175,9 +175,9 @@ void Core_Step::operator()(const Turn& event) {
       core_.reads.staleness.age(now_.missed);
       core_.facts.replication.stored.reset();  // its age is not known any more
       core_.members.age(now_.missed);
-      log(Log_Level::warning,
-          "this machine was stopped for " + describe_duration(now_.missed) +
-              ", or its clock was set forward by that time: all votes are older by it");
+      log(Log_Level::warning, "this machine was stopped for " + describe_duration(now_.missed) +
+                                  ", or its clock was set forward by that time: all leases expire "
+                                  "earlier by that time");
       now_.missed = Time::zero();  // it is in the age of the votes now
       return settle_votes();
     case Phase::own_vote:
@@ -461,7 +461,7 @@ Lag Core::lag_at(Time now) const {
   if (lag.rule == Staleness_Rule::fresh) return lag;
   const Node* primary = followed();
   if (!primary) {
-    lag.unheard = "its database names no other node as primary";
+    lag.unheard = "its repmgr.nodes lists no other node as the primary";
   } else if (const auto& reported = members[primary->id].reported; !reported) {
     lag.unheard = primary->name + " does not answer";
   } else if (const State_Report& report = reported->first; report.state != State::primary) {
@@ -470,9 +470,9 @@ Lag Core::lag_at(Time now) const {
     lag.unheard =
         primary->name + " belongs to another cluster than this database: clone this standby again";
   } else if (report.detailed && !report.position) {
-    lag.unheard = primary->name + " does not report the position of its WAL";
+    lag.unheard = primary->name + " does not report its WAL position";
   } else {
-    lag.unheard = "it has not received all WAL of " + primary->name;
+    lag.unheard = "it has not yet received all WAL from " + primary->name;
   }
   return lag;
 }
@@ -509,7 +509,7 @@ State_Report Core::state_report(Now at) const {
 Sync_Report Core::synchrony_at(Now now) const {
   if (state_at(now) != State::standby) return unknown_sync("it is not a standby");
   const Node* primary = sync_source(now.time);
-  if (!primary) return unknown_sync("its database names no other node as primary");
+  if (!primary) return unknown_sync("its repmgr.nodes lists no other node as the primary");
   const auto& [report, asked_at] = members[primary->id].sync;
   // Not used if the primary queried its standbys too long ago.
   const Time age = now.time - asked_at + report.age;

@@ -325,19 +325,18 @@ std::string Core_Step::why_lists_forbid() const {
     if (!core_.saved.unreadable.empty()) return core_.saved.unreadable;
     const lists::Members votes = supporters(core_.scope), wished = members_of(wished_voters());
     if (may_have_lost_list(votes) && std::ranges::includes(votes, wished)) {
-      return "its server was promoted once, the list of voters is gone, and no other nodes in "
-             "repmgr.nodes, or too few, vote for it: if no other node takes writes, run: "
-             "primgr --found";
+      return "this server was promoted earlier, its stored membership is lost, and too few other "
+             "nodes vote for it: if no other node accepts writes, run: primgr --found";
     }
-    return "it does not know the list of voters yet: a cluster begins when all nodes in "
-           "repmgr.nodes answer, and vote for this one";
+    return "it does not know the membership yet: a new cluster needs the votes of all nodes in "
+           "repmgr.nodes";
   }
   if (are_two_clusters(core_.facts.system, core_.voted.last.system)) {
     return "its database now has the system identifier of another cluster";
   }
   return core_.part()->campaign.leads
              ? ""
-             : "it does not know yet whether another list of voters counts as well";
+             : "it does not know yet whether a membership change is in progress";
 }
 
 // Whether this node is a candidate that is about to learn, or to start, another list.
@@ -553,7 +552,7 @@ void Core_Step::declare(Core::Storing& next) {
       next.log.emplace_back(
           Log_Level::error,
           "--lost changed nothing: without " + names_of(lost) +
-              ", no voter would be left, or this node does not know the list of voters yet");
+              ", no voter would be left, or this node does not know the membership yet");
       return;
     }
     part = std::move(*without);
@@ -561,8 +560,9 @@ void Core_Step::declare(Core::Storing& next) {
   next.parts = std::move(parts);
   next.log.emplace_back(
       Log_Level::warning,
-      lost.empty() ? "no voter is declared lost any more"
-                   : "declared lost by the operator, and not voters any more: " + names_of(lost));
+      lost.empty()
+          ? "no voter is declared lost any more"
+          : "declared lost by the operator, and removed from the membership: " + names_of(lost));
   next.lost.clear();
   for (const Node& node : lost) next.lost.push_back({node, core_.lost.declaration.since});
 }
@@ -579,7 +579,7 @@ void Core_Step::watch_lost(Core::Storing& next) {
       return false;
     }
     next.log.emplace_back(Log_Level::info,
-                          lost.node.name + " votes again, so it does not count as lost any more");
+                          lost.node.name + " is voting again, so it is no longer treated as lost");
     return true;
   });
 }

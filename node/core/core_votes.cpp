@@ -139,14 +139,15 @@ void Core_Step::refuse(const Core::Awaited& asked) {
       asked.own ? core_.timeline : core_.members[candidate].report().timeline.value_or(0);
   if (!lost_wal && (timeline == 0 || timeline >= core_.voted.last.number)) return;
   const std::string why =
-      lost_wal ? " gets no vote: its server has lost WAL that a standby has, as after its machine "
-                 "was restored from a snapshot. primgr --status says how to go on"
-               : " gets no vote: its WAL is on timeline " + std::to_string(timeline) +
-                     ", and this node has voted for a Primary on timeline " +
-                     std::to_string(core_.voted.last.number);
+      lost_wal
+          ? " gets no vote: its server has lost WAL that a standby has already received, for "
+            "example because it was restored from a snapshot. primgr --status shows the next step"
+          : " gets no vote: its WAL is on timeline " + std::to_string(timeline) +
+                ", and this node has voted for a Primary on timeline " +
+                std::to_string(core_.voted.last.number);
   std::string line = asked.named + why +
-                     ". If the cluster was rebuilt from a backup, run on the host of each voter "
-                     "that logs this: primgr --forget-timeline";
+                     ". If the whole cluster was restored from a backup, run on each voter that "
+                     "logs this message: primgr --forget-timeline";
   if (line == core_.voted.refused) return;
   core_.voted.refused = line;
   log(Log_Level::warning, std::move(line));
@@ -206,12 +207,12 @@ void Core_Step::own_ballot(const Ballot& ballot, const Core::Awaited& asked) {
   if (!ballot.stored) {
     // The earlier vote remains, and counts until it expires.
     if (!self.vote) self.vote.emplace();
-    self.vote->why = "its promise cannot be stored in state_file";
+    self.vote->why = "its lease cannot be stored in state_file";
     return;
   }
   const lists::Members votes = supporters(core_.scope);
-  Reason why = asked.named.empty() ? "names no primary" : "is still bound by an earlier promise";
-  if (asked.says && ballot.names.empty()) why = "does not know the list of voters yet";
+  Reason why = asked.named.empty() ? "knows of no primary" : "is still bound by an earlier lease";
+  if (asked.says && ballot.names.empty()) why = "does not know the membership yet";
   if (ballot.newer_timeline) {
     why = Reason(Cause::newer_timeline, std::to_string(ballot.newer_timeline));
   }
@@ -575,11 +576,11 @@ void Core_Step::begin_history(std::uint64_t system) {
   Primary_Timeline& voted = core_.voted.last;
   if (system == 0 || system == voted.system) return;
   if (voted.system) {
-    log(Log_Level::warning,
-        "the system identifier of the cluster is now " + std::to_string(system) + "; it was " +
-            std::to_string(voted.system) +
-            ": this is another cluster, so the stored lists of voters and timelines are not used "
-            "any more");
+    log(Log_Level::warning, "the system identifier of the cluster is now " +
+                                std::to_string(system) + "; it was " +
+                                std::to_string(voted.system) +
+                                ": this is a different cluster, so the stored membership and "
+                                "timeline are no longer used");
     voted.number = voted.node = voted.lost = 0;
   }
   for (lists::Participant& part : core_.parts) {

@@ -17,10 +17,10 @@ Decision decision_at(const Core& core, Now now) {
   if (core.looks.first_over && state != decision.state) {
     decision = {state, Time::max(),
                 state == State::down
-                    ? Reason("the database gave no result for longer than cache_ttl" +
+                    ? Reason("the database has not responded for longer than cache_ttl" +
                                  (core.facts.blocked.empty() ? "" : ": " + core.facts.blocked),
                              Cause::silent)
-                    : "no majority votes for it: the votes expired"};
+                    : "it has no quorum: the leases have expired"};
   }
   const std::vector<Node>& nodes = core.facts.nodes;
   const bool concerned = state == State::standby || (state == State::unknown && core.candidate());
@@ -60,8 +60,7 @@ std::string describe_handover(const Handover& handover) {
   return "took over from " + handover.from + " " + describe_duration(handover.total()) +
          " after its last 200 (" + describe_duration(handover.database) + " for the database, " +
          describe_duration(handover.promise) +
-         (handover.handed_back ? " until it handed its votes back, "
-                               : " until its lease expired, ") +
+         (handover.handed_back ? " until it released its lease, " : " until its lease expired, ") +
          describe_duration(handover.votes) + " for votes)";
 }
 
@@ -83,8 +82,8 @@ void Journal::looked(const Core& core, Time now) {
   named_since_ = core.names_itself() ? std::optional(named_since_.value_or(now)) : std::nullopt;
   if (facts.superuser && !superuser_logged_) {
     lines.emplace_back(Log_Level::warning,
-                       "primgr is logged in as a superuser, and needs no such rights: as root, "
-                       "primgr --setup makes a role for it");
+                       "primgr is logged in as a superuser, but needs no such privileges: run "
+                       "primgr --setup as root to create a role for it");
     superuser_logged_ = true;
   }
   const Reason problem = nodes_problem(core);
@@ -187,10 +186,11 @@ void Journal::settled_lists(const Core& core, Now now) {
   for (const Lost_Voter& lost : core.lost.voters) {
     const Known_Node& member = core.members[lost.node.id];
     if (!member.reported) continue;
-    answering.push_back(
-        lost.node.name + " was declared lost at " + lost.since +
-        ", but it answers, and its state is " + to_string(member.state()) +
-        (member.state() == State::primary ? ": two nodes take writes. Stop one of them" : ""));
+    answering.push_back(lost.node.name + " was declared lost at " + lost.since +
+                        ", but it answers, and its state is " + to_string(member.state()) +
+                        (member.state() == State::primary
+                             ? ": two nodes accept writes (split brain). Stop one of them"
+                             : ""));
     if (!std::ranges::count(logged_answering_lost_, answering.back())) {
       made.emplace_back(Log_Level::error, answering.back());
     }
@@ -200,16 +200,18 @@ void Journal::settled_lists(const Core& core, Now now) {
     if (std::ranges::count(logged_other_primaries_, name)) continue;
     made.emplace_back(
         Log_Level::error,
-        name + " is Primary too: two nodes of one site take writes. Stop one of them");
+        name +
+            " is Primary too: two nodes of one site accept writes (split brain). Stop one of them");
   }
   for (const std::string& name : logged_other_primaries_) {
     if (std::ranges::count(primaries, name)) continue;
-    made.emplace_back(Log_Level::error,
-                      (state_ == State::primary ? name + " is not known to be Primary any more"
-                                                : "this node is not Primary any more, and " + name +
-                                                      " was when it was asked last") +
-                          ": until now two nodes of one site took writes. Before repmgr node "
-                          "rejoin, save the rows that only the old one has");
+    made.emplace_back(
+        Log_Level::error,
+        (state_ == State::primary ? name + " no longer reports the state Primary"
+                                  : "this node has left the state Primary, and " + name +
+                                        " was still in that state at the last request") +
+            ": until now, two nodes of one site accepted writes (split brain). Before you rejoin "
+            "the old primary, save the commits that exist only there");
   }
   lines.splice(lines.end(), made);
   logged_answering_lost_ = std::move(answering);
@@ -273,21 +275,20 @@ Failover_Votes Journal::failover_votes(const Core& core, Now now) const {
     if (report.state == State::down) return "its PostgreSQL is down";
     if (report.state != State::standby && voter.type != "witness") {
       return Reason(std::string("it is ") + to_string(report.state) +
-                    " and no standby, so it votes for no other node");
+                    " and not a standby, so it votes for no other node");
     }
     // If this node is promoted, it need not learn that.
     if (!self && report.late > max_late_vote) {
-      return Reason(
-          "it learns " + describe_duration(*report.late) +
-          " late who the new primary is (recovery_min_apply_delay, paused replay, a query that "
-          "replay waits for, or a lock on repmgr.nodes)");
+      return Reason("it would see a promotion " + describe_duration(*report.late) +
+                    " late (recovery_min_apply_delay, paused replay, a query that blocks replay, "
+                    "or a lock on repmgr.nodes)");
     }
     // The Primary asks for each vote once a second. A voter that is bound by no promise has given
     // it none, so it would give none to another node either.
-    if (asked && report.unbound > 2s) return "it votes for no node now: see its log";
+    if (asked && report.unbound > 2s) return "it is not voting for any node: see its log";
     // An earlier version does not report its list.
     const bool another = report.detailed && report.list != core.list_digest();
-    return another ? "it holds another list of voters" : "";
+    return another ? "it has a different membership" : "";
   };
   return foresee_votes(core.required(), primary ? primary->name : "", why_not);
 }

@@ -181,7 +181,7 @@ std::string parse_conninfo(const std::string& text) {
     }
     // Only the name of a socket in the abstract namespace has an @, as its first character.
     if (keyword == "host" && value.find('@', 1) != value.npos) {
-      throw Input_Error("its host has an @: in a URL, write that of a password as %40");
+      throw Input_Error("its host contains an @: in a URL, write an @ in the password as %40");
     }
   }
   std::string refused;

@@ -99,8 +99,8 @@ std::set<std::string> take_sqlstates(std::string& message) {
 
 // The error of a connection whose other end is not the backend that answers.
 constexpr const char* pooled =
-    "conninfo leads to a connection pooler, such as PgBouncer, which gives a session to several "
-    "clients: change conninfo so that it leads to PostgreSQL itself";
+    "conninfo points to a connection pooler, such as PgBouncer, which shares a session between "
+    "clients: change conninfo to connect to PostgreSQL directly";
 
 // The keywords of libpq that primgr sets itself, whatever conninfo, its service and the environment
 // say. Of the others, libpq refuses what it was not built for (gssencmode=require), db_timeout
@@ -301,7 +301,7 @@ Facts Database::facts() const {
   if (facts.nodes_known) return facts;
   facts.nodes_pending = facts.problem.empty() && facts.blocked.empty();
   if (!facts.blocked.empty()) {
-    facts.problem = {"it is blocked, and was not read before: " + facts.blocked,
+    facts.problem = {"it is blocked, and no earlier copy exists: " + facts.blocked,
                      facts.blocked.cause()};
   }
   return facts;
@@ -464,8 +464,8 @@ void Database::connection_lost(Exchange& exchange) {
                                                       : cause_of(*sqlstates.begin())};
     const std::string_view host = was_open ? "" : PQhost(exchange.connection);
     if (!exchange.contacted && host.starts_with('/')) {
-      problem = {"PostgreSQL does not run: nothing listens in " + std::string(host) + ", port " +
-                     PQport(exchange.connection),
+      problem = {"PostgreSQL is not running: no server is listening in " + std::string(host) +
+                     ", port " + PQport(exchange.connection),
                  Cause::stopped};
     }
   }

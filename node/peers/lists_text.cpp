@@ -68,7 +68,7 @@ Json print_addresses(const std::vector<Held>& all, const Addresses& addresses) {
 // ---- reading: these throw Input_Error
 
 [[noreturn]] void damaged() {
-  throw Input_Error("is damaged, or of a later version");
+  throw Input_Error("is damaged, or was written by a later version");
 }
 
 template <class Whole>
@@ -243,8 +243,8 @@ std::optional<Voter_Lists> parse_held(const std::string& text, bool whole_cluste
       lists.held.push_back(read_one(one));
     } else {
       lists.unreadable =
-          "it had lost its list of voters before it was upgraded: its vote counts only beside "
-          "those of all other voters, until a Primary has sent it the list";
+          "it lost its stored membership before it was upgraded: until the primary sends it the "
+          "membership, its vote counts only if all other voters agree";
     }
   }
   read_addresses(at(json, "addresses"), 2 * lists::most_members * most_scopes, lists.addresses);

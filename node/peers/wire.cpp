@@ -347,16 +347,15 @@ Ballot http_node_reports_primary(const Http_Reply& reply, Reason& why) {
     read_terms(body, ballot);
     const std::string name = string_at(body, "Primary"), node = string_at(body, "node");
     ballot.names = !name.empty() && names_equal(node, name) ? node : name;
-    if (name.empty()) why = "HTTP status 200, but no name of a primary";
+    if (name.empty()) why = "HTTP status 200, but the response names no primary";
   } else if (reply.status == 503) {
     const int newer = positive_at(body, "newerTimeline").value_or(0);
     const std::string state = state_at(body);
-    why =
-        at(body, "lostWal") == true ? Reason(Cause::lost_wal)
-        : newer                     ? Reason(Cause::newer_timeline, std::to_string(newer))
-        : parse_state(state) == State::down
-            ? Reason(Cause::no_database)
-            : Reason("names no primary, its state is " + (state.empty() ? "not reported" : state));
+    why = at(body, "lostWal") == true ? Reason(Cause::lost_wal)
+          : newer                     ? Reason(Cause::newer_timeline, std::to_string(newer))
+          : parse_state(state) == State::down
+              ? Reason(Cause::no_database)
+              : Reason("not voting, and its state is " + (state.empty() ? "not reported" : state));
   } else {
     why = Reason("HTTP status " + std::to_string(reply.status));
   }

@@ -188,14 +188,15 @@ std::string lag_problem(const Lag& lag, std::optional<Lsn> max_bytes, std::optio
     return std::to_string(std::chrono::ceil<std::chrono::milliseconds>(time).count()) + " ms";
   };
   if (lag.streaming && ((max_bytes && !lag.replay) || (max_delay && !lag.delay))) {
-    return lag.problem.empty() ? "its delay is not known" : lag.problem;
+    return lag.problem.empty() ? "its replay lag is not known" : lag.problem;
   }
   if (max_bytes && lag.replay > *max_bytes) {
     return "it has " + std::to_string(*lag.replay) + " bytes of WAL to replay, more than " +
            std::to_string(*max_bytes);
   }
   if (max_delay && lag.delay > *max_delay) {
-    return "it is " + milliseconds(*lag.delay) + " late, more than " + milliseconds(*max_delay);
+    return "its replay lag is " + milliseconds(*lag.delay) + ", more than " +
+           milliseconds(*max_delay);
   }
   const Time max_stale = std::max(max_delay.value_or(10s), recent);
   if (lag.stale && *lag.stale <= max_stale) return {};

@@ -28,16 +28,17 @@ void add_primary_problems(const Report& report, std::vector<std::string>& proble
     for (const Voter& voter : report.voters) {
       if (voter.counts) continue;
       text += std::exchange(separator, ", ") + voter.name + ": " +
-              (voter.names.empty() ? std::string(voter.why) : "names " + voter.names);
+              (voter.names.empty() ? std::string(voter.why) : "votes for " + voter.names);
     }
     problems.push_back(text + describe_checks({report.voters}));
   }
   for (const std::string& name : report.claimants) {
-    if (!names_equal(name, report.name)) problems.push_back(name + " claims to be Primary too");
+    if (!names_equal(name, report.name))
+      problems.push_back(name + " also reports the state Primary");
   }
   for (const std::string& name : report.other_primaries) {
     if (std::ranges::count(report.claimants, name)) continue;
-    problems.push_back(name + " claims to be Primary too");
+    problems.push_back(name + " also reports the state Primary");
   }
 }
 
@@ -50,7 +51,7 @@ void add_standby_problems(const Report& report, std::vector<std::string>& proble
   const bool comparable = report.claimants.size() == 1 && !report.primary.empty();
   if (comparable && !names_equal(report.claimants[0], report.primary)) {
     problems.push_back("its database names " + report.primary + " as primary, but " +
-                       report.claimants[0] + " is Primary");
+                       report.claimants[0] + " has the quorum");
   }
 }
 
@@ -113,7 +114,7 @@ std::vector<std::vector<Voter>> listed_lists(std::vector<std::vector<Voter>> lis
 std::string describe_lists(const std::vector<std::vector<Voter>>& lists) {
   std::string text;
   for (const auto& voters : listed_lists(lists)) {
-    if (!text.empty()) text += "; of the former voters: ";
+    if (!text.empty()) text += "; in the previous membership: ";
     const auto [counted, needed, of] = count_votes(voters);
     text += std::to_string(counted) + " of " + std::to_string(of) + " votes, " +
             std::to_string(needed) + " needed: ";
@@ -121,16 +122,16 @@ std::string describe_lists(const std::vector<std::vector<Voter>>& lists) {
     for (const Voter& voter : voters) {
       text += std::exchange(separator, ", ") + voter.name;
       if (voter.self) text += " (this node)";
-      text += voter.names.empty() ? ": " + voter.why : " names " + voter.names;
-      if (voter.late) text += " (it learns late who the primary is)";
+      text += voter.names.empty() ? ": " + voter.why : " votes for " + voter.names;
+      if (voter.late) text += " (it is lagging, and sees a promotion late)";
     }
   }
   return text;
 }
 
 std::string describe_old_list(const std::string& problem, Time age) {
-  return "repmgr.nodes cannot be used (" + problem + "): the list of " + describe_duration(age) +
-         " ago is still used";
+  return "repmgr.nodes cannot be used (" + problem + "): primgr still uses the rows that it read " +
+         describe_duration(age) + " ago";
 }
 
 std::string describe_too_many_rows(std::size_t rows) {
@@ -154,18 +155,19 @@ std::vector<std::string> find_problems(const Report& report) {
   }
   if (state == State::down) problems.push_back(describe_decision(report));
   if (report.drain) {
-    problems.push_back(describe_drain(*report.drain) +
-                       (state == State::primary ? " (without effect while it is Primary)" : ""));
+    problems.push_back(
+        describe_drain(*report.drain) +
+        (state == State::primary ? " (this has no effect while the node is the primary)" : ""));
   }
   if (report.cannot_store) {
     problems.push_back(
-        "state_directory cannot be written, so the list of voters does not change: its log has the "
-        "reason");
+        "state_directory cannot be written, so the membership cannot change: see the log of this "
+        "node");
   }
   for (const int id : report.namesakes) {
     problems.push_back(
         "the node with node_id " + std::to_string(id) +
-        " is left out: its name differs from that of another node only in case, or in "
+        " is ignored: its name differs from that of another node only in case, or in "
         "- and _. Give it another node_name");
   }
   if (report.ignored_rows) {

@@ -96,7 +96,7 @@ std::vector<Voter> describe_voters(const std::vector<Node>& voters, const Tally&
     if (vote.names.empty() || expiry <= tally.now) {
       voter.why = !vote.why.empty()     ? vote.why
                   : expiry <= tally.now ? "its vote has expired"
-                                        : "votes for it, but by another list of voters";
+                                        : "votes for it, but with a different membership";
       continue;
     }
     voter.names = vote.names;
@@ -140,14 +140,14 @@ Decision decide(const Facts& facts, const std::string& self_name, const Votes& v
   if (self->type == "witness") return unknown("a witness is never primary");
 
   // Valid until so many votes have expired that the rest is no majority of one of the lists.
-  Decision decision{State::primary, Time::max(), "a majority votes for it"};
+  Decision decision{State::primary, Time::max(), "it has a quorum"};
   for (const Voter_List& list : lists) {
     const auto until = elected_until(list, {*self, votes, lease, now});
     if (!until) {
       return unknown(
           &list == &lists.front()
-              ? "no majority votes for it"
-              : "no majority of the voters before the last change of repmgr.nodes votes for it");
+              ? "it has no quorum"
+              : "it has no quorum in the membership before the last change of repmgr.nodes");
     }
     decision.until = std::min(decision.until, *until);
   }

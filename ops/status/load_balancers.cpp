@@ -78,14 +78,15 @@ std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>
                                                 Time check_delay, Time now) {
   constexpr Time recent = 1h, time_to_end_sessions = 5s;
   // In this order: vote_lease is always the longer one.
-  const std::string cure = "Check more often, or raise vote_lease, and then check_delay";
+  const std::string cure =
+      "Shorten the health check interval, or raise first vote_lease and then check_delay";
   std::vector<std::string> problems;
   for (const Load_Balancer& balancer : balancers) {
     const std::string name = "load balancer " + describe_balancer(balancer);
     if (balancer.purpose == Check_For::neither && (balancer.state || balancer.interval <= often)) {
-      problems.push_back(name + " asks " + balancer.request +
-                         ", which is 200 on standbys too: let it ask /leader for writes, and "
-                         "/replica for reads");
+      problems.push_back(
+          name + " checks " + balancer.request +
+          ", which returns 200 on standbys too: check /leader for writes, and /replica for reads");
     }
     // Who does not report its state may want a 200 or a 202 of /state: it is told while this node
     // is Primary.
@@ -111,14 +112,14 @@ std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>
                          describe_duration(now - *stopped) + " ago"
                    : " still sends writes here, " + time + " after the last 200 of this node") +
           ". That is longer than check_delay (" + print_duration(check_delay) +
-          "): two nodes may have taken writes. " + cure);
+          "): two nodes may have accepted writes (split brain). " + cure);
     }
     const bool down_long = balancer.down_since && now - *balancer.down_since > time_to_end_sessions;
     if (down_long && balancer.state->sessions > 0 && balancer.status != 200) {
-      problems.push_back(
-          name + " keeps " + std::to_string(balancer.state->sessions) +
-          " sessions for writes on this node, which is not Primary: set on-marked-down "
-          "shutdown-sessions there");
+      problems.push_back(name + " keeps " + std::to_string(balancer.state->sessions) +
+                         " write sessions open on this node, which is not a primary with a quorum: "
+                         "set on-marked-down "
+                         "shutdown-sessions there");
     }
   }
   return problems;

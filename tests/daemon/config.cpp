@@ -100,8 +100,9 @@ TEST_CASE("what is wrong is told with file and line") {
   CHECK(error("cache_ttl = 1s\nrefresh_interval = 1s")
             .starts_with("f:1: cache_ttl (1s) must be longer than refresh_interval (1s)"));
   CHECK(error("\npeer_timeout = 1min")
-            .starts_with("f:2: vote_lease (4s) less 1 % and check_delay (1s) must be longer than "
-                         "refresh_interval + peer_timeout (61s), so that"));
+            .starts_with(
+                "f:2: vote_lease (4s) minus 1 % and minus check_delay (1s) must be longer than "
+                "refresh_interval + peer_timeout (61s), so that"));
   CHECK(error("conninfo = 'hots=x'").starts_with("f:1: conninfo: not a libpq connection string: "));
   for (const char* line :
        {"conninfo = 'password=not hush'", "conninfo = 'scram_client_key=not hush'",
@@ -121,7 +122,8 @@ TEST_CASE("a vote_lease that is too short is lengthened, with a warning") {
     CHECK(vote_lifetime(used) > config.node.refresh_interval + config.node.peer_timeout);
     return config.node.vote_lease;
   };
-  CHECK(lease("\nvote_lease = 3s", "f:2: vote_lease (3s) less 1 % and check_delay (1s)") == 3100ms);
+  CHECK(lease("\nvote_lease = 3s", "f:2: vote_lease (3s) minus 1 % and minus check_delay (1s)") ==
+        3100ms);
   CHECK(lease("peer_timeout = 2s", "f:1: vote_lease (4s)") == 4100ms);
   CHECK(lease("check_delay = 1960ms", "f:1: vote_lease (4s)") > 4s);
   CHECK(lease("check_delay = 1959ms", "") == 4s);
@@ -277,7 +279,7 @@ TEST_CASE("a repmgr.conf that is found may be that of another cluster on the hos
 
 TEST_CASE("what may be part of a password is not shown") {
   CHECK(error_of([] { parse_config("conninfo = postgresql://u:my@secret@h/db\n", "f"); }) ==
-        "f:1: conninfo: its host has an @: in a URL, write that of a password as %40");
+        "f:1: conninfo: its host contains an @: in a URL, write an @ in the password as %40");
   CHECK(print_conninfo("postgresql://u:12/secret@h/db").find("secret") == std::string::npos);
   CHECK(print_conninfo("dbname='password=secret x=1'").find("secret") == std::string::npos);
   CHECK(print_conninfo("user=u password=x host=h", true) == "user=u host=h");

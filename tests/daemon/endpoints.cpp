@@ -208,7 +208,7 @@ TEST_CASE("a candidate counts votes in any spelling, and shows the name that the
   world.primaries["n3"] = {200, R"({"Primary":"db-1","node":"DB_1","lease":4000})", ""};
   world.look(make_facts(nodes));
   CHECK(world.node.get_state() == State::primary);
-  CHECK(votes_of(world.node).find("n2 names db-1, n3 names DB_1") != std::string::npos);
+  CHECK(votes_of(world.node).find("n2 votes for db-1, n3 votes for DB_1") != std::string::npos);
 }
 
 TEST_CASE("an answer is 1,024 bytes at most, whatever the nodes are called") {
@@ -424,7 +424,7 @@ TEST_CASE("a node that is drained is not read from, unless it is Primary") {
   first.node.set_drain(Drain{"", "2026-01-31T12:00:00.000Z"});
   CHECK(primary.ask("GET", "/readiness").status == 200);
   CHECK(Json::parse(primary.ask("GET", "/node").body)["problems"].dump().find(
-            "without effect while it is Primary") != std::string::npos);
+            "no effect while the node is the primary") != std::string::npos);
 }
 
 TEST_CASE("/health and /liveness") {
@@ -465,8 +465,8 @@ TEST_CASE("/node tells a candidate's votes, and a standby's lag") {
   CHECK(told["nodesProblem"].is_null());
   CHECK(told["primary"] == "n1");
   CHECK(told["reason"] ==
-        "a majority votes for it (2 of 3 votes, 2 needed: n1 (this node) names n1, "
-        "n2 names n1, n3: connection refused)");
+        "it has a quorum (2 of 3 votes, 2 needed: n1 (this node) votes for n1, "
+        "n2 votes for n1, n3: connection refused)");
   CHECK(told["votes"]["counted"] == 2);
   CHECK(told["votes"]["needed"] == 2);
   CHECK(told["votes"]["of"] == 3);

@@ -156,7 +156,7 @@ TEST_CASE("a state file that cannot be written: the error of the system call is 
   CHECK(why == "cannot open /nonexistent/x/grants: No such file or directory");
   CHECK(error_of([] {
           Grant_File::check_writable("/nonexistent/x/grants");
-        }).starts_with("state_file: /nonexistent/x: cannot make it: No such file or directory"));
+        }).starts_with("state_file: /nonexistent/x: cannot create it: No such file or directory"));
   CHECK(nowhere.save({"n1", 5s}) == "");  // a restart finds no promise, and so is silent
   // A full file system: of one page, which another file takes. Mounting it needs root.
   const State_Folder folder;

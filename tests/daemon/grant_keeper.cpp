@@ -136,7 +136,7 @@ TEST_CASE("a state file that hangs: no vote, the reason is logged, and nothing s
   CHECK(store.writes() == writes);
   CHECK(world.node.get_state() == State::unknown);
   INFO(votes_of(world.node));
-  CHECK(votes_of(world.node).find("n1 (this node): its promise cannot be stored in state_file") !=
+  CHECK(votes_of(world.node).find("n1 (this node): its lease cannot be stored in state_file") !=
         std::string::npos);
   CHECK(kept.lines().size() == lines + 1);
   CHECK(kept.lines().back() == no_answer);

@@ -115,7 +115,8 @@ TEST_CASE("how long a load balancer uses a node after its last 200") {
   CHECK(stopped->last_check == haproxy.now - 150ms);
   CHECK_FALSE(haproxy.check(509));
   CHECK(haproxy.problems() == "");
-  CHECK(haproxy.problems(400ms).find("two nodes may have taken writes") != std::string::npos);
+  CHECK(haproxy.problems(400ms).find("two nodes may have accepted writes (split brain)") !=
+        std::string::npos);
 
   haproxy.now += 2h;  // it is not a problem for ever
   haproxy.checks(10, 509);
@@ -238,7 +239,7 @@ TEST_CASE("a load balancer that keeps sessions on a node that is not Primary any
   haproxy.checks(10, 509);
   CHECK(haproxy.problems() == "");  // they may be ending
   haproxy.checks(40, 509);
-  CHECK(haproxy.problems().find("keeps 5 sessions for writes") != std::string::npos);
+  CHECK(haproxy.problems().find("keeps 5 write sessions open") != std::string::npos);
   haproxy.sessions = 0;
   haproxy.check(509);
   CHECK(haproxy.problems() == "");
@@ -256,8 +257,8 @@ TEST_CASE("a check that any node answers with 200 is a problem, but not of who a
     return find_balancer_problems(table.list(now), 1s, now);
   };
   REQUIRE(problems("", 3s).size() == 1);
-  CHECK(
-      problems("", 3s)[0].starts_with("load balancer 10.0.0.9 asks GET /health, which is 200 on "));
+  CHECK(problems("", 3s)[0].starts_with(
+      "load balancer 10.0.0.9 checks GET /health, which returns 200 on "));
   CHECK(problems(field("UP"), 3s).size() == 1);
   CHECK(problems(field("UP"), 10s).size() == 1);
   CHECK(problems("", 10s).empty());  // it is monitoring

@@ -134,7 +134,7 @@ TEST_CASE("a reload puts into force what it may, and names what takes a restart,
   CHECK(n1.run(false).empty());
   CHECK(n1.on("") == "info: reload: nothing has changed\n");
   CHECK(n1.on("log_level = debug\npeer_port = 7") ==
-        "info: reload: in force now: peer_port = 7, log_level = debug\n");
+        "info: reload: applied: peer_port = 7, log_level = debug\n");
   CHECK(n1.peer_port == 7);
   CHECK(n1.level == Log_Level::debug);
   for (int i = 0; i < 2; ++i) {
@@ -142,7 +142,7 @@ TEST_CASE("a reload puts into force what it may, and names what takes a restart,
           "warning: reload: restart primgr to apply: max_clients\n");
   }
   CHECK(n1.on("log_level = debug\nlisten = *:1\nconninfo = host=x") ==
-        "info: reload: in force now: peer_port = 5999\n"
+        "info: reload: applied: peer_port = 5999\n"
         "warning: reload: restart primgr to apply: conninfo, listen\n");
   // What was taken back needs no restart.
   CHECK(n1.on("log_level = debug") == "info: reload: nothing has changed\n");
@@ -150,7 +150,7 @@ TEST_CASE("a reload puts into force what it may, and names what takes a restart,
 
 TEST_CASE("a configuration that cannot be read changes nothing, and the log says why") {
   Reloaded n1("");
-  CHECK(n1.on("peer_port = 7") == "info: reload: in force now: peer_port = 7\n");
+  CHECK(n1.on("peer_port = 7") == "info: reload: applied: peer_port = 7\n");
   n1.read = parsed("peer_port = 8\nlog_level = debug");
   n1.error = "f:3: unknown key \"frob\"";
   CHECK(n1.run().starts_with("error: reload: f:3: unknown key \"frob\" (primgr keeps"));
@@ -160,7 +160,7 @@ TEST_CASE("a configuration that cannot be read changes nothing, and the log says
   CHECK(n1.run().starts_with("error: reload: f: the file does not exist any more"));
   CHECK(n1.peer_port == 7);
   CHECK(n1.level == Log_Level::info);
-  CHECK(n1.on("peer_port = 8") == "info: reload: in force now: peer_port = 8\n");
+  CHECK(n1.on("peer_port = 8") == "info: reload: applied: peer_port = 8\n");
 }
 
 TEST_CASE("a reload for which there was no memory comes again by itself") {
@@ -168,7 +168,7 @@ TEST_CASE("a reload for which there was no memory comes again by itself") {
   n1.read = parsed("peer_port = 7\nlog_level = debug");
   n1.no_memory = 1;
   CHECK_THROWS_AS(n1.run(), std::bad_alloc);
-  CHECK(n1.run(false) == "info: reload: in force now: peer_port = 7, log_level = debug\n");
+  CHECK(n1.run(false) == "info: reload: applied: peer_port = 7, log_level = debug\n");
   CHECK(n1.level == Log_Level::debug);
   CHECK(n1.run(false).empty());
 }
@@ -319,10 +319,10 @@ TEST_CASE("SIGHUP reads the configuration again; a bad one changes nothing") {
   CHECK_FALSE(n1.logs_requests());
   n1.reload("info: reload: nothing has changed");
   n1.configure("log_level = debug\npeer.n2 = 10.0.0.2\n");
-  n1.reload("info: reload: in force now: log_level = debug, peer.n2 = 10.0.0.2");
+  n1.reload("info: reload: applied: log_level = debug, peer.n2 = 10.0.0.2");
   CHECK(n1.logs_requests());
   n1.configure("log_level = debug\nlisten = 127.0.0.1:6000\nvote_lease = 5s\n");
-  n1.reload("info: reload: in force now: peer.n2 is not set");
+  n1.reload("info: reload: applied: peer.n2 is not set");
   n1.wait_for("warning: reload: restart primgr to apply: listen, vote_lease");
   CHECK(n1.logs_requests());  // where it listened before
 
@@ -341,7 +341,7 @@ TEST_CASE("SIGHUP reads the configuration again; a bad one changes nothing") {
 
   std::filesystem::permissions(n1.conf, std::filesystem::perms(0644));
   for (int i = 0; i < 20; ++i) kill(n1.pid, SIGHUP);
-  n1.wait_for("info: reload: in force now: log_level = info");
+  n1.wait_for("info: reload: applied: log_level = info");
   CHECK(n1.systemctl_reload() == 0);
   n1.wait_for("info: reload: nothing has changed");
   CHECK_FALSE(n1.logs_requests());

@@ -136,7 +136,7 @@ TEST_CASE("a folder that cannot be used is an error of the configuration") {
   const std::string nowhere = folder.path("absent/folder");
   CHECK(error_of([&] {
           State_Directory::check(nowhere);
-        }).starts_with("state_directory: " + nowhere + ": cannot make it: No such file"));
+        }).starts_with("state_directory: " + nowhere + ": cannot create it: No such file"));
   std::ofstream(folder.path("file")) << "x";
   CHECK(error_of([&] {
           State_Directory::check(folder.path("file"));

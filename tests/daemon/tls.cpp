@@ -330,8 +330,8 @@ TEST_CASE("TLS: files that cannot be used are named") {
   REQUIRE(mkfifo(config.tls.key.c_str(), 0600) == 0);
   CHECK(error_with(config) == "tls_key: " + config.tls.key + ": not a regular file");
   CHECK(error_of([] { parse_config("tls_cert = /x\n", "f"); }) ==
-        "f:1: tls_cert and tls_key go together: set tls_key too");
-  CHECK(error_of([] { parse_config("\ntls_ca = /x\n", "f"); }).find("f:2: tls_ca goes with") == 0);
+        "f:1: tls_cert and tls_key must be set together: set tls_key too");
+  CHECK(error_of([] { parse_config("\ntls_ca = /x\n", "f"); }).find("f:2: tls_ca requires") == 0);
 }
 
 TEST_SUITE_END();

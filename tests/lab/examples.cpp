@@ -507,7 +507,7 @@ TEST_CASE("a pooler is refused, and those who share its sessions notice nothing"
       const Ran ran = pooler.once();
       CAPTURE(ran.output);
       CHECK(ran.status == 3);
-      CHECK(ran.output.find("leads to PostgreSQL itself") != ran.output.npos);
+      CHECK(ran.output.find("connect to PostgreSQL directly") != ran.output.npos);
     }
     for (int i = 0; i < 6; ++i) CHECK(pooler.client(of_session) == before);
   }

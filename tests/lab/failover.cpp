@@ -62,24 +62,24 @@ TEST_CASE("what keeps a standby from taking over is known before the failover") 
 
   // n3 answers, and its lag is 0. But it could not vote for n2.
   lab.sql("n3", "SELECT pg_wal_replay_pause()");
-  check_outlook(lab, "n3: it learns");
+  check_outlook(lab, "n3: it would see a promotion");
   lab.sql("n3", "SELECT pg_wal_replay_resume()");
   check_outlook(lab, "n2 and n3 can take over");
   const std::string file = lab.setting("n3", "primgr_conf", "state_file");
   REQUIRE(shell("rm " + file + " && mkdir " + file).status == 0);
-  check_outlook(lab, "n3: it votes for no node now");
+  check_outlook(lab, "n3: it is not voting for any node");
   REQUIRE(shell("rmdir " + file).status == 0);
   check_outlook(lab, "n2 and n3 can take over");
 
   // The vote of a standby that replays late comes late.
   lab.sql("n3", "ALTER SYSTEM SET recovery_min_apply_delay = '1h'");
   lab.sql("n3", "SELECT pg_reload_conf()");
-  check_outlook(lab, "n3: it learns 1 h 0 min late who the new primary is");
+  check_outlook(lab, "n3: it would see a promotion 1 h 0 min late");
   lab.run("takeover n2");
   std::string reason;
   const bool named = eventually(10, [&] {
     reason = text_at(lab.node_document("n2"), "reason");
-    return reason.find("it learns late who the primary is") != reason.npos;
+    return reason.find("it is lagging, and sees a promotion late") != reason.npos;
   });
   CHECK_MESSAGE(named, reason);
 }
@@ -119,7 +119,7 @@ TEST_CASE("HAProxy reports how long it used a node after its last 200") {
   }));
   lab.run("takeover n2");
   REQUIRE(lab.answers("n2", 200));
-  CHECK(lab.logs("n1", "sends no more writes here", 10));
+  CHECK(lab.logs("n1", "stopped sending writes here", 10));
   CHECK(lab.logs("n2", "sends writes here", 10));
   const std::string history = lab.run_primgr("n2", "--history").output;
   CHECK_MESSAGE(history.find("after the last 200") != std::string::npos, history);

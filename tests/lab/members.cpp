@@ -42,7 +42,7 @@ void start_with_damaged_list(const Lab& lab, const std::string& node) {
   const std::string file = lab.setting(node, "primgr_conf", "state_directory") + "/voters";
   REQUIRE(shell("echo damaged > " + file).status == 0);
   lab.run("primgr " + node + " start");
-  REQUIRE(lab.logs(node, "may have forgotten a list of voters"));
+  REQUIRE(lab.logs(node, "may have lost its stored membership"));
 }
 
 // A Primary that is asked all the while, and that rows are written to through HAProxy.
@@ -240,7 +240,7 @@ TEST_CASE("a node that is cut off and unregisters all others in its own list nev
   lab.run("cut n3 n2");
   lab.run("promote n3");
   REQUIRE(lab.answers("n3", 509));
-  REQUIRE(lab.logs("n3", "no majority votes"));
+  REQUIRE(lab.logs("n3", "it has no quorum"));
   const Watcher n1(lab, "n1"), n3(lab, "n3");
   const auto check = [&] {
     // Undecided, it looks five times a second: 6 s.
@@ -289,7 +289,8 @@ TEST_CASE("two of three are gone for good, or so the operator says") {
   lab.run("promote n3");
   REQUIRE(lab.answers("n3", 509));
   // Their hosts live, so they are not said to be lost.
-  CHECK(lab.logs("n3", "n1, n2: is primgr running there, on that port? What to do: "));
+  CHECK(
+      lab.logs("n3", "n1, n2: check that primgr is running there, and on that port. What to do: "));
   CHECK(lab.log("n3").find("--lost") == std::string::npos);
   for (const char* node : {"n1", "n2"}) lab.run(std::string("cut ") + node);
   lab.sql("n3", "DELETE FROM repmgr.nodes WHERE node_name IN ('n1', 'n2')");
@@ -310,7 +311,7 @@ TEST_CASE("two of three are gone for good, or so the operator says") {
   REQUIRE(told.status == 0);
   CHECK(told.output.find("declared lost") != std::string::npos);
   REQUIRE(lab.answers("n3", 200));
-  CHECK(lab.logs("n3", "declared lost by the operator, and not voters any more: n1, n2"));
+  CHECK(lab.logs("n3", "declared lost by the operator, and removed from the membership: n1, n2"));
 
   // But n1 lives.
   for (const char* node : {"n1", "n2"}) lab.run(std::string("heal ") + node);

@@ -55,7 +55,7 @@ void check_failover(const Lab& lab, Browser& page) {
   lab.run("kill n1");
   page.shows("h1", "No primary");
   page.shows(n1 + " h3", "Down");
-  page.shows(n1 + " .problem", "does not run");
+  page.shows(n1 + " .problem", "is not running");
   page.shows(n2 + " .problem", "it has no WAL receiver");
   page.shows(n2, "(no primary)");  // its replay lag is that of what it received
   page.shows("#summary", "To look at: n1, n2, n3 (3 of 3).");
@@ -128,7 +128,7 @@ void check_history(const Lab& lab, Browser& page) {
   page.shows(n2 + " details:last-of-type", "Changes of state: ");
   const auto rows = page.texts(n2 + " details:last-of-type tbody tr");
   REQUIRE(rows.size() >= 2);
-  CHECK(rows[0].starts_with("Primary a majority votes for it"));
+  CHECK(rows[0].starts_with("Primary it has a quorum"));
   CHECK(rows[0].find("took over in ") != std::string::npos);
 
   // The same in a terminal.
@@ -267,7 +267,7 @@ TEST_CASE("the page with two primaries, and with hostile answers of peers") {
   const Served served(world, {}, [&](const Node& peer, const std::string&, Time, const auto& done) {
     Json told = {{"state", peer.id == 1 || peer.id == 3 ? "Primary" : "Standby"}};
     told["problems"] = Json::array();
-    if (peer.id == 1) told["problems"] = {"n3 claims to be Primary too"};
+    if (peer.id == 1) told["problems"] = {"n3 also reports the state Primary"};
     if (peer.id == 1) told["history"] = busy_day();
     if (peer.id == 4) told["problems"] = {"replay is paused", "repmgr.nodes is blocked (locked)"};
     if (are_hostile && peer.id >= 3) told = hostile[static_cast<std::size_t>(peer.id) - 3];
@@ -280,7 +280,7 @@ TEST_CASE("the page with two primaries, and with hostile answers of peers") {
   page.shows("h1", "Two primaries: n1, n3");
   CHECK(page.title() == "Two primaries: n1, n3 - primgr");
   page.shows("#summary", "Writes may go to each of them.");
-  page.shows("[data-node=n1] .problem", "n3 claims to be Primary too");
+  page.shows("[data-node=n1] .problem", "n3 also reports the state Primary");
   page.shows("[data-node=n4] .problem", "repmgr.nodes is blocked (locked)");
   page.shows("[data-node=n4] .problem", "replay is paused");
   CHECK(page.texts("h2") == std::vector<std::string>{"Site default", "Site east"});

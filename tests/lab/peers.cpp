@@ -309,7 +309,7 @@ TEST_CASE("--status and /cluster, also while the local database is down") {
   CHECK(two.ends_with("\n0"));
 
   lab.run("stop n2");
-  n2.shows("n2: PostgreSQL does not run");
+  n2.shows("n2: PostgreSQL is not running");
   CHECK(n2.cluster()["realPrimary"] == "n1");
   CHECK(n2.real_primary() == "n1\n0");  // its daemon knows
   lab.run("stop n1");

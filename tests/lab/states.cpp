@@ -48,7 +48,7 @@ void check_reload(const Lab& lab) {
          "restart primgr to apply: consensus");
   CHECK(votes(3));  // n2 is asked where it answered last, until it answers there
   CHECK(lab.ask("n1").status == 200);
-  reload(before, "in force now: peer.n2 is not set");
+  reload(before, "applied: peer.n2 is not set");
   CHECK(votes(3));
 }
 
@@ -145,7 +145,7 @@ TEST_CASE("the primary is killed: 503 at once, failover, and it comes back as 50
     CHECK(lab.answers("n1", 509));
     for (int i = 0; i < 10; ++i) CHECK(lab.server("write") == leader);
     CHECK_FALSE(n1.ever(200));
-    CHECK(lab.logs("n1", "no majority votes for it"));
+    CHECK(lab.logs("n1", "it has no quorum"));
   }
   lab.run("rejoin n1");
   CHECK(lab.answers("n1", 202));

@@ -211,7 +211,7 @@ TEST_CASE("a node votes for itself by the rule by which it votes for others") {
   CHECK_FALSE(core.members[1].vote);
   CHECK(step(core, Turn{Phase::own_vote, "own"}, {start}).busy);
   step(core, Turn{Phase::own_vote, "", true}, {start});
-  CHECK(core.members[1].vote->why == "its promise cannot be stored in state_file");
+  CHECK(core.members[1].vote->why == "its lease cannot be stored in state_file");
   step(core, Stored{*effects.store}, {start});
   CHECK(core.members[1].vote->names == "n1");
   CHECK(core.members[1].held.token == "own");

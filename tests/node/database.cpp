@@ -353,7 +353,7 @@ TEST_CASE("a blocked repmgr.nodes keeps the last list in use; an error does not"
   faked.answers["SELECT node_id"] = pg_error("55P03", "later") + pg_ready();
   const Facts facts = faked.look();
   CHECK_FALSE(facts.nodes_known);
-  CHECK(facts.problem == "it is blocked, and was not read before: later");
+  CHECK(facts.problem == "it is blocked, and no earlier copy exists: later");
 }
 
 TEST_CASE("a statement without any result has failed: its last result does not stand") {

@@ -70,14 +70,14 @@ TEST_CASE("why a voter would not vote for a standby") {
   CHECK(votes_with(503, R"({"state":"Down","unbound":null})") ==
         "1/2/3 n3: its PostgreSQL is down");
   CHECK(votes_with(202, standby(R"(,"list":"of others")")) ==
-        "1/2/3 n3: it holds another list of voters");
+        "1/2/3 n3: it has a different membership");
   CHECK(votes_with(202, standby(list + R"(,"late":10000)")) == "2/2/3");
   CHECK(votes_with(202, standby(list + R"(,"late":600000)")).find("10 min") != std::string::npos);
   CHECK(votes_with(202, R"({"state":"Standby","unbound":9000)" + list + "}") ==
-        "1/2/3 n3: it votes for no node now: see its log");
-  CHECK(votes_with(202, standby(list), "standby", false).starts_with("1/2/3 n2: it votes for no"));
+        "1/2/3 n3: it is not voting for any node: see its log");
+  CHECK(votes_with(202, standby(list), "standby", false).starts_with("1/2/3 n2: it is not voting"));
   // An old primary that still runs names itself. A witness votes, though it is always Unknown.
-  CHECK(votes_with(509, unknown).find("no standby") != std::string::npos);
+  CHECK(votes_with(509, unknown).find("not a standby") != std::string::npos);
   CHECK(votes_with(509, unknown, "witness") == "2/2/3");
 }
 
@@ -114,7 +114,7 @@ TEST_CASE("a standby reports the votes that it would have, and which nodes do no
   world.states["n3"] = {202, R"({"state":"Standby","unbound":9000,"list":""})", {}};
   second(), second();
   report = world.node.get_report();
-  CHECK(described(*report.failover).find("n3: it votes for no node") != std::string::npos);
+  CHECK(described(*report.failover).find("n3: it is not voting for any node") != std::string::npos);
 }
 
 TEST_CASE("a standby in another site than the Primary needs no promises to be able to take over") {
@@ -308,7 +308,7 @@ struct Guarded : Site {
 TEST_CASE("the forecast has a time after a crash, and one if the host is lost") {
   Guarded site;
   CHECK(site.problems() == "");
-  CHECK(site.outlook().summary.find("Nobody writes for about 53 s after a crash, and for 69 s if "
+  CHECK(site.outlook().summary.find("Writes stop for about 53 s after a crash, and for 69 s if "
                                     "the host is lost.") != std::string::npos);
   site.set("monitorInterval", 10);
   CHECK(site.promotion().after_crash == 57);

@@ -125,8 +125,8 @@ TEST_CASE("a handover takes from the last 200 of the old Primary to the first of
   check_parts(*handover, true, 400ms, 610ms, 50ms);
   CHECK(handover->total() == 1060ms);
   CHECK(site.at("n2").log.back().ends_with(
-      "; took over from n1 1.1 s after its last 200 (0.4 s for the database, 0.6 s until it handed "
-      "its votes back, 0.1 s for votes)"));
+      "; took over from n1 1.1 s after its last 200 (0.4 s for the database, 0.6 s until it "
+      "released its lease, 0.1 s for votes)"));
   site.pass(2s);
   CHECK(node_document(site.at("n2"))["handover"].dump() ==
         R"({"from":"n1","seconds":1.06,"databaseSeconds":0.4,"promiseSeconds":0.61,)"

@@ -90,7 +90,7 @@ TEST_CASE("lag: what is not known is unbounded, never zero") {
   facts.replication.since_commit.reset();
   CHECK_FALSE(measure(facts, {}).delay);
   CHECK(problem(measure(facts, {}), 1 << 20, std::nullopt).empty());
-  CHECK(problem(measure(facts, {}), std::nullopt, 1h) == "its delay is not known");
+  CHECK(problem(measure(facts, {}), std::nullopt, 1h) == "its replay lag is not known");
 }
 
 TEST_CASE("without a WAL receiver what was received counts, and how stale the data may be") {

@@ -382,7 +382,7 @@ TEST_CASE("the longest lists are served") {
   CHECK_FALSE(read_lists(lists_answer({told, {}}).body));
   std::string why;
   CHECK_FALSE(parse_held(print_held({{told.held}, {}, {}, {}, {}, ""}), false, why));
-  CHECK(why == "is damaged, or of a later version");
+  CHECK(why == "is damaged, or was written by a later version");
 }
 
 TEST_CASE("damaged lists are refused") {
@@ -432,7 +432,7 @@ TEST_CASE("the file of version 1.0 is read as round 1") {
   CHECK(both.pending.number.round == Round{2, 0});
   std::string why;
   CHECK_FALSE(parse_held(R"({"version":"primgr 3"})", false, why));
-  CHECK(why == "is damaged, or of a later version");
+  CHECK(why == "is damaged, or was written by a later version");
 }
 
 TEST_CASE("a node whose lists version 2.0 did not trust does not trust its memory either") {

@@ -212,7 +212,7 @@ TEST_CASE("a vote for somebody else counts at once") {
   world.names("n2", "n3");
   world.pass(1s);
   CHECK(world.node.get_state() == State::unknown);
-  CHECK(world.log.back().find("n2 names n3") != std::string::npos);
+  CHECK(world.log.back().find("n2 votes for n3") != std::string::npos);
 }
 
 TEST_CASE("a vote stays valid until it expires, also when the voter's database goes down") {
@@ -224,7 +224,8 @@ TEST_CASE("a vote stays valid until it expires, also when the voter's database g
   CHECK(world.node.get_state() == State::primary);
   world.pass(1970ms);
   CHECK(world.node.get_state() == State::unknown);
-  CHECK(votes_of(world.node).find("n2: names no primary, its state is Down") != std::string::npos);
+  CHECK(votes_of(world.node).find("n2: not voting, because its PostgreSQL is down") !=
+        std::string::npos);
 }
 
 TEST_CASE("one question of a kind to a peer is under way at most") {
@@ -339,9 +340,8 @@ TEST_CASE("a list of nodes that is always slow is logged once") {
   for (int i = 0; i < 20; ++i) look((i % 10) * 1s);
   CHECK(world.logged("repmgr.nodes") == 0);
   for (int i = 0; i < 60; ++i) look(5s + (i % 12) * 1s);
-  CHECK(world.logged(
-            "repmgr.nodes cannot be used (no answer yet): the list of 14.0 s ago is still used") ==
-        1);
+  CHECK(world.logged("repmgr.nodes cannot be used (no answer yet): primgr still uses the rows that "
+                     "it read 14.0 s ago") == 1);
   CHECK(world.logged("repmgr.nodes") == 1);
   look(1s);
   CHECK(world.logged("repmgr.nodes can be read again") == 1);
@@ -377,8 +377,8 @@ TEST_CASE("a blocked list of nodes stays in use, and is logged once with its age
   CHECK(world.logged("repmgr.nodes cannot be used") == 0);  // a busy server is not worth a line
   for (int i = 0; i < 60; ++i) blocked(4s + i * 1s);
   CHECK(world.node.get_state() == State::primary);
-  CHECK(world.logged("repmgr.nodes cannot be used (locked): the list of 4.0 s ago is still used") ==
-        1);
+  CHECK(world.logged("repmgr.nodes cannot be used (locked): primgr still uses the rows that it "
+                     "read 4.0 s ago") == 1);
   CHECK(world.logged("repmgr.nodes cannot be used") == 1);
   CHECK(world.node.get_report().nodes_problem == "locked");
   CHECK(world.node.get_report().nodes_age == 63s);

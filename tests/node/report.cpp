@@ -11,24 +11,24 @@ TEST_CASE("each problem of a node is listed, and a healthy node has none") {
   const auto problems = [&] { return find_problems(world.node.get_report()); };
   CHECK(problems() == Problems{"the database was not asked yet"});
   world.look(make_facts(make_site(3)));
-  CHECK(problems().at(0).starts_with("no majority votes for it (1 of 3 votes, 2 needed: "));
+  CHECK(problems().at(0).starts_with("it has no quorum (1 of 3 votes, 2 needed: "));
   world.names("n2", "n1");
   world.pass(1s);
-  CHECK(problems() == Problems{"a vote is missing: n3: connection refused. n3: is primgr running "
-                               "there, on that port?"});
+  CHECK(problems() == Problems{"a vote is missing: n3: connection refused. n3: check that primgr "
+                               "is running there, and on that port"});
   world.names("n3", "n2");
   world.pass(1s);
-  CHECK(problems() == Problems{"a vote is missing: n3: names n2"});
+  CHECK(problems() == Problems{"a vote is missing: n3: votes for n2"});
   world.names("n3", "n1");
   world.pass(1s);
   CHECK(problems().empty());
   world.states["n3"] = {200, R"({"state":"Primary"})", "", {}};
   world.pass(1s);
-  CHECK(problems() == Problems{"n3 claims to be Primary too"});
+  CHECK(problems() == Problems{"n3 also reports the state Primary"});
 
   // A standby, whose database has not heard of the failover.
   world.look(standby_facts(0x1000, 0x1000, 0x1000));
-  CHECK(problems() == Problems{"its database names n1 as primary, but n3 is Primary"});
+  CHECK(problems() == Problems{"its database names n1 as primary, but n3 has the quorum"});
   world.states.clear();
   world.pass(1s);
   CHECK(problems().empty());
@@ -62,13 +62,14 @@ TEST_CASE("of voters that answer without a vote there is something to check") {
     return text.find(what) != text.npos;
   };
   const std::pair<Reason, std::string> living[] = {
-      {{Cause::refused, " at 10.0.0.2:5999"}, "is primgr running there, on that port?"},
-      {{"the name db2 does not resolve", Cause::unresolved}, "is the name right in peer.NAME"},
+      {{Cause::refused, " at 10.0.0.2:5999"},
+       "check that primgr is running there, and on that port"},
+      {{"the name db2 does not resolve", Cause::unresolved}, "check the host name in repmgr.nodes"},
       {{Cause::no_route, ": Network is unreachable"}, "the routes of this host"},
       {Cause::no_tls, "tls_cert"},
       {{Cause::certificate, "not signed by tls_ca (expired)"}, "tls_ca"},
-      {Cause::no_database, "is PostgreSQL running there?"},
-      {Cause::no_http, "does primgr listen on that port?"}};
+      {Cause::no_database, "check that PostgreSQL is running there"},
+      {Cause::no_http, "check that primgr listens on that port"}};
   for (const auto& [why, check] : living) {
     const std::string which(why);
     CAPTURE(which);
@@ -77,7 +78,7 @@ TEST_CASE("of voters that answer without a vote there is something to check") {
     CHECK(advises(one, check));
     CHECK(advises(both, ". n2, n3: "));
   }
-  CHECK(advises(problem(Cause::refused, Cause::no_tls), "on that port? n3: "));
+  CHECK(advises(problem(Cause::refused, Cause::no_tls), "on that port. n3: "));
   CHECK_FALSE(advises(problem("out of memory", Cause::timed_out), ". n2"));
 }
 
@@ -130,8 +131,8 @@ TEST_CASE("an old list of nodes is a problem") {
   report.nodes_problem = "locked";
   report.nodes_age = 75s;
   CHECK(find_problems(report) ==
-        std::vector<std::string>{"repmgr.nodes cannot be used (locked): the list of 1 min 15 s ago "
-                                 "is still used"});
+        std::vector<std::string>{"repmgr.nodes cannot be used (locked): primgr still uses the rows "
+                                 "that it read 1 min 15 s ago"});
 }
 
 TEST_SUITE_END();

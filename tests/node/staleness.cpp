@@ -256,7 +256,7 @@ TEST_CASE(
   world.primary_reports(1200);
   world.pass(1s);
   CHECK_FALSE(n3.serves());
-  CHECK(n3.problem().find("it has not received all WAL of n1") != std::string::npos);
+  CHECK(n3.problem().find("it has not yet received all WAL from n1") != std::string::npos);
   n3.look(1200);
   CHECK(n3.serves());
 }
@@ -455,7 +455,7 @@ TEST_CASE("a primary of an earlier version reports no position: a stream from it
     late.look(1000);
   }
   CHECK_FALSE(late.serves());
-  CHECK(late.problem().find("n1 does not report the position") != std::string::npos);
+  CHECK(late.problem().find("n1 does not report its WAL position") != std::string::npos);
 }
 
 TEST_CASE("answers to /state that are none") {

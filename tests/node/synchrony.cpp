@@ -89,7 +89,8 @@ TEST_CASE("what a primary's answer tells: all of it, or nothing") {
   }
   const std::string good = R"({"sync":"sync","ageSeconds":1})";
   CHECK(read(503, good).sync.empty());
-  CHECK(read(503, R"({"reason":"it is not Primary"})").why == "it is not Primary");
+  CHECK(read(503, R"({"reason":"it is not a primary with a quorum"})").why ==
+        "it is not a primary with a quorum");
   CHECK(read(503, R"({"reason":")" + std::string(900, 'x') + "\"}").why.size() == 200);
   CHECK(read(404, "").why == "HTTP status 404 (an older version?)");
   CHECK(read_standby_reply({0, "", Cause::timed_out, {}}).why == "timed out");
@@ -140,7 +141,7 @@ TEST_CASE("/sync, /quorum, /async: for which standbys the primary waits, as it s
   CHECK(served.ask("OPTIONS", "/asynchronous").status == 503);
   CHECK(served.ask("OPTIONS", "/standby").status == 200);
   CHECK(served.ask("GET", "/standby?lag=x").status == 400);
-  CHECK(reason("/async") == "to the primary this standby is sync");
+  CHECK(reason("/async") == "the primary reports this standby as sync");
   CHECK(served.ask("GET", "/sync?lag=x").status == 400);
   // It is a standby to be read from, or none of the kinds.
   world.now += 1s;
@@ -206,7 +207,7 @@ TEST_CASE("/standby: a Primary tells its standbys which of them are synchronous"
   const auto ask = [&](const std::string& query) { return served.ask("GET", "/standby" + query); };
   CHECK(ask("?name=").status == 400);
   CHECK(ask("").body == served.ask("GET", "/replica").body);
-  CHECK(ask("?name=n2").body == R"({"reason":"it is not Primary"})");
+  CHECK(ask("?name=n2").body == R"({"reason":"it is not a primary with a quorum"})");
   Facts facts = make_facts(make_site(3));
   facts.replication.known = true;
   facts.replication.standbys = {{"n2", "10.0.0.2", "streaming", "quorum", Lsn{1}, 20ms}};

@@ -258,8 +258,8 @@ TEST_CASE("a primary that has lost WAL which a standby has gets no vote, also wh
   nodes.turn();
   CHECK(nodes.state("n1") == State::unknown);
   CHECK(votes_of(nodes["n1"].node)
-            .find("w: gives it no vote, since its server has lost WAL that a standby has") !=
-        std::string::npos);
+            .find("w: refuses its vote, because the candidate has lost WAL that a standby has "
+                  "received") != std::string::npos);
   nodes.turn(6);
   for (const char* voter : {"n2", "w"}) {
     CAPTURE(voter);
@@ -499,7 +499,7 @@ TEST_CASE("what is no system identifier or timeline is none, and no crash") {
     CHECK(report.system == (odd == "7" ? 7 : 0));
     Reason why;
     CHECK(http_node_reports_primary({503, dump(body), "", {}}, why).names.empty());
-    CHECK(why == "names no primary, its state is Unknown");
+    CHECK(why == "not voting, and its state is Unknown");
   }
   nodes.turn(4);
   CHECK(nodes.state("n1") == State::primary);

@@ -461,7 +461,7 @@ TEST_CASE("a voter that is renamed is called by its new name, also where that is
   CHECK(nodes.members("n1") == Members{1, 2, 3});
   nodes["n1"].node.tell({Lost_Declaration{{"db-three"}, "then"}});
   nodes.turn(10);
-  CHECK(nodes["n1"].logged("not voters any more: db-three") == 1);
+  CHECK(nodes["n1"].logged("removed from the membership: db-three") == 1);
 }
 
 TEST_CASE(
@@ -727,7 +727,7 @@ TEST_CASE("an operator who declares voters lost makes it Primary, and is told if
   n1.node.tell({Lost_Declaration{{"n3", "n2", "n1", "other"}, "2026-11-28T06:00:00Z"}});
   n1.pass(1s);
   n1.pass(1s);
-  CHECK(n1.logged("declared lost by the operator, and not voters any more: n3, n2") == 1);
+  CHECK(n1.logged("declared lost by the operator, and removed from the membership: n3, n2") == 1);
   n1.look(Alone::with_primary({1, 2, 3}));
   CHECK(n1.node.get_state() == State::primary);
   CHECK(n1.stored.lost.size() == 2);
@@ -740,13 +740,13 @@ TEST_CASE("an operator who declares voters lost makes it Primary, and is told if
   n1.pass(1s);
   n1.look(Alone::with_primary({1}));
   CHECK(n1.node.get_report().other_primaries == std::vector<std::string>{"n2"});
-  CHECK(n1.logged("n2 is Primary too: two nodes of one site take writes") == 1);
+  CHECK(n1.logged("n2 is Primary too: two nodes of one site accept writes") == 1);
   const std::string alive =
       "n2 was declared lost at 2026-11-28T06:00:00Z, but it answers, and its state is Primary";
   CHECK(n1.logged(alive) == 1);
   const auto problems = find_problems(n1.node.get_report());
   REQUIRE(problems.size() == 2);
-  CHECK(problems[0] == "n2 claims to be Primary too");
+  CHECK(problems[0] == "n2 also reports the state Primary");
   CHECK(problems[1].starts_with(alive));
   n1.node.tell({Lost_Declaration{{}, "now"}});
   n1.pass(1s);
@@ -822,7 +822,7 @@ TEST_CASE("a lost voter that votes again is lost no more") {
   n1.pass(1s);
   n1.look(Alone::with_primary({1, 2, 3}));
   n1.look(Alone::with_primary({1, 2, 3}));
-  CHECK(n1.logged("n2 votes again, so it does not count as lost any more") == 1);
+  CHECK(n1.logged("n2 is voting again, so it is no longer treated as lost") == 1);
   REQUIRE(n1.stored.lost.size() == 1);
   CHECK(n1.stored.lost[0].node.name == "n3");
 }
@@ -848,7 +848,7 @@ TEST_CASE("a lost voter that is still registered is none until it votes again") 
   nodes.cut.clear();
   nodes.turn(10);
   CHECK(nodes.members("n4") == Members{1, 2, 3, 4});
-  CHECK(nodes["n1"].logged("n4 votes again, so it does not count as lost any more") == 1);
+  CHECK(nodes["n1"].logged("n4 is voting again, so it is no longer treated as lost") == 1);
 }
 
 TEST_CASE("an address that leads to the Primary makes no second one") {
@@ -877,8 +877,9 @@ TEST_CASE("another Primary is one that was asked after this node became Primary"
   CHECK(n1.logged("n3 is Primary too") == 1);
   n1.states["n3"] = {202, R"({"state":"Standby"})", ""};
   for (int i = 0; i < 3; ++i) n1.pass(1s);
-  CHECK(n1.logged("n3 is not known to be Primary any more: until now two nodes of one site took "
-                  "writes") == 1);
+  CHECK(
+      n1.logged("n3 no longer reports the state Primary: until now, two nodes of one site accepted "
+                "writes") == 1);
   CHECK(n1.logged("n3 is Primary too") == 1);
 }
 
@@ -896,7 +897,8 @@ TEST_CASE("another Primary is logged, and when this node is Primary no more") {
   Facts down;
   down.problem = "stopped";
   n1.look(down);
-  CHECK(n1.logged("this node is not Primary any more, and n4 was when it was asked last") == 1);
+  CHECK(n1.logged("this node has left the state Primary, and n4 was still in that state at the "
+                  "last request") == 1);
 }
 
 TEST_CASE("what --lost leaves for the daemon is read back") {

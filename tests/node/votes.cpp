@@ -75,7 +75,7 @@ TEST_CASE("a node that voted for another does not vote for itself before that ha
   world.names("n3", "n2");
   world.look(make_facts(nodes));
   CHECK(world.node.get_state() == State::unknown);
-  CHECK(world.log.back().find("n2 (this node) names n1") != std::string::npos);
+  CHECK(world.log.back().find("n2 (this node) votes for n1") != std::string::npos);
   world.pass(4s);
   CHECK(world.node.get_state() == State::primary);
 }
@@ -147,7 +147,7 @@ TEST_CASE("a promise that cannot be written leaves the vote before it valid") {
   // That vote counts until it expires, and no longer.
   while (world.now <= saved_until) world.pass(100ms);
   CHECK(world.node.get_state() == State::unknown);
-  CHECK(votes_of(world.node).find("n1 (this node): its promise cannot be stored in state_file") !=
+  CHECK(votes_of(world.node).find("n1 (this node): its lease cannot be stored in state_file") !=
         std::string::npos);
 }
 
@@ -313,7 +313,7 @@ TEST_CASE("a reply to a question from before the hand-back is no vote") {
     question.done(world.reply(question.peer, question.target, question.sent_at));
   }
   INFO(votes_of(world.node));
-  CHECK(votes_of(world.node).find("n2 names n1") == std::string::npos);
+  CHECK(votes_of(world.node).find("n2 votes for n1") == std::string::npos);
 }
 
 TEST_CASE(
