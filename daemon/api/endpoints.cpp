@@ -376,6 +376,12 @@ void Endpoints::use_addresses(Peer_Addresses addresses) {
   addresses_ = std::move(addresses);
 }
 
+void Endpoints::read_conf_ahead(const Report& report) {
+  const std::string path = conf_path(report, process_);
+  if (std::exchange(conf_read_ahead_, path) == path) return;
+  look_up_conf(process_.repmgr_confs, path, boottime());
+}
+
 // `site`: only the nodes of that site.
 Answer Endpoints::haproxy(const Request& request) {
   std::vector<Node> nodes = node_.get_all_nodes();

@@ -69,6 +69,10 @@ class Endpoints {
   Answer answer(const Request& request);
   // From the next answer on, /haproxy.cfg has these addresses.
   void use_addresses(Peer_Addresses addresses);
+  // Starts to read repmgr.conf, as soon as its path is known. Otherwise the first answers of /node
+  // and /metrics would lack its settings on a busy host. Blocks as look_up_conf() does, once for
+  // each path. Call it from one thread only.
+  void read_conf_ahead(const Report& report);
 
  private:
   struct Endpoint;
@@ -102,6 +106,7 @@ class Endpoints {
   const Stderr_Log& log_;
   Load_Balancers balancers_;
   const Process process_;
+  std::string conf_read_ahead_;  // its path
   Cluster cluster_;
   Wait_Limiter waiting_for_nodes_, waiting_for_votes_;
   const Resolve resolve_ = make_resolver();

@@ -191,6 +191,7 @@ bool listen(Http_Server& server, const Address& address) {
 struct Main_Loop {
   Tls& tls;
   Repmgr_Node& node;
+  Service& service;
   Persistent_State& saved;
   const Stderr_Log& log;
   const int port;
@@ -235,6 +236,7 @@ struct Main_Loop {
     const std::string present = std::string("STATUS=") + to_string(report.decision.state) + ": " +
                                 one_line(report.decision.reason);
     if (std::exchange(status, present) != present) notify_systemd(present);
+    service.read_conf_ahead(report);
     node.set_drain(saved.drain());
     if (auto note = saved.take_lost_note()) node.tell({std::move(*note)});
     if (saved.take_forget_timeline_note()) node.tell({{}, true});
@@ -357,7 +359,7 @@ int run_daemon(const Config& config, const std::function<Config()>& read_again, 
     return read;
   };
   Reload reload{config, load, apply, std::cref(log)};
-  Main_Loop loop{tls, connected.node, saved, log, config.listen.port};
+  Main_Loop loop{tls, connected.node, server, saved, log, config.listen.port};
   int signal = 0;
   while (signal != SIGTERM && signal != SIGINT) {
     try {

@@ -43,6 +43,7 @@ class Service {
     server_->stop();
   }
   void use_addresses(Peer_Addresses addresses) { endpoints_.use_addresses(std::move(addresses)); }
+  void read_conf_ahead(const Report& report) { endpoints_.read_conf_ahead(report); }
 
   // hold() makes all requests wait until release() or stop(). The exceptions are requests of nodes
   // for lists of voters and for the state. May be called by any thread.
