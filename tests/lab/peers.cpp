@@ -308,6 +308,9 @@ TEST_CASE("--status and /cluster, also while the local database is down") {
   CHECK(two.find("n3: unreachable: connection refused") != std::string::npos);
   CHECK(two.ends_with("\n0"));
 
+  // n1 needs the vote of n3 again, because n2 does not vote while its server is down.
+  lab.run("primgr n3 start");
+  REQUIRE(eventually(30, [&] { return lab.metric("n1", "primgr_votes") == 3; }));
   lab.run("stop n2");
   n2.shows("n2: PostgreSQL is not running");
   CHECK(n2.cluster()["realPrimary"] == "n1");
