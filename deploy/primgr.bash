@@ -18,8 +18,9 @@ _primgr() {
     -1 | --once) words='state primary real-primary --json --config --log-level' ;;
     -n | --look) words='--config --listen' ;;
     -x | --lost | -X | --found | -T | --forget-timeline | -d | --drain | -D | --undrain) words='--config' ;;
-    -S | --setup) words='--json --keep --outage --dry-run --remove --config' ;;
-    *) words='--setup --keep --nagios --outage --dry-run --remove --config --listen --log-level --log-format --once --status --watch --history --check-cluster --url --json --look --lost --found --forget-timeline --drain --undrain --check-config --example-config --repair --yes --unattended --version --help' ;;
+    -S | --setup) words='--json --keep --auto-rejoin --outage --dry-run --remove --config' ;;
+    -r | --repair) words='--yes --dry-run --json --unattended --config' ;;
+    *) words='--setup --keep --auto-rejoin --nagios --outage --dry-run --remove --config --listen --log-level --log-format --once --status --watch --history --check-cluster --url --json --look --lost --found --forget-timeline --drain --undrain --check-config --example-config --repair --yes --unattended --version --help' ;;
   esac
   mapfile -t COMPREPLY < <(compgen -W "$words" -- "$word")
 }

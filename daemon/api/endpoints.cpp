@@ -351,9 +351,10 @@ Answer Endpoints::cluster(const Request& request) {
 Answer Endpoints::metrics(const Request&) {
   Metrics metrics;
   write_node_metrics(metrics, node_.get_report(), process_, node_.get_history());
-  metrics.gauge("tls_certificate_expiry_timestamp_seconds", "When tls_cert ends, since the epoch.",
-                tls_.expiry());
-  metrics.family("http_requests_total", "counter", "Requests answered, by path and status.");
+  metrics.gauge("tls_certificate_expiry_timestamp_seconds",
+                "Expiry time of tls_cert, in seconds since the Unix epoch.", tls_.expiry());
+  metrics.family("http_requests_total", "counter",
+                 "HTTP requests answered, by path and status code.");
   // Each answer to a health check takes this mutex, so the text is not made under it.
   const auto counts = [&] {
     const Mutex_Lock lock(counts_mutex_);
@@ -364,9 +365,9 @@ Answer Endpoints::metrics(const Request&) {
     const std::string path(endpoint == std::end(table) ? "other" : endpoint->path);
     metrics.sample(count, {{"path", path}, {"code", std::to_string(status)}});
   }
-  metrics.family("on_change_runs_total", "counter", "Runs of the program on_change.")
+  metrics.family("on_change_runs_total", "counter", "Runs of the on_change hook.")
       .sample(Change_Hook::runs.load());
-  metrics.family("on_change_failures_total", "counter", "Runs of that program that failed.")
+  metrics.family("on_change_failures_total", "counter", "Failed runs of the on_change hook.")
       .sample(Change_Hook::failures.load());
   return {200, std::move(metrics.text), "text/plain; version=0.0.4; charset=utf-8"};
 }

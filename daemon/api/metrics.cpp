@@ -24,28 +24,27 @@ std::string escaped(const std::string& text) {
 }
 
 void write_state(Metrics& m, const Report& report, const Process& process, const History& history) {
-  m.family("build_info", "gauge", "The program and the node that it answers for.")
+  m.family("build_info", "gauge", "Always 1. The labels identify the versions and the node.")
       .sample(1, {{"version", PRIMGR_VERSION},
                   {"node", report.self ? report.self->name : report.name},
                   {"site", report.self ? report.self->site : ""},
                   {"role", report.self ? report.self->type : ""},
                   {"openssl", OpenSSL_version(OPENSSL_VERSION_STRING)},
                   {"libpq", libpq_version()}});
-  m.gauge("start_time_seconds", "When this process started, since the epoch.",
+  m.gauge("start_time_seconds", "Start time of the daemon, in seconds since the Unix epoch.",
           std::chrono::system_clock::to_time_t(std::chrono::system_clock::now() -
                                                (boottime() - process.started)));
-  m.family("state", "gauge", "1 for the state that this node is in.");
+  m.family("state", "gauge", "1 for the current state of this node, and 0 for the other states.");
   for (const State state : all_states) {
     m.sample(report.decision.state == state, {{"state", to_string(state)}});
   }
-  m.gauge("state_seconds", "How long it has been in that state.", report.time_in_state);
-  m.gauge("drained", "1 if an operator has taken it out of the service of reads.",
-          report.drain.has_value());
-  m.gauge("authentication_enforced", "1 if it refuses peers that do not have the cluster key.",
+  m.gauge("state_seconds", "Time since this node entered its current state.", report.time_in_state);
+  m.gauge("drained", "1 if this node was drained with primgr --drain.", report.drain.has_value());
+  m.gauge("authentication_enforced", "1 if this node rejects peers that lack the cluster key.",
           report.authentication && report.authentication->enforced);
-  m.gauge("cache_age_seconds", "How old the look at the database is that answers rest on.",
+  m.gauge("cache_age_seconds", "Age of the database probe on which responses are based.",
           report.cache_age);
-  m.gauge("nodes_age_seconds", "How old the list of nodes in use is.", report.nodes_age);
+  m.gauge("nodes_age_seconds", "Age of the copy of repmgr.nodes that is in use.", report.nodes_age);
   // While this node is Primary, the times are by its own clock. Else they are from the history,
   // whose times are wall times.
   std::optional<Time> began, ended;
@@ -58,24 +57,27 @@ void write_state(Metrics& m, const Report& report, const Process& process, const
     began = report.time_in_state;
     ended = Time::zero();
   }
-  m.gauge("last_primary_began_seconds", "How long ago it became Primary the last time.", began);
+  m.gauge("last_primary_began_seconds", "Time since this node last entered the state Primary.",
+          began);
   m.gauge("last_primary_ended_seconds",
-          "How long ago it was Primary the last time; 0 while it is Primary.", ended);
+          "Time since this node last left the state Primary; 0 while it is in that state.", ended);
 }
 
 void write_votes(Metrics& m, const Report& report, const Process& process) {
   if (!report.voters.empty()) {
-    m.gauge("votes", "Votes that count for this node now.", report.votes.counted);
-    m.gauge("votes_needed", "Votes that are a majority.", report.votes.needed);
-    m.gauge("voters", "Nodes that have a vote, this one too.", report.votes.of);
-    m.gauge("vote_lease_seconds", "Until too few votes are left; 0 without a majority.",
+    m.gauge("votes", "Votes that this node holds now.", report.votes.counted);
+    m.gauge("votes_needed", "Votes needed for a quorum.", report.votes.needed);
+    m.gauge("voters", "Number of voters, including this node.", report.votes.of);
+    m.gauge("vote_lease_seconds",
+            "Time until the quorum is lost if no lease is renewed; 0 without a quorum.",
             report.lease);
   }
   if (const auto& handover = report.handover) {
-    m.gauge("last_handover_seconds",
-            "From the last 200 of the Primary before to the first 200 of this node.",
-            handover->total());
-    m.family("last_handover_wait_seconds", "gauge", "What it waited for in that time.")
+    m.gauge(
+        "last_handover_seconds",
+        "Duration of the last takeover, from the previous primary's last 200 to this node's first.",
+        handover->total());
+    m.family("last_handover_wait_seconds", "gauge", "Duration of each phase of the last takeover.")
         .sample(handover->database, {{"for", "database"}})
         .sample(handover->promise, {{"for", "promise"}})
         .sample(handover->votes, {{"for", "votes"}});
@@ -83,30 +85,33 @@ void write_votes(Metrics& m, const Report& report, const Process& process) {
   const Conf_Notes conf =
       look_up_conf(process.repmgr_confs, conf_path(report, process), boottime());
   if (report.notes.repmgrd_runs && conf.automatic == true) {
-    m.gauge("repmgrd_ready", "1 if repmgrd runs on this host and is not paused.",
+    m.gauge("repmgrd_ready", "1 if repmgrd is running on this host and is not paused.",
             *report.notes.repmgrd_runs && report.notes.repmgrd_paused != true);
   }
   if (!report.failover) return;
   m.gauge("failover_votes",
-          "Votes that this standby would have if the Primary were gone and repmgr promoted it.",
+          "Votes that this standby would get if the primary failed and repmgr promoted it.",
           report.failover->counted);
-  m.gauge("failover_votes_needed", "Votes that it would need then.", report.failover->needed);
-  m.gauge("failover_voters", "Nodes that have a vote then, the lost Primary too.",
+  m.gauge("failover_votes_needed", "Votes that this standby would need after a failover.",
+          report.failover->needed);
+  m.gauge("failover_voters", "Number of voters in a failover, including the failed primary.",
           report.failover->of);
 }
 
 void write_peers(Metrics& m, const Report& report) {
-  m.gauge("claimants", "Nodes of the whole cluster that say they are Primary.",
+  m.gauge("claimants", "Nodes in the whole cluster that report the state Primary.",
           report.claimants.size());
   m.gauge("rivals",
-          "Of a Primary: other nodes of its site, and voters declared lost, that are Primary too.",
+          "On a primary: other nodes of its site, or declared lost, that also report the state "
+          "Primary (split brain).",
           report.other_primaries.size());
-  m.family("peer_requests_total", "counter", "Questions to other nodes, by kind and result.");
+  m.family("peer_requests_total", "counter", "Requests to other nodes, by kind and result.");
   for (const Poll_Count& q : report.polls) {
     m.sample(q.replied, {{"peer", q.peer}, {"question", q.kind}, {"result", "ok"}});
     m.sample(q.failed, {{"peer", q.peer}, {"question", q.kind}, {"result", "failed"}});
   }
-  m.family("peer_request_seconds_total", "counter", "Time that questions to other nodes took.");
+  m.family("peer_request_seconds_total", "counter",
+           "Total duration of the requests to other nodes.");
   for (const Poll_Count& q : report.polls) {
     m.sample(q.total_time, {{"peer", q.peer}, {"question", q.kind}});
   }
@@ -115,7 +120,7 @@ void write_peers(Metrics& m, const Report& report) {
 void write_balancers(Metrics& m, const Process& process) {
   const Time now = boottime();
   std::vector<Load_Balancer> balancers = process.balancers.list(now);
-  m.gauge("load_balancer_problems", "Problems with load balancers that /node lists.",
+  m.gauge("load_balancer_problems", "Number of load balancer problems that /node reports.",
           find_balancer_problems(balancers, process.config.node.check_delay, now).size());
   std::erase_if(balancers, [](const Load_Balancer& balancer) { return !balancer.state; });
   const auto write = [&](const char* name, const char* help, auto value) {
@@ -129,36 +134,40 @@ void write_balancers(Metrics& m, const Process& process) {
                          {"server", balancer.state->server}});
     }
   };
-  write("load_balancer_up", "1 if that HAProxy uses this node.",
+  write("load_balancer_up", "1 if the HAProxy backend routes connections to this node.",
         [](const Load_Balancer& b) { return b.state->up && !b.state->is_drained(); });
-  write("load_balancer_sessions", "Sessions of that HAProxy on this node.",
+  write("load_balancer_sessions", "Open sessions of the HAProxy backend on this node.",
         [](const Load_Balancer& b) { return b.state->sessions; });
-  write("load_balancer_check_seconds", "From one check of that HAProxy to the next, on average.",
+  write("load_balancer_check_seconds",
+        "Average interval between the health checks of the HAProxy backend.",
         [](const Load_Balancer& b) { return b.interval; });
   write("load_balancer_used_seconds",
-        "For how long that HAProxy used this node after the last 200.",
+        "How long the HAProxy backend kept using this node after the last 200.",
         [](const Load_Balancer& b) { return b.used_for; });
 }
 
 void write_database(Metrics& m, const Report& report, const Process& process) {
-  m.family("refresh_seconds", "summary", "Time that looks at the local database took.")
+  m.family("refresh_seconds", "summary", "Duration of the probes of the local database.")
       .sample(report.looks.total_time, {}, "_sum")
       .sample(report.looks.replied + report.looks.failed, {}, "_count");
-  m.family("database_errors_total", "counter", "Looks at the local database that failed.")
+  m.family("database_errors_total", "counter", "Failed probes of the local database.")
       .sample(report.looks.failed);
-  m.gauge("pool_connections", "Connections to the local database.", report.connections);
-  m.gauge("pool_connections_max", "The most connections that there may be.",
+  m.gauge("pool_connections", "Open connections to the local database.", report.connections);
+  m.gauge("pool_connections_max", "Limit on the connections to the local database.",
           process.config.node.max_connections_in_pool);
   if (report.in_recovery) {
-    m.gauge("streaming", "1 if this standby's WAL receiver streams.", report.lag.streaming);
-    m.gauge("receive_lag_bytes", "WAL that its sender has and this standby has not flushed.",
+    m.gauge("streaming", "1 if the WAL receiver of this standby is streaming.",
+            report.lag.streaming);
+    m.gauge("receive_lag_bytes", "WAL on the upstream server that this standby has not flushed.",
             report.lag.receive);
-    m.gauge("replay_lag_bytes", "WAL that its sender has and this standby has not replayed.",
+    m.gauge("replay_lag_bytes", "WAL on the upstream server that this standby has not replayed.",
             report.lag.replay);
-    m.gauge("replay_lag_seconds", "How long the oldest WAL not replayed has been there.",
+    m.gauge("replay_lag_seconds",
+            "Replication lag: how long the oldest unreplayed WAL has been waiting.",
             report.lag.delay);
-    m.gauge("stale_seconds", "For how long it may miss commits of a Primary.", report.lag.stale);
-    m.family("stale_by", "gauge", "1 for the rule by which stale_seconds is known.");
+    m.gauge("stale_seconds", "Period for which this standby may be missing the primary's commits.",
+            report.lag.stale);
+    m.family("stale_by", "gauge", "1 for the rule by which primgr_stale_seconds was determined.");
     for (const Staleness_Rule rule : all_staleness_rules) {
       m.sample(report.lag.rule == rule, {{"rule", to_string(rule)}});
     }
@@ -169,10 +178,10 @@ void write_database(Metrics& m, const Report& report, const Process& process) {
       if (!slot.is_active) most = std::max(most, slot.retained);
     }
     m.gauge("inactive_slot_retained_bytes",
-            "The most WAL that an inactive replication slot retains.", most);
+            "Largest amount of WAL retained by an inactive replication slot.", most);
   }
   if (report.replication.known) {
-    m.gauge("standbys", "Servers that stream from this one (32 are counted at most).",
+    m.gauge("standbys", "Servers that stream WAL from this node; at most 256 are counted.",
             report.replication.standbys.size());
   }
 }

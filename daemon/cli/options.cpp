@@ -18,86 +18,100 @@
 namespace primgr {
 
 const char* const usage =
-    R"(usage: primgr [--config FILE] [--listen ADDR:PORT] [--log-level LEVEL] [--log-format FORMAT]
-       primgr --once [state|primary|real-primary] [--json]
+    R"(usage: primgr [--config FILE] [--listen ADDR:PORT] [--log-level LEVEL]
+              [--log-format FORMAT]
        primgr --status [--watch] [--json] [--url URL]
        primgr --history [--json] [--url URL]
        primgr --check-cluster [--json | --nagios] [--url URL]
-       primgr --look
-       primgr --lost NODE... | --found
-       primgr --forget-timeline
+       primgr --once [state|primary|real-primary] [--json]
+       primgr --setup [--outage TIME] [--keep FILE]... [--auto-rejoin]
+              [--dry-run] [--json] [--remove]
        primgr --repair [NAME [NODE]] [--yes] [--dry-run] [--json] [--unattended]
        primgr --drain [REASON...] | --undrain
-       primgr --setup [--outage TIME] [--keep FILE]... [--dry-run] [--json] [--remove]
-       primgr --check-config | --example-config
-       primgr --version | --help
+       primgr --lost NODE... | --found
+       primgr --forget-timeline | --look
+       primgr --check-config | --example-config | --version | --help
 
-Reports what this node of a repmgr cluster is right now: Primary, Standby, Unknown or Down.
-Without a command, primgr is the daemon that answers this over HTTP.
+primgr is a health-check agent for PostgreSQL clusters managed by repmgr. It
+reports this node's state: Primary (a primary with a quorum), Standby, Unknown
+(no quorum, or a witness) or Down. Without a command, it runs as the daemon that
+answers load balancers over HTTP.
 
-Commands that ask the daemon of this host, with their exit statuses:
-  -1, --once [WHAT]       print one word; without a daemon, query the database
-                            state         0 Primary, 1 Standby, 2 Unknown, 3 Down
-                            primary       the primary in this node's database:
-                                          0 there is one, 2 there is none, 3 Down
-                            real-primary  the node of the cluster that is Primary:
-                                          0 there is one, 2 there is none or more than one, 3 Down
-  -s, --status            show all nodes of the cluster, what is wrong, and what to do:
-                            0 one node is Primary, 2 none or more than one
-  -H, --history           show the changes of state of all nodes, and when a site had no Primary
-  -k, --check-cluster     check whether the cluster is set up well, and whether a failover would
-                            work. As root, also try this host's logins and repmgr's commands.
-                            Takes 12 s and changes nothing. 0 no problems, 2 problems
+Commands that report, with their exit statuses:
+  -s, --status            show the cluster, its problems and the next step
+                            0 exactly one primary has a quorum, even if there
+                            are other problems; 2 none or several
+  -H, --history           show past state changes, and periods without a primary
+  -k, --check-cluster     check the configuration, and whether a failover would
+                          work; as root, also test this host's logins and
+                          repmgr's commands. Takes 12 s and changes nothing
+                            0 no problems, 2 problems
+  -1, --once [WHAT]       print one word; also works without a daemon
+        state             this node's state (the default)
+                            0 Primary, 1 Standby, 2 Unknown, 3 Down
+        primary           the primary according to this node's database
+                            0 found, 2 none, 3 Down
+        real-primary      the primary that has the quorum
+                            0 found, 2 none or several, 3 Down
 
-Commands that change what the daemon of this host does (0 done):
-  -n, --look              query the database now. Any user may run this. It is for repmgr's
-                            event_notification_command
-  -d, --drain [REASON...] take this standby out of service for reads: /replica, /read-only and
-                            similar paths answer 503, also after a restart. The node still votes.
-                            Refused on the Primary
-  -D, --undrain           put it back into service
-  -x, --lost NODE...      declare that these voters are gone for good. This node can then be
-                            Primary without their votes. If one of them still runs, two nodes
-                            may accept writes. 64 NODE is not a voter, 69 NODE answers, and
-                            is left out
-  -X, --found             withdraw --lost for all voters
-  -T, --forget-timeline   let this node vote for a Primary on an older timeline. Run it on each
-                            voter after the cluster was restored from a backup
-
-Commands without a daemon:
-  -S, --setup             as root on a node: create what is missing for primgr, and for a failover
-                            by repmgr. Shows each step before it applies it
-  -C, --check-config      print the configuration in force, or the error in it
+Commands that change this host (run them as root):
+  -S, --setup             configure this node for primgr and for automatic
+                          failover. Shows each step before it applies it
   -r, --repair [NAME [NODE]]
-                          as root on a node: check, show and run the repair that --status names;
-                            without NAME, offer the one that this host needs. 69 refused or failed
+                          check, show and run a repair that --status suggests;
+                          without NAME, offer the one that this host needs
+
+Commands that control this host's daemon:
+  -d, --drain [REASON...] stop reads on this standby: /replica and similar
+                          checks return 503, also after a restart. The node
+                          still votes. Refused on the primary
+  -D, --undrain           resume reads
+  -x, --lost NODE...      declare these voters permanently lost, so that this
+                          node can reach a quorum without them. If one is still
+                          running, two nodes can accept writes (split brain)
+                            64 NODE is not a voter, 69 NODE still responds
+  -X, --found             withdraw --lost for all voters
+  -T, --forget-timeline   allow votes for a primary on an older timeline. Run it
+                          on each voter after restoring the cluster from backup
+  -n, --look              probe the database now. Any user may run this; it is
+                          meant for repmgr's event_notification_command
+
+Commands that print information:
+  -C, --check-config      validate the configuration and print its settings
   -E, --example-config    print a configuration file that explains every key
-  -V, --version           print the versions of primgr and of its libraries
+  -V, --version           print the versions of primgr and its libraries
   -h, --help              print this text
 
 Options:
-  -c, --config FILE       the configuration file; default: /etc/primgr.conf
-  -l, --listen ADDR:PORT  the address of the daemon, instead of the one in the configuration
+  -c, --config FILE       the configuration file (default: /etc/primgr.conf)
+  -l, --listen ADDR:PORT  the daemon's address; overrides the configuration
   -L, --log-level LEVEL   error, warning, info or debug
-  -F, --log-format FORMAT text or json, with one line for each message
-  -j, --json              with --once, --status, --history, --check-cluster, --setup: print the
-                            result as JSON
-  -g, --nagios            with --check-cluster: print one line with performance data, as a Nagios
-                            plugin: 0 OK, 1 warning, 2 critical, 3 unknown
-  -u, --url URL           with --status, --history, --check-cluster: ask the daemon at
-                            http[s]://HOST[:PORT]
-  -N, --dry-run           with --setup: only show the steps
-  -K, --keep FILE         with --setup: do not change this file, but print the lines that it needs.
-                            A path, or a name such as pg_hba.conf. May be repeated
-  -R, --remove            with --setup: undo it
-  -o, --outage TIME       with --setup: for how long nobody can write, about, if the host of the
-                            primary is lost: 8s or longer. Sets repmgr's times. The shorter, the
-                            sooner a primary that only restarts is replaced
-  -y, --yes               with --repair: do not ask for confirmation
-  -U, --unattended        with --repair: only rejoin an old primary, or let a standby follow
-  -w, --watch             with --status: repeat it every 2 s
+  -F, --log-format FORMAT text or json, one line for each message
+  -j, --json              print the result as JSON
+  -u, --url URL           query the daemon at http[s]://HOST[:PORT]
+  -w, --watch             repeat --status every 2 s
+  -g, --nagios            run --check-cluster as a Nagios plugin
+                            0 OK, 1 warning, 2 critical, 3 unknown
+  -N, --dry-run           only show the steps of --setup or --repair
 
-Other exit statuses: 64 wrong usage, 69 no daemon answers or it cannot do this, 78 bad configuration.
+Options of --setup:
+  -o, --outage TIME       set repmgr's timeouts so that writes stop for about
+                          TIME (8s or more) if the primary's host is lost. Short
+                          times raise the risk of an unnecessary failover
+  -K, --keep FILE         do not change this file, but print the lines that it
+                          needs. A path, or a name such as pg_hba.conf. May be
+                          repeated
+  -A, --auto-rejoin       install a systemd timer that runs --repair
+                          --unattended every 5 s
+  -R, --remove            undo the setup
+
+Options of --repair:
+  -y, --yes               do not ask for confirmation
+  -U, --unattended        only rejoin an old primary, or make a standby follow
+                          the primary, without confirmation
+
+Other exit statuses: 0 success, 64 invalid usage, 69 no daemon responds or the
+command was refused or failed, 78 invalid configuration. See also man primgr.
 )";
 
 namespace {
@@ -159,6 +173,7 @@ constexpr Option option_table[] = {
     {'o', "outage", &Options::outage,
      [](const std::string& value) { parse_duration(value, shortest_outage, longest_outage); }, 5},
     {'K', "keep", &Options::keep, check_kept_file, 6},
+    {'A', "auto-rejoin", &Options::auto_rejoin, nullptr, 6},
     {'g', "nagios", &Options::nagios, nullptr, 6},
     {'V', "version", Mode::version},
     {'r', "repair", Mode::repair, nullptr, 6},
@@ -194,7 +209,7 @@ void apply(Options& options, int letter, char** argv) {
   if (const auto* mode = std::get_if<Mode>(&option->sets)) {
     if (options.mode != Mode::daemon && options.mode != *mode) {
       throw Input_Error(mode_name(std::min(options.mode, *mode)) + " and " +
-                        mode_name(std::max(options.mode, *mode)) + " do not go together");
+                        mode_name(std::max(options.mode, *mode)) + " cannot be used together");
     }
     options.mode = *mode;
   } else if (const auto* flag = std::get_if<bool Options::*>(&option->sets)) {
@@ -214,33 +229,37 @@ void check_combinations(const Options& options) {
   if (options.json && !options.is({Mode::once, Mode::status, Mode::history, Mode::check_cluster,
                                    Mode::setup, Mode::repair})) {
     throw Input_Error(
-        "--json goes with --once, --status, --history, --check-cluster, --setup or --repair");
+        "--json requires --once, --status, --history, --check-cluster, --setup or --repair");
   }
   if (options.nagios && (!options.is({Mode::check_cluster}) || options.json)) {
-    throw Input_Error("--nagios goes with --check-cluster, and not with --json");
+    throw Input_Error("--nagios requires --check-cluster, and cannot be used with --json");
   }
   if (!options.keep.empty() && !options.is({Mode::setup}))
-    throw Input_Error("--keep goes with --setup");
+    throw Input_Error("--keep requires --setup");
   if (options.dry_run && !options.is({Mode::setup, Mode::repair})) {
-    throw Input_Error("--dry-run goes with --setup or --repair");
+    throw Input_Error("--dry-run requires --setup or --repair");
   }
-  if (options.remove && !options.is({Mode::setup})) throw Input_Error("--remove goes with --setup");
+  if (options.remove && !options.is({Mode::setup})) throw Input_Error("--remove requires --setup");
   if ((options.yes || options.unattended) && !options.is({Mode::repair})) {
-    throw Input_Error("--yes and --unattended go with --repair");
+    throw Input_Error("--yes and --unattended require --repair");
   }
   if (!options.outage.empty() && (!options.is({Mode::setup}) || options.remove)) {
-    throw Input_Error("--outage goes with --setup, and not with --remove");
+    throw Input_Error("--outage requires --setup, and cannot be used with --remove");
   }
-  if (options.watch && !options.is({Mode::status})) throw Input_Error("--watch goes with --status");
+  if (options.auto_rejoin && (!options.is({Mode::setup}) || options.remove)) {
+    throw Input_Error("--auto-rejoin requires --setup, and cannot be used with --remove");
+  }
+  if (options.watch && !options.is({Mode::status})) throw Input_Error("--watch requires --status");
   if (!options.url.empty() && !options.is({Mode::status, Mode::history, Mode::check_cluster})) {
-    throw Input_Error("--url goes with --status, --history or --check-cluster");
+    throw Input_Error("--url requires --status, --history or --check-cluster");
   }
 }
 
 // Takes the arguments of --repair. Throws Input_Error.
 void read_repair(Options& options, int argc, char** argv) {
   if (optind == argc) return;
-  if (options.unattended) throw Input_Error("--unattended chooses the repair itself");
+  if (options.unattended)
+    throw Input_Error("--unattended chooses the repair itself, so it takes no NAME");
   options.repair = argv[optind++];
   const Repair_Definition* repair = find_repair(options.repair);
   if (!repair || !repair->is_planned_on_host()) {
@@ -312,7 +331,7 @@ Options parse_options(int argc, char** argv) {
     const std::string found = argv[optind];
     const bool is_option = std::ranges::count(option_table, found, &Option::name) > 0;
     throw Input_Error("unexpected argument " + found +
-                      (is_option ? ": do you mean --" + found + "?" : ""));
+                      (is_option ? ": did you mean --" + found + "?" : ""));
   }
   check_combinations(options);
   return options;

@@ -47,6 +47,7 @@ struct Options {
   std::string outage;                    // with --setup; empty: leaves repmgr's times as they are
   std::string repair;                    // of --repair: its name; empty: whichever is due
   std::string repair_target;             // the node that the repair names; empty: none
+  bool auto_rejoin = false;              // with --setup
   bool yes = false, unattended = false;  // with --repair
 
   bool is(std::initializer_list<Mode> modes) const { return std::ranges::count(modes, mode) > 0; }

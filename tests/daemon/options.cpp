@@ -75,7 +75,7 @@ TEST_CASE("the command line") {
     CAPTURE(words[0]);
     CHECK(error_of([&] { parse(words); }) != "no error");
   }
-  CHECK(error_of([&] { parse({"-s", "-1"}); }) == "--once and --status do not go together");
+  CHECK(error_of([&] { parse({"-s", "-1"}); }) == "--once and --status cannot be used together");
   CHECK(error_of([&] { parse({"--listen", ""}); }).starts_with("--listen: "));
   CHECK(parse({"--history", "--json", "--url", "http://n2"}).mode == Options::Mode::history);
   CHECK(parse({"--drain"}).reason.empty());
@@ -85,6 +85,8 @@ TEST_CASE("the command line") {
   CHECK(parse({"--lost", "n2", "n 3"}).lost == std::vector<std::string>{"n2", "n 3"});
   CHECK(parse({"--setup", "--dry-run"}).dry_run);
   CHECK(parse({"--remove", "--setup"}).remove);
+  CHECK(parse({"--setup", "--auto-rejoin"}).auto_rejoin);
+  CHECK(error_of([&] { parse({"--setup", "--remove", "--auto-rejoin"}); }) != "no error");
   CHECK(parse({"--setup", "--outage", "20s"}).outage == "20s");
   CHECK(error_of([&] { parse({"--setup", "--outage", "5s"}); }).ends_with("between 8s and 1h"));
   CHECK(parse({"--once", "--once"}).mode == Options::Mode::once);

@@ -1,5 +1,5 @@
-// What primgr.conf.example says of the keys, against the program. The man page has the same text:
-// `make docs` writes it there.
+// What primgr.conf.example says of the keys, against the program. The man page and
+// doc/configuration.md have the same text: `make docs` writes it there.
 
 #include <doctest/doctest.h>
 
@@ -7,10 +7,12 @@
 #include <fstream>
 #include <regex>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/error.hpp"
 #include "base/file.hpp"
+#include "base/text.hpp"
 #include "daemon/config/config.hpp"
 #include "tests/support.hpp"
 
@@ -22,10 +24,11 @@ namespace {
 struct Entry {
   std::string heading;  // above it; empty: there is none
   std::string name, help, type, value, effect;
+  std::string line;  // that sets the key
 };
 
 std::vector<Entry> entries() {
-  const std::regex entry("\n(?:# ---- (.*) ----\n\n)?((?:# .*\n)+)#(\\S+) = .*\n"),
+  const std::regex entry("\n(?:# ---- (.*) ----\n\n)?((?:# .*\n)+)#((\\S+) = .*)\n"),
       sentences("(.*) Type: (.*?)[.] Default: (.*)[.] A change needs a (.*)[.] ");
   const std::string text = example_file;
   std::vector<Entry> found;
@@ -34,8 +37,8 @@ std::vector<Entry> entries() {
     CAPTURE(lines);
     std::smatch part;
     REQUIRE(std::regex_match(lines, part, sentences));
-    const std::string name = at->str(3) == "peer.n2" ? "peer.<name>" : at->str(3);
-    found.push_back({at->str(1), name, part[1], part[2], part[3], part[4]});
+    const std::string name = at->str(4) == "peer.n2" ? "peer.<name>" : at->str(4);
+    found.push_back({at->str(1), name, part[1], part[2], part[3], part[4], at->str(3)});
   }
   return found;
 }
@@ -69,21 +72,67 @@ std::string man_page() {
   return text;
 }
 
+// The text with its settings, options and paths as code. Other keys become links.
+std::string markdown(const std::string& text, const std::string& own_key) {
+  const std::regex code(
+      R"(peer[.](<name>|'a=b')|<name>|(primgr )?--[a-z-]+|repmgr[.]nodes|[a-z]+(_[a-z]+)+|)"
+      R"(~?/[\w./]*\w|[*](:\d+)?(?= means|$)|user=.*)");
+  std::string page = std::regex_replace(text, code, "`$&`");
+  for (const Config_Key& key : config_keys()) {
+    const std::string name = key.name;
+    if (name == own_key || name.find('_') == name.npos) continue;
+    page = std::regex_replace(page, std::regex("`" + name + "`"), "[$&](#" + name + ")");
+  }
+  return page;
+}
+
+std::string paragraph(const std::string& text) {
+  constexpr std::size_t width = 120;
+  std::string lines, line;
+  for (const std::string& word : split(text, ' ')) {
+    // A line that began with a sign of a formula would be an item of a list.
+    const bool may_break = word.size() > 1 && line.size() + 1 + word.size() > width;
+    if (may_break) lines += std::exchange(line, "") + "\n";
+    line += (line.empty() ? "" : " ") + word;
+  }
+  return lines + line + "\n\n";
+}
+
+std::string reference_page() {
+  std::string text = "\n";
+  for (const Entry& key : entries()) {
+    if (!key.heading.empty()) text += "## " + key.heading + "\n\n";
+    text += "### `" + key.name + "`\n\n" + paragraph(markdown(key.help, key.name));
+    text += "- Type: " + key.type + "\n- Default: " + markdown(key.value, key.name) +
+            "\n- A change needs a " + key.effect + "\n- Example: `" + key.line + "`\n\n";
+  }
+  return text;
+}
+
+// Checks that the file has `keys` between its two marks. Under `make docs`, writes them first.
+void check_generated(const std::string& path, const std::string& keys) {
+  const std::string before = read_file(path);
+  const std::size_t first_mark = before.find("The keys: written by make docs"),
+                    last_mark = before.find("End of the keys");
+  REQUIRE(first_mark < last_mark);
+  REQUIRE(last_mark != before.npos);
+  const std::string expected = before.substr(0, before.find('\n', first_mark) + 1) + keys +
+                               before.substr(before.rfind('\n', last_mark) + 1);
+  if (std::getenv("WRITE_DOCUMENTS")) std::ofstream(path) << expected;
+  INFO(path, " is not what primgr.conf.example says. `make docs` writes it:\n", expected);
+  CHECK((read_file(path) == expected));
+}
+
 }  // namespace
 
 TEST_SUITE_BEGIN("config");
 
 TEST_CASE("documents: the man page has the keys as the example has them") {
-  const std::string path = "deploy/primgr.8", before = read_file(path);
-  const std::regex marked(
-      "([^\n]*The keys: written by make docs[^\n]*\n)[^]*?([^\n]*End of the keys)");
-  std::smatch at;
-  REQUIRE(std::regex_search(before, at, marked));
-  const std::string expected =
-      at.prefix().str() + at.str(1) + man_page() + at.str(2) + at.suffix().str();
-  if (std::getenv("WRITE_DOCUMENTS")) std::ofstream(path) << expected;
-  INFO(path, " is not what primgr.conf.example says. `make docs` writes it:\n", expected);
-  CHECK((read_file(path) == expected));
+  check_generated("deploy/primgr.8", man_page());
+}
+
+TEST_CASE("documents: doc/configuration.md has the keys as the example has them") {
+  check_generated("doc/configuration.md", reference_page());
 }
 
 TEST_CASE("documents: the example says of each key what the program does") {

@@ -141,7 +141,7 @@ Json known_values(const Query& query) {
                    {{"{is=\"1\"}", 1}, {"{is=\"2\"}", 1}, {"{is=\"4\"}", 1}, {"{is=\"5\"}", 1}})});
   }
   for (const auto& [panel, value] : {std::pair("Primaries", 1),
-                                     {"Rivals", 0},
+                                     {"Split brain", 0},
                                      {"Votes to spare", 0},
                                      {"Standbys not streaming", 0},
                                      {"Not scraped", 1}}) {
@@ -192,9 +192,10 @@ void check_dashboard(const std::vector<Scrape>& scrapes) {
 
 TEST_SUITE_BEGIN("dashboard");
 
-TEST_CASE("the dashboard shows each metric of doc/http.md, or it is said why not, and no other") {
+TEST_CASE(
+    "the dashboard shows each metric of doc/metrics.md, or it is said why not, and no other") {
   std::set<std::string> documented, used;
-  for (const std::string& name : matches(read_file("doc/http.md"), "\n    (primgr_[a-z_]+)")) {
+  for (const std::string& name : matches(read_file("doc/metrics.md"), "\n\\| `(primgr_[a-z_]+)")) {
     documented.insert(name);
   }
   REQUIRE(documented.size() > 20);

@@ -1,5 +1,6 @@
 // doc/http.md against what is answered, both ways: what it lists is answered, and what is answered
-// it lists, with its type, and null or absent only where it says so. The man page against --help.
+// it lists, with its type, and null or absent only where it says so. doc/metrics.md against
+// /metrics. The man page and doc/command-line.md against --help.
 
 #include <doctest/doctest.h>
 #include <unistd.h>
@@ -30,51 +31,46 @@
 
 namespace {
 
-// The bodies that doc/http.md describes: paths, and below them a line for each field with its name,
-// its type and what it means. Children are indented.
+std::vector<std::string> paragraphs(const std::string& text) {
+  std::vector<std::string> found(1);
+  for (const std::string& line : split(text, '\n')) {
+    if (line.empty()) {
+      found.emplace_back();
+    } else {
+      found.back() += line + "\n";
+    }
+  }
+  return found;
+}
+
+// The bodies that doc/http.md describes: a sentence with their paths, and then tables that have a
+// row for each field with its name, its type and what it means.
 class Reference {
  public:
   Reference() {
-    std::istringstream lines(read_file("doc/http.md"));
-    const std::regex paths(R"(    (/\S*(, /\S*)*))"),
-        field(R"(    ( +)(\S+?)([?]?) +(string|integer|number|boolean|object)(s?)([?]?)( .*)?)"),
-        others(R"(    ( +)[.]{3} +as (/\S+))");
-    bool inside = false;
-    std::vector<std::string> parents;  // what the names at each depth begin with
-    for (std::string line; std::getline(lines, line);) {
-      std::smatch part;
-      if (std::regex_match(line, part, paths)) {
-        bodies_.push_back({part[1], {}});
-        parents = {""};
-        inside = true;
-        continue;
+    const std::regex field(
+        R"(\| `([\w.\[\]]+)` \| (array of )?(string|integer|number|boolean|object))"
+        R"(s?( or null)?(, optional)? \| \S.* \|)");
+    for (const std::string& paragraph : paragraphs(read_file("doc/http.md"))) {
+      if (paragraph.starts_with("The response to `/")) {
+        bodies_.push_back({joined(matches(paragraph, "`(/[^`]*)`")), {}});
       }
-      if (!line.starts_with("      ")) inside = false;
-      if (!inside) continue;
-      CAPTURE(line);
-      if (std::regex_match(line, part, others)) {
-        parents.resize(static_cast<std::size_t>(part.length(1)) / 2);
-        // They are checked where they belong.
-        for (const auto& [name, other] : body(part[2]).fields) {
-          bodies_.back().fields.try_emplace(parents.back() + name,
-                                            Field{other.type, true, true, true, true});
-        }
-        continue;
+      if (!paragraph.starts_with("| field | type |")) continue;
+      REQUIRE_FALSE(bodies_.empty());
+      for (const std::string& row : matches(paragraph, "\n(\\| `[^\n]*)")) {
+        CAPTURE(row);
+        std::smatch part;
+        REQUIRE(std::regex_match(row, part, field));
+        add_field(part[1], part[2].matched,
+                  {part[3], part[4].matched, part[5].matched, false, false});
       }
-      REQUIRE(std::regex_match(line, part, field));
-      parents.resize(static_cast<std::size_t>(part.length(1)) / 2);
-      std::string name = parents.back() + part.str(2);
-      const bool may_be_null = part.length(6) > 0;
-      Field found{part[4], may_be_null, part.length(3) > 0, false, false};
-      if (part.length(5)) {
-        bodies_.back().fields[name] = {"array", may_be_null, found.may_be_absent, false, false};
-        name += "[]";
-        found.may_be_null = false;
-      }
-      bodies_.back().fields[name] = found;
-      parents.push_back(name + ".");
     }
     REQUIRE(bodies_.size() > 5);
+    // A node in /cluster has the fields of /node, which are checked where they belong.
+    for (const auto& [name, other] : body("/node").fields) {
+      body("/cluster")
+          .fields.try_emplace("sites[].nodes[]." + name, Field{other.type, true, true, true, true});
+    }
   }
 
   // All of the body is documented. Without parameters, all that is always there is there.
@@ -116,7 +112,16 @@ class Reference {
     bool has_more_of(const std::string& path) const { return paths.starts_with(path + "?"); }
   };
 
-  const Body& body(const std::string& path) const {
+  void add_field(std::string name, bool is_array, Field field) {
+    std::map<std::string, Field>& fields = bodies_.back().fields;
+    if (is_array) {
+      fields[name] = {"array", field.may_be_null, field.may_be_absent, false, false};
+      name += "[]";
+      field.may_be_null = false;
+    }
+    fields[name] = field;
+  }
+  Body& body(const std::string& path) {
     const auto found = std::find_if(bodies_.begin(), bodies_.end(),
                                     [&](const Body& body) { return body.is_of(path); });
     REQUIRE(found != bodies_.end());
@@ -514,31 +519,72 @@ TEST_CASE("what is refused has an error") {
   }
 }
 
-TEST_CASE("doc/http.md has the text of each metric, with its labels") {
+TEST_CASE("each example response in doc/http.md has only documented fields, of their types") {
+  Reference reference;
+  const std::regex command(R"(    \$ curl .*:5999(/[^?' ]*).*)"), status(R"( \d{3}$)");
+  std::vector<std::pair<std::string, std::string>> examples;  // the path, and the body
+  bool inside = false;
+  for (const std::string& line : split(read_file("doc/http.md"), '\n')) {
+    if (std::smatch part; std::regex_match(line, part, command)) {
+      examples.emplace_back(part[1], "");
+      inside = true;
+    } else if (inside && line.starts_with("    ")) {
+      examples.back().second += line;
+    } else {
+      inside = false;
+    }
+  }
+  CHECK(examples.size() > 8);
+  for (const auto& [path, printed] : examples) {
+    reference.check(path, Json::parse(std::regex_replace(printed, status, "")), true);
+  }
+}
+
+TEST_CASE("doc/http.md has each cause, and no other") {
+  const std::string page = read_file("doc/http.md");
+  const std::size_t begin = page.find("\n### Causes\n");
+  REQUIRE(begin != page.npos);
+  const std::string section = page.substr(begin, page.find("\n#", begin + 1) - begin);
+  const auto causes = matches(read_file("node/rules/reason.cpp"), R"re(\{Cause::\w+, "(\w+)")re");
+  CHECK(causes.size() > 20);
+  CHECK(joined(matches(section, "\n\\| `(\\w+)`")) == joined(causes));
+}
+
+TEST_CASE("doc/metrics.md has each metric with its type, its labels and its text, and no other") {
   Situations situations;
-  std::map<std::string, std::string> texts, labels;
+  std::map<std::string, std::string> types, labels, texts;
   situations.each([&] {
     const std::string answer = situations.ask("/metrics");
     for (const std::string& help : matches(answer, "# HELP ([^\n]*)")) {
       const std::string name = help.substr(0, help.find(' '));
       texts[name] = help.substr(name.size() + 1);
+      types[name] = matches(answer, "# TYPE " + name + " (\\w+)").at(0);
       const auto sample = matches(answer, "\n" + name + "\\{([^\n]*)\\} ");
-      std::string found;
-      for (const std::string& label : sample.empty() ? sample : matches(sample[0], "([a-z]+)=\"")) {
-        found += (found.empty() ? "{" : ",") + label;
-      }
-      if (!found.empty()) labels[name] = found + "}";
+      if (sample.empty()) continue;
+      labels[name] = "`" + joined(matches(sample[0], "([a-z]+)=\""), "`, `") + "` ";
     }
   });
-  std::string lines;
+  const std::string page = read_file("doc/metrics.md");
   for (const auto& [name, text] : texts) {
-    std::string named = name + labels[name];
-    named.resize(std::max<std::size_t>(named.size(), 46), ' ');
-    lines += "    " + named + "  " + text + "\n";
+    const std::string row =
+        "\n| `" + name + "` | " + types[name] + " | " + labels[name] + "| " + text + " |\n";
+    CAPTURE(row);
+    CHECK(page.find(row) != page.npos);
   }
-  INFO("It is to have these lines, and no others:\n", lines);
-  const std::string page = read_file("doc/http.md");
-  CHECK(page.find("\n\n" + lines + "\n") != page.npos);
+  CHECK(matches(page, "\n\\| `(primgr_\\w+)`").size() == texts.size());
+}
+
+TEST_CASE("doc/command-line.md has a heading for each option of --help, with its letter") {
+  const std::string page = read_file("doc/command-line.md");
+  const auto options = matches(usage, "\n  (-\\w, --[a-z-]+)");
+  CHECK(options.size() > 10);
+  for (const std::string& option : options) {
+    CAPTURE(option);
+    const std::string letter = option.substr(0, 2), name = option.substr(4);
+    const std::regex section("\n### " + name + "\n\n    (primgr )?" + letter + "(,| \\|) " + name);
+    CHECK(std::regex_search(page, section));
+  }
+  CHECK(matches(page, "\n### (--[a-z-]+)").size() == options.size());
 }
 
 TEST_CASE("the man page has each option of --help, and no other; so has the completion") {

@@ -97,9 +97,10 @@ void check_refused_looks(const Lab& lab, const Once& once) {
   for (const char* node : {"n2", "n3"}) CHECK(lab.answers(node, 200, "/primary"));
 }
 
-// The commands in the section of doc/operations.md on shell scripts.
+// The commands in the section of doc/command-line.md on shell scripts.
 std::vector<std::string> documented_commands() {
-  const std::string page = read_file("doc/operations.md"), heading = "\n## In shell scripts\n";
+  const std::string page = read_file("doc/command-line.md"),
+                    heading = "\n## Use in shell scripts\n";
   const auto begin = page.find(heading);
   REQUIRE(begin != page.npos);
   const auto from = begin + heading.size();
