@@ -161,12 +161,12 @@ tests:
           - exp_labels: {severity: critical, cluster: c}
             exp_annotations:
               runbook: /usr/share/doc/primgr/doc/runbook.md#two-nodes-take-writes
-              summary: 2 nodes were Primary at one time in cluster c
+              summary: 2 nodes were in the state Primary at the same time in cluster c
               description: >-
-                What clients wrote to the one that is Primary no more may be missing on the other. `primgr --history` on
-                a database host has the times. Before `repmgr node rejoin` save what only the old one has. Look in the
-                logs for "is Primary too", for a voter that was declared lost (`primgr --lost`) and lives, and whether
-                repmgr has promoted in two sites.
+                Commits on the old primary may be missing on the new one. `primgr --history` on a database host shows
+                the times. Before you rejoin the old primary, save the data that exists only there. To find the cause,
+                search the logs for "is Primary too" and for a running voter that was declared lost (`primgr --lost`),
+                and check whether repmgr promoted a standby in two sites.
 
   # ---- a node that is not as it should be; all of one cluster, that keeps its Primary --------------
 
@@ -247,14 +247,14 @@ tests:
               runbook: &reads /usr/share/doc/primgr/doc/runbook.md#reads-answer-503
               summary: Standby n3 has 256MiB of WAL to replay
               description: &lag >-
-                A promotion would take that much longer. If primgr_receive_lag_bytes is as high, it is the network
-                or the sender; else the standby: a query that replay waits for (max_standby_streaming_delay), a
-                paused replay (see `primgr --status`), its disk.
+                Replication lag makes reads stale and a promotion slower. If primgr_receive_lag_bytes is about as
+                high, the cause is the network or the upstream server. Otherwise it is on the standby: a query that
+                blocks replay (max_standby_streaming_delay), paused replay (see `primgr --status`), or a slow disk.
       - eval_time: 5m
         alertname: PrimgrReplayLagSeconds
         exp_alerts:
           - exp_labels: {severity: warning, job: primgr, instance: n4}
-            exp_annotations: {runbook: *reads, summary: Standby n4 is 1m 1s late, description: *lag}
+            exp_annotations: {runbook: *reads, summary: Standby n4 has a replay lag of 1m 1s, description: *lag}
 
   # ---- votes, cache, certificate -----------------------------------------------------------------
 

@@ -29,12 +29,12 @@ groups:
         labels: {severity: critical}
         annotations:
           runbook: /usr/share/doc/primgr/doc/runbook.md#what-is-wrong
-          summary: No node is Primary{{ with $labels.cluster }} in cluster {{ . }}{{ end }}
+          summary: No primary has a quorum{{ with $labels.cluster }} in cluster {{ . }}{{ end }}
           description: >-
-            No node that answers is Primary, so writes go nowhere. Run `primgr --status` on a database host:
-            it says in words what is not as it should be. A node Unknown has no majority: its log names each
-            voter and what it said. All Standby: it says which server to start or to promote. If PrimgrNotScraped
-            fires too, the Primary may be there and only out of Prometheus' sight.
+            No node reports the state Primary, so clients cannot write. Run `primgr --status` on a database host: it
+            shows the cause and the next step, such as which server to start or promote. A node in the state Unknown
+            has no quorum, and its log lists the response of each voter. If PrimgrNotScraped is firing too, the
+            primary may be healthy and only unreachable for Prometheus.
 
       # HAProxy is off, or does not reach the Primary. What no HAProxy has reported within an hour is not seen here.
       - alert: PrimgrNoWrites
@@ -45,10 +45,10 @@ groups:
         labels: {severity: critical}
         annotations:
           runbook: /usr/share/doc/primgr/doc/runbook.md#a-primary-but-no-writes
-          summary: No HAProxy sends writes anywhere{{ with $labels.cluster }} in cluster {{ . }}{{ end }}
+          summary: No HAProxy is routing writes{{ with $labels.cluster }} in cluster {{ . }}{{ end }}
           description: >-
-            Either no node is Primary, or HAProxy does not run, or does not reach the Primary. `primgr --status` on a
-            database host shows which load balancers check the nodes.
+            Either no primary has a quorum, or HAProxy is not running or cannot reach the primary. `primgr --status`
+            on a database host shows which load balancers are checking the nodes.
 
       # That there was one, for 15 minutes: PrimgrNoPrimary ends with the failover, and a quick one is between two
       # scrapes. A node that was Primary in the hour before is what tells it from a start.
@@ -59,11 +59,11 @@ groups:
         labels: {severity: warning}
         annotations:
           runbook: /usr/share/doc/primgr/doc/runbook.md#after-a-failover
-          summary: Node {{ $labels.instance }} became Primary {{ $value | humanizeDuration }} ago
+          summary: Node {{ $labels.instance }} became the primary {{ $value | humanizeDuration }} ago
           description: >-
-            Another node was Primary before. `primgr --history` on a database host says when, why, and for how long
-            there was none. If nobody did it on purpose, see what has become of the old one: it may be behind for
-            want of `repmgr node rejoin`, and until it is back the cluster survives one loss less.
+            A failover or switchover has taken place. `primgr --history` on a database host shows when, why, and how
+            long the cluster had no primary. If it was not planned, run `primgr --status`: until the old primary has
+            rejoined as a standby, the cluster tolerates one failure fewer.
 
       # Two in a row: for a moment, during a failover, the old one is still known as it was last asked.
       - alert: PrimgrTwoPrimaries
@@ -74,11 +74,12 @@ groups:
         labels: {severity: critical}
         annotations:
           runbook: /usr/share/doc/primgr/doc/runbook.md#two-nodes-take-writes
-          summary: '{{ $value }} nodes say they are Primary{{ with $labels.cluster }} in cluster {{ . }}{{ end }}'
+          summary: '{{ $value }} nodes report the state Primary{{ with $labels.cluster }} in cluster {{ . }}{{ end }}'
           description: >-
-            `primgr --status` on a database host says which one to stop, and how it comes back. In two sites: repmgr
-            has promoted in both. In one site: a voter that lives was declared lost
-            (`primgr --lost`), or `consensus` differs between nodes; compare `primgr --check-config`.
+            This is a split brain. `primgr --status` on a database host shows which node to stop and how to rejoin it.
+            If the nodes are in two sites, repmgr has promoted a standby in each. If they are in one site, a running
+            voter was declared lost (`primgr --lost`), or `consensus` differs between the nodes; compare the output of
+            `primgr --check-config`.
 
       # A Primary counts as rivals only nodes that it asked after it became Primary, so one is enough.
       - alert: PrimgrSplitBrain
@@ -86,12 +87,12 @@ groups:
         labels: {severity: critical}
         annotations:
           runbook: /usr/share/doc/primgr/doc/runbook.md#two-nodes-take-writes
-          summary: Two nodes of one site are Primary{{ with $labels.cluster }} in cluster {{ . }}{{ end }}
+          summary: 'Split brain: two nodes of one site accept writes{{ with $labels.cluster }} in cluster {{ . }}{{ end }}'
           description: >-
-            Both take writes, and each has rows that the other lacks. `primgr --status` on a database host
-            says which one to stop. Then save what that has, and do what it says next. Look in the
-            logs for a voter that was declared lost (`primgr --lost`) and lives, or for nodes that were
-            registered or unregistered on one side of a cut network.
+            Each node has commits that the other lacks. `primgr --status` on a database host shows which one to stop.
+            Save the data of that node, and then follow the next step. To find the cause, search the logs for a
+            running voter that was declared lost (`primgr --lost`), or for nodes that were registered or unregistered
+            on one side of a network partition.
 
       # Found afterwards too, for 15 minutes, however short it was: the node that became Primary last did so before
       # another had ceased to be. Each node measures that by its own clock; half a second is for the scrapes.
@@ -106,12 +107,12 @@ groups:
         labels: {severity: critical}
         annotations:
           runbook: /usr/share/doc/primgr/doc/runbook.md#two-nodes-take-writes
-          summary: '{{ $value }} nodes were Primary at one time{{ with $labels.cluster }} in cluster {{ . }}{{ end }}'
+          summary: '{{ $value }} nodes were in the state Primary at the same time{{ with $labels.cluster }} in cluster {{ . }}{{ end }}'
           description: >-
-            What clients wrote to the one that is Primary no more may be missing on the other. `primgr --history` on
-            a database host has the times. Before `repmgr node rejoin` save what only the old one has. Look in the
-            logs for "is Primary too", for a voter that was declared lost (`primgr --lost`) and lives, and whether
-            repmgr has promoted in two sites.
+            Commits on the old primary may be missing on the new one. `primgr --history` on a database host shows the
+            times. Before you rejoin the old primary, save the data that exists only there. To find the cause, search
+            the logs for "is Primary too" and for a running voter that was declared lost (`primgr --lost`), and check
+            whether repmgr promoted a standby in two sites.
 
       # A witness is Unknown for ever; that it is Down is told.
       - alert: PrimgrNodeNotServing
@@ -124,10 +125,10 @@ groups:
           runbook: /usr/share/doc/primgr/doc/runbook.md#what-you-see
           summary: Node {{ $labels.instance }} is {{ $labels.state }}
           description: >-
-            It gets neither writes nor reads. `journalctl -u primgr` there says why. Down: it has PostgreSQL's
-            own words, and `primgr --status` the command. Unknown: no majority votes for it; an old
-            primary after a failover wants `repmgr node rejoin`, else look at the network and at primgr on
-            the voters that the log names.
+            The node receives neither writes nor reads. `primgr --status` shows the next step, and `journalctl -u
+            primgr` on that host shows the reason. Down means that PostgreSQL is stopped or refuses primgr. Unknown
+            means that the node has no quorum: either it is an old primary that must be rejoined, or it cannot reach
+            the voters that its log names.
 
       - alert: PrimgrNotScraped
         expr: up{job="primgr"} == 0
@@ -135,11 +136,11 @@ groups:
         labels: {severity: warning}
         annotations:
           runbook: /usr/share/doc/primgr/doc/runbook.md#primgr-does-not-answer
-          summary: primgr on {{ $labels.instance }} does not answer Prometheus
+          summary: Prometheus cannot scrape primgr on {{ $labels.instance }}
           description: >-
-            If it does not answer HAProxy either, its node gets no traffic, and it casts no vote. See
-            `systemctl status primgr` there; then the host, the network, and with TLS the certificates.
-            Prometheus' own reason is on its page of targets.
+            If primgr does not respond to HAProxy either, the node receives no traffic and does not vote. Check
+            `systemctl status primgr` on that host, then the host itself, the network and any TLS certificates. The
+            Targets page of Prometheus shows the scrape error.
 
       # Without targets there is nothing to be 0, and no other alert here could fire. One cluster of several
       # that is taken out of the scrape configuration is not noticed.
@@ -149,10 +150,10 @@ groups:
         labels: {severity: critical}
         annotations:
           runbook: /usr/share/doc/primgr/doc/runbook.md#primgr-does-not-answer
-          summary: Prometheus scrapes no primgr at all
+          summary: Prometheus has no primgr targets
           description: >-
-            No alert for any cluster can fire. Look for the job in scrape_configs (it must be named primgr),
-            and at its service discovery.
+            No primgr alert can fire for any cluster. Check that scrape_configs has a job named primgr, and check its
+            service discovery.
 
       - alert: PrimgrStandbyNotStreaming
         expr: primgr_streaming == 0
@@ -162,9 +163,9 @@ groups:
           runbook: /usr/share/doc/primgr/doc/runbook.md#reads-answer-503
           summary: Standby {{ $labels.instance }} is not streaming
           description: >-
-            It falls behind, and a promotion would lose rows. `primgr --status` gives the reason; then see
-            PostgreSQL's log there (WAL receiver) and on its sender: the network, pg_hba.conf, a replication
-            slot, WAL that was removed.
+            The standby is falling behind, and promoting it would lose commits. `primgr --status` shows the reason.
+            Then read the PostgreSQL logs of the standby and of its upstream server. Common causes are the network,
+            pg_hba.conf, a missing replication slot, and WAL that was already removed.
 
       # HAProxy has taken a late standby out at 16 MB or 10 s (deploy/haproxy.cfg), and by itself it comes
       # back; these say that somebody should look. Set the bytes to what the standbys replay in a minute or
@@ -179,16 +180,16 @@ groups:
           runbook: /usr/share/doc/primgr/doc/runbook.md#reads-answer-503
           summary: Standby {{ $labels.instance }} has {{ $value | humanize1024 }}B of WAL to replay
           description: &lag >-
-            A promotion would take that much longer. If primgr_receive_lag_bytes is as high, it is the network
-            or the sender; else the standby: a query that replay waits for (max_standby_streaming_delay), a
-            paused replay (see `primgr --status`), its disk.
+            Replication lag makes reads stale and a promotion slower. If primgr_receive_lag_bytes is about as high,
+            the cause is the network or the upstream server. Otherwise it is on the standby: a query that blocks
+            replay (max_standby_streaming_delay), paused replay (see `primgr --status`), or a slow disk.
       - alert: PrimgrReplayLagSeconds
         expr: primgr_replay_lag_seconds > 60
         for: 5m
         labels: {severity: warning}
         annotations:
           runbook: /usr/share/doc/primgr/doc/runbook.md#reads-answer-503
-          summary: Standby {{ $labels.instance }} is {{ $value | humanizeDuration }} late
+          summary: Standby {{ $labels.instance }} has a replay lag of {{ $value | humanizeDuration }}
           description: *lag
 
       # A site of two needs both for ever, and is not told of: a witness would help it.
@@ -198,10 +199,11 @@ groups:
         labels: {severity: warning}
         annotations:
           runbook: /usr/share/doc/primgr/doc/runbook.md#a-voter-is-gone-for-long
-          summary: '{{ $labels.instance }} has {{ $value }} votes, just enough'
+          summary: '{{ $labels.instance }} has only the {{ $value }} votes that its quorum needs'
           description: >-
-            The next voter that fails takes the Primary away. `primgr --status` there names who does not vote,
-            and why. Bring that node back; unregister one that is gone for good, since all registered count.
+            If one more voter fails, the primary loses its quorum and writes stop. `primgr --status` shows which node
+            is not voting, and why. Bring that node back, or unregister it if it is permanently lost, because every
+            registered node counts as a voter.
 
       # Known before anything fails. A site of two voters cannot do better, and is left out: a witness would help it.
       - alert: PrimgrNoFailover
@@ -214,11 +216,11 @@ groups:
         labels: {severity: warning}
         annotations:
           runbook: /usr/share/doc/primgr/doc/runbook.md#no-node-could-take-over
-          summary: If the Primary fails, no node of site {{ $labels.site }} can take over
+          summary: No standby in site {{ $labels.site }} could take over if the primary failed
           description: >-
-            No standby there would have a majority of the votes. `primgr --check-cluster` on a database host names
-            the votes that are missing, and why: a firewall between two standbys, primgr or PostgreSQL that is not
-            running, or a standby that replays WAL late.
+            No standby there would get a quorum. `primgr --check-cluster` on a database host shows which votes would
+            be missing, and why. Common causes are a firewall between two standbys, primgr or PostgreSQL not running,
+            and a lagging standby.
 
       - alert: PrimgrNoRepmgrd
         expr: primgr_repmgrd_ready == 0
@@ -226,10 +228,11 @@ groups:
         labels: {severity: warning}
         annotations:
           runbook: /usr/share/doc/primgr/doc/runbook.md#no-node-could-take-over
-          summary: repmgrd does not run on {{ $labels.instance }}, or is paused
+          summary: repmgrd is stopped or paused on {{ $labels.instance }}
           description: >-
-            If the Primary fails, repmgrd there promotes nobody. `primgr --status` on a database host has the command
-            that mends it. Who promotes by hand sets `failover = manual` in repmgr.conf, and hears no more of this.
+            This node cannot take part in an automatic failover. `primgr --status` on a database host shows the
+            command that corrects this. If you promote standbys only by hand, set `failover = manual` in repmgr.conf,
+            which also silences this alert.
 
       - alert: PrimgrSlotRetainsWal
         expr: primgr_inactive_slot_retained_bytes >= 1073741824
@@ -248,10 +251,11 @@ groups:
         labels: {severity: warning}
         annotations:
           runbook: /usr/share/doc/primgr/doc/runbook.md#a-load-balancer-does-not-fit
-          summary: A load balancer does not fit the settings of {{ $labels.instance }}
+          summary: A load balancer that checks {{ $labels.instance }} is misconfigured
           description: >-
-            It checks the node too seldom, used it for too long after its last 200, or keeps sessions for writes on it.
-            Then two nodes may take writes at a failover. `primgr --status` there says which, and what to set.
+            It checks the node too rarely, kept using it for too long after the last 200, or keeps write sessions open
+            on it. Two nodes could then receive writes during a failover. `primgr --status` shows which load balancer
+            it is and what to change.
 
       # The look at the database, not the database: a hung one is Down after db_timeout. At cache_ttl (20 s)
       # the node answers 503.
@@ -261,11 +265,12 @@ groups:
         labels: {severity: warning}
         annotations:
           runbook: /usr/share/doc/primgr/doc/runbook.md#primgr-does-not-answer
-          summary: primgr on {{ $labels.instance }} last saw its database {{ $value | humanizeDuration }} ago
+          summary: primgr on {{ $labels.instance }} last probed its database {{ $value | humanizeDuration }} ago
           description: >-
-            Past cache_ttl its node gets no traffic. See `journalctl -u primgr` there, whether the host is short
-            of CPU or memory, and in `primgr --check-config` whether refresh_interval and db_timeout together
-            are longer than this alert waits. With state_file, a restart of primgr costs nothing.
+            Once this age exceeds cache_ttl, the node receives no traffic. Check `journalctl -u primgr` on that host,
+            and whether the host is short of CPU or memory. Also check with `primgr --check-config` whether
+            refresh_interval and db_timeout together exceed the threshold of this alert. If state_file is set, primgr
+            can be restarted without losing its vote.
 
       # The list as last read stands meanwhile, and nothing changes for traffic.
       - alert: PrimgrNodesBlocked
@@ -276,9 +281,9 @@ groups:
           runbook: /usr/share/doc/primgr/doc/runbook.md#repmgrnodes-is-blocked
           summary: primgr on {{ $labels.instance }} has not read repmgr.nodes for {{ $value | humanizeDuration }}
           description: >-
-            Something holds a lock on repmgr.nodes, or the database is too slow to answer: `primgr --status`
-            there has its words, pg_locks and pg_stat_activity tell who. Until it is read again, a failover or
-            a change of the cluster is not noticed by this node.
+            A session holds a lock on repmgr.nodes, or the database is too slow. `primgr --status` shows the error,
+            and pg_locks and pg_stat_activity show the session. Until primgr can read the table again, this node does
+            not notice a failover or a change of membership.
 
       # Counted at each change of state, which is seldom: an hour, so that somebody sees it.
       - alert: PrimgrOnChangeFails
@@ -286,10 +291,11 @@ groups:
         labels: {severity: warning}
         annotations:
           runbook: /usr/share/doc/primgr/doc/runbook.md#on_change-fails
-          summary: The program on_change has failed on {{ $labels.instance }}
+          summary: The on_change hook failed on {{ $labels.instance }}
           description: >-
-            What it is to do at a change of state is not done, and primgr does not repeat it: a fence is not
-            closed, or not opened. `journalctl -u primgr` there has what it printed and how it ended. When it is corrected, restart primgr, which runs it with the present state.
+            primgr does not retry a failed hook, so its work was not done; for example, a node may not have been
+            fenced or unfenced. `journalctl -u primgr` on that host shows the output and exit status of the hook.
+            After you have corrected it, restart primgr, which runs the hook with the current state.
 
       # The same name twice, so that Alertmanager's usual inhibit rule keeps the milder one quiet.
       - alert: PrimgrCertificateExpires
@@ -297,10 +303,10 @@ groups:
         labels: {severity: warning}
         annotations: &expiry
           runbook: /usr/share/doc/primgr/doc/runbook.md#a-certificate-is-refused
-          summary: The certificate of primgr on {{ $labels.instance }} ends in {{ $value | humanizeDuration }}
+          summary: The TLS certificate of primgr on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
           description: >-
-            After that its checks fail, and with tls_ca its votes. Put a new one at tls_cert and tls_key: primgr
-            reads it within 2 s, and its log says so if it does not fit.
+            After it expires, the node's health checks fail, and with tls_ca so do its votes. Replace the files at
+            tls_cert and tls_key. primgr loads them within 2 s, and logs an error if they are not valid.
       - alert: PrimgrCertificateExpires
         expr: primgr_tls_certificate_expiry_timestamp_seconds - time() < 3 * 86400
         labels: {severity: critical}

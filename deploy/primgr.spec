@@ -7,7 +7,7 @@
 Name:      primgr
 Version:   %{version_}
 Release:   1
-Summary:   Say over HTTP what a node of a PostgreSQL and repmgr cluster is
+Summary:   Health-check agent for PostgreSQL clusters managed by repmgr
 License:   PostgreSQL
 Requires(pre): /usr/sbin/useradd
 %if %{defined staged}
@@ -26,10 +26,10 @@ Provides:  bundled(cpp-httplib)
 %endif
 
 %description
-primgr runs beside PostgreSQL on every node of a repmgr cluster and answers
-Primary (200), Standby (202), Unknown (509) or Down (503), for a load balancer
-that sends writes to the one node that answers 200. Two nodes of a site never
-do at once.
+primgr runs beside PostgreSQL on every node of a repmgr cluster and reports the
+node's role over HTTP, so that a load balancer such as HAProxy can route
+clients. A primary receives traffic only while a quorum of the nodes in its
+site votes for it, which prevents split brain at the load balancer.
 
 %if %{undefined staged}
 %prep
@@ -57,7 +57,7 @@ if [ -d /run/systemd/system ]; then
   # The host's policy decides whether it is enabled: on most, the administrator does that.
   [ "$1" -gt 1 ] || systemctl --quiet preset primgr.service
 fi
-[ "$1" -gt 1 ] || echo 'primgr: next, on a node where repmgr runs, as root: primgr --setup'
+[ "$1" -gt 1 ] || echo 'primgr: to set up this repmgr node, run as root: primgr --setup'
 
 %preun
 if [ "$1" -eq 0 ] && [ -d /run/systemd/system ]; then
