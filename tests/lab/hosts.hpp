@@ -21,7 +21,8 @@ std::string text_below(const std::string& page, const std::string& heading);
 
 // The commands of a page, or of a part of it: each line of a block of code is a command with its
 // prompt, `root@n1,n2# …`, or belongs to the answer of the command before it. Blocks that show a
-// file begin with `# /etc/`, and are left out.
+// file begin with `# /etc/`, and are left out. A block that begins with `# As root on n1 and n2:`
+// is one command without a prompt.
 std::vector<Command> commands_of(const std::string& page);
 
 // Whether this machine can make hosts. If not, the test counts as skipped.
