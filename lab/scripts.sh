@@ -47,10 +47,15 @@ link_data_parent() {
 verb_type() {
   (($# == 3)) || wrong 'type HOST USER COMMAND'
   need_hosts type
-  local command=$3
+  local command=$3 status=0 directory
+  directory=$(dirname "$(conf_on_hosts)")
+  # `sed -i` replaces the file, which its owner may not do in /etc.
+  [[ $3 != *sed\ -i*/etc/repmgr.conf* ]] || must_on "$1" root "chmod o+w $directory"
   command=${command//\/etc\/repmgr.conf/$(conf_on_hosts)}
   command=${command//\$files\/data/$(data_on_hosts)}
-  verb_on "$1" "$2" "repmgr() { command $(repmgr_on_hosts) \"\$@\"; }; $command"
+  verb_on "$1" "$2" "repmgr() { command $(repmgr_on_hosts) \"\$@\"; }; $command" || status=$?
+  [[ $3 != *sed\ -i*/etc/repmgr.conf* ]] || must_on "$1" root "chmod o-w $directory"
+  return "$status"
 }
 
 ## sh COMMAND           runs it on this machine, until a part of it fails. $D/NODE/data is the data directory of a node, and

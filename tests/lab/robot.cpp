@@ -223,13 +223,13 @@ std::string variable_or(const char* name, const char* otherwise) {
 }
 
 // For `make robot`: each kind of cluster is made once, and then copied. Small WAL segments make
-// the copies small, and let a scene fill a disk quickly.
+// the copies small, and let a scene fill a disk quickly. repmgr needs ssh to move other nodes.
 void play_on_copies(const std::vector<Scene>& scenes) {
   const std::string cache = std::filesystem::absolute("build/robot-hosts");
   std::filesystem::create_directories(cache);
   shell("find " + shell_word(cache) + " -mindepth 1 -maxdepth 1 -mmin +180 -exec rm -r {} +");
   setenv("LAB_CACHE", cache.c_str(), 1);
-  play_all(scenes, "--wal-segsize 1 --hosts " + shell_word(variable_or("HOSTS", "debian")));
+  play_all(scenes, "--wal-segsize 1 --ssh --hosts " + shell_word(variable_or("HOSTS", "debian")));
 }
 
 }  // namespace

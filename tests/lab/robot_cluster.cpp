@@ -50,9 +50,9 @@ Scene_Cluster::Scene_Cluster(const Scene& scene, const std::string& options)
     : scene_(scene),
       lab_(options + " " + repmgr_options(scene) + " " + scene.up),
       hosts_(lab_),
-      haproxy_(lab_folder() + "/haproxy.admin", "postgres_write") {
+      haproxy_(lab_folder() + "/haproxy.admin", "postgres_write"),
+      remaining_(lab_.nodes()) {
   for (const std::string& node : lab_.nodes()) {
-    if (!scene.lost.contains(node)) remaining_.push_back(node);
     std::string command = unify_local_logins;
     require_success("editing pg_hba.conf",
                     lab_.attempt("type " + node + " postgres " + shell_word(command)));
@@ -71,6 +71,7 @@ Scene_Cluster::Scene_Cluster(const Scene& scene, const std::string& options)
 
 void Scene_Cluster::apply_fault() {
   for (const std::string& action : scene_.fault) require_success(action, act(action));
+  std::erase_if(remaining_, [&](const std::string& node) { return scene_.lost.contains(node); });
 }
 
 Ran Scene_Cluster::act(const std::string& action) {
