@@ -96,13 +96,13 @@ void find_waits(const std::vector<Told_Node>& nodes, const Node& primary, Promot
   for (std::string& name : all) name = is_word(name, "_") ? name : "\"" + name + "\"";
   const std::string cure = ": on each node, set synchronous_standby_names to '" + joined(all) + "'";
   if (!needed.empty()) {
-    problems.push_back("if " + joined(needed, " or ") + " is lost, nobody can commit on " +
+    problems.push_back("if " + joined(needed, " or ") + " is lost, commits will hang on " +
                        primary.name + cure);
   }
   if (!waiting.empty()) {
-    problems.push_back("if " + primary.name + " is lost, nobody can commit on " +
-                       joined(waiting, " or ") + ", since that would wait for a lost standby" +
-                       cure);
+    problems.push_back("if " + primary.name + " is lost, commits will hang on " +
+                       joined(waiting, " or ") +
+                       ", waiting for a synchronous standby that is gone" + cure);
   }
 }
 
@@ -110,13 +110,13 @@ void find_waits(const std::vector<Told_Node>& nodes, const Node& primary, Promot
 // over.
 std::string describe_losses(std::size_t losses, std::size_t spare, bool candidate,
                             const std::string& primary) {
-  if (losses == 0 && spare > 0) return "The loss of one other node is survived.";
+  if (losses == 0 && spare > 0) return "The cluster tolerates the loss of one other node.";
   if (losses == 0 && candidate) {
-    return primary + " needs each vote that it has: if one more is lost, nobody can write.";
+    return primary + " has no vote to spare: writes stop if one more voter fails.";
   }
-  if (losses == 0) return "No loss of a node is survived.";
-  if (losses == 1) return "The loss of any one node is survived.";
-  return "The loss of any " + std::to_string(losses) + " nodes is survived.";
+  if (losses == 0) return "The cluster cannot tolerate another node failure.";
+  if (losses == 1) return "The cluster tolerates the loss of any one node.";
+  return "The cluster tolerates the loss of any " + std::to_string(losses) + " nodes.";
 }
 
 // After k losses, one of them the Primary, the standby with the k-th most spare votes may be the
@@ -147,8 +147,8 @@ void find_mistakes(const std::vector<Told_Node>& nodes, std::vector<std::string>
   compare(nodes, problems, &Told_Node::version, "the version of primgr");
   for (const Told_Node& member : nodes) {
     if (member.is_primary() && commits_wait(member)) {
-      problems.push_back("commits on " + member.row.name + " wait for a standby that does not " +
-                         "stream: synchronous_standby_names is " + member.notes.synchronous);
+      problems.push_back("commits on " + member.row.name + " wait for a standby that is not " +
+                         "streaming: synchronous_standby_names is " + member.notes.synchronous);
     }
   }
 
@@ -170,7 +170,7 @@ void find_mistakes(const std::vector<Told_Node>& nodes, std::vector<std::string>
     const std::size_t others = nodes.size() - names.size();
     if (names.size() < 2 || others >= votes_needed(nodes.size())) continue;
     problems.push_back(listed(names) + " have the same address, " + address +
-                       ": without that host no node can be Primary");
+                       ": if that host fails, no node has a quorum");
   }
 }
 
@@ -306,13 +306,13 @@ Promotion foresee_promotion(const std::vector<Told_Node>& nodes, const Node& pri
                                                        : "repmgrd is paused on ") +
                         chosen.row.name + ", which is the node that it would promote";
   } else if (!seen_there) {
-    promotion.why_not = "repmgrd promotes no node while it sees none in location " + primary.site +
-                        " of the primary: add a witness there";
+    promotion.why_not = "repmgrd would see no node in the primary's location, " + primary.site +
+                        ": add a witness there";
   } else if (2 * visible.size() <= attached) {
     promotion.why_not = "repmgrd sees only " + std::to_string(visible.size()) + " of " +
                         std::to_string(attached) + " nodes, and needs more than half";
   } else if (const auto behind = left_behind(nodes, primary, chosen); !behind.empty()) {
-    promotion.why_not = "repmgrd promotes " + chosen.row.name + ", but is off or paused on " +
+    promotion.why_not = "repmgrd promotes " + chosen.row.name + ", but is stopped or paused on " +
                         listed(behind) + ", which would not follow it";
   } else {
     promotion.by = chosen.row.name;
@@ -372,14 +372,14 @@ Outlook find_outlook(const std::vector<Told_Node>& nodes, const Told_Node* prima
   outlook.summary = name.empty() ? "If repmgr promotes a standby: " : "If " + name + " fails: ";
   outlook.works = !fails;
   if (fails) {
-    const std::string why = promotion.why_not.empty()
-                                ? "repmgrd promotes " + promotion.by + ", which has no majority"
-                                : promotion.why_not;
-    outlook.summary += "no node takes over, since " + why + ".";
+    const std::string why = promotion.why_not.empty() ? "repmgrd promotes " + promotion.by +
+                                                            ", which would have no quorum"
+                                                      : promotion.why_not;
+    outlook.summary += "no node takes over, because " + why + ".";
   } else if (!candidates.empty()) {
     outlook.summary += listed(able) + " can take over.";
   } else if (silent.size() >= votes_needed(nodes.size())) {
-    outlook.summary += "not known here, since " + listed(silent) +
+    outlook.summary += "the outcome is unknown, because " + listed(silent) +
                        " do not answer this node. Ask one of them (--url).";
   } else {
     outlook.summary += "no node can take over.";
@@ -396,7 +396,7 @@ Outlook find_outlook(const std::vector<Told_Node>& nodes, const Told_Node* prima
   outlook.losses = count_losses(*now, std::move(spare));
   if (now->of == 2) {
     outlook.summary +=
-        " No loss of a node is survived, since two voters need each other: add a witness in this "
+        " With two voters, the cluster cannot tolerate any node failure: add a witness in this "
         "location.";
   } else if (const auto children = promotion.spare_child_nodes;
              children && *children < now->spare()) {
@@ -411,7 +411,8 @@ Outlook find_outlook(const std::vector<Told_Node>& nodes, const Told_Node* prima
         " " + describe_losses(*outlook.losses, now->spare(), !candidates.empty(), name);
   }
   if (now->of == 2 || fails || candidates.empty()) return outlook;
-  if (promotion.manual) outlook.summary += " Somebody has to promote one (failover = manual).";
+  if (promotion.manual)
+    outlook.summary += " An operator has to promote a standby (failover = manual).";
   if (!promotion.downtime.empty()) outlook.summary += " " + promotion.downtime;
   return outlook;
 }

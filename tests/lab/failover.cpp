@@ -44,7 +44,8 @@ TEST_CASE("what keeps a standby from taking over is known before the failover") 
   if (!lab_possible("the outlook of a failover")) return;
   const Lab lab("--no-repmgrd --state-file");
   promote_by_hand(lab);
-  check_outlook(lab, "If n1 fails: n2 and n3 can take over. The loss of any one node is survived.");
+  check_outlook(
+      lab, "If n1 fails: n2 and n3 can take over. The cluster tolerates the loss of any one node.");
   const Ran well = lab.run_primgr("n2", "--check-cluster");
   CHECK_MESSAGE(well.status == 0, well.output);
 

@@ -201,7 +201,7 @@ struct Site {
 
 TEST_CASE("which nodes can take over, and how many may be lost") {
   CHECK(Site(3).outlook().summary ==
-        "If n1 fails: n2 and n3 can take over. The loss of any one node is survived.");
+        "If n1 fails: n2 and n3 can take over. The cluster tolerates the loss of any one node.");
   CHECK(Site(3).outlook().problems.empty());
   CHECK(Site(5).outlook().losses == 2);
   CHECK(Site(7).outlook().losses == 3);
@@ -210,7 +210,7 @@ TEST_CASE("which nodes can take over, and how many may be lost") {
   CHECK(pair.losses == 0);
   CHECK(pair.candidates.empty());
   CHECK(
-      pair.summary.ends_with("since two voters need each other: add a witness in this location."));
+      pair.summary.ends_with("cannot tolerate any node failure: add a witness in this location."));
   CHECK(pair.problems.empty());
 
   Site broken(3);  // a firewall between the two standbys
@@ -222,20 +222,19 @@ TEST_CASE("which nodes can take over, and how many may be lost") {
   broken.documents[2]["failover"] = votes(1, 2, 3);
   CHECK(broken.outlook().losses == 0);
   CHECK(broken.outlook().summary ==
-        "If n1 fails: no node can take over. The loss of one other node is survived.");
+        "If n1 fails: no node can take over. The cluster tolerates the loss of one other node.");
 
   Site short_of_votes(3);  // n3 does not vote for n1
   short_of_votes.documents[0]["votes"] = votes(2, 2, 3);
-  CHECK(
-      short_of_votes.outlook().summary ==
-      "If n1 fails: n2 and n3 can take over. n1 needs each vote that it has: if one more is lost, "
-      "nobody can write.");
+  CHECK(short_of_votes.outlook().summary ==
+        "If n1 fails: n2 and n3 can take over. n1 has no vote to spare: writes stop if one more "
+        "voter fails.");
 
   Site cut_off(5);  // n2 is asked, and reaches only n1
   cut_off.documents[1]["failover"] = votes(1, 3, 5);
   for (const std::size_t i : {2u, 3u, 4u}) cut_off.documents[i] = nullptr;
   CHECK(cut_off.outlook().summary.starts_with(
-      "If n1 fails: not known here, since n3, n4 and n5 do not answer this node."));
+      "If n1 fails: the outcome is unknown, because n3, n4 and n5 do not answer this node."));
 }
 
 // Tries each set of lost nodes: whether one that is left would be Primary.
@@ -363,7 +362,8 @@ TEST_CASE("repmgrd skips a standby whose repmgrd was stopped, but not one where 
 
   Guarded three;  // n3 is promoted, but needs the vote of n2, which does not follow it
   three.documents[1]["repmgr"]["running"] = three.documents[1]["repmgr"]["registered"] = false;
-  CHECK(three.promotion().why_not.starts_with("repmgrd promotes n3, but is off or paused on n2"));
+  CHECK(
+      three.promotion().why_not.starts_with("repmgrd promotes n3, but is stopped or paused on n2"));
 }
 
 TEST_CASE("child_nodes_disconnect_command limits how many nodes may be lost") {
@@ -395,12 +395,12 @@ TEST_CASE("a standby that repmgrd never promotes does not take over") {
   Guarded site;
   site.nodes[1].priority = 0;
   CHECK(site.outlook().summary.starts_with(
-      "If n1 fails: n3 can take over. The loss of any one node is survived."));
+      "If n1 fails: n3 can take over. The cluster tolerates the loss of any one node."));
   site.nodes[2].priority = 0;
-  CHECK(site.outlook().summary.find("since priority = 0 is set on n2 and n3.") !=
+  CHECK(site.outlook().summary.find("because priority = 0 is set on n2 and n3.") !=
         std::string::npos);
   site.nodes[2].upstream = 0;  // nobody elects it
-  CHECK(site.outlook().summary.find("since priority = 0 is set on n2.") != std::string::npos);
+  CHECK(site.outlook().summary.find("because priority = 0 is set on n2.") != std::string::npos);
   site.set("automatic", false);
   CHECK(site.outlook().summary.starts_with("If n1 fails: n2 and n3 can take over."));
 }
@@ -450,12 +450,12 @@ TEST_CASE("synchronous_standby_names with which a lost node ends all commits") {
   for (const char* names : {"n1, n2, n3", "*", "ANY 1 (n1,\"n2\",N3)", "FIRST 1 (n3, n2)"})
     CHECK(problems(names) == Told(true, ""));
   const std::string cure = ": on each node, set synchronous_standby_names to 'n1, n2, n3'",
-                    wait = ", since that would wait for a lost standby" + cure;
-  CHECK(problems("n2") == Told(false, "if n2 is lost, nobody can commit on n1" + cure +
-                                          "\nif n1 is lost, nobody can commit on n2" + wait));
+                    wait = ", waiting for a synchronous standby that is gone" + cure;
+  CHECK(problems("n2") == Told(false, "if n2 is lost, commits will hang on n1" + cure +
+                                          "\nif n1 is lost, commits will hang on n2" + wait));
   CHECK(problems("2 (n1, n2, n3)") ==
-        Told(false, "if n2 or n3 is lost, nobody can commit on n1" + cure +
-                        "\nif n1 is lost, nobody can commit on n2 or n3" + wait));
+        Told(false, "if n2 or n3 is lost, commits will hang on n1" + cure +
+                        "\nif n1 is lost, commits will hang on n2 or n3" + wait));
 }
 
 TEST_CASE("repmgrd is not said to hang or to be off while it waits") {
