@@ -17,10 +17,12 @@
 
 #include "base/error.hpp"
 #include "base/file.hpp"
+#include "base/text.hpp"
 #include "daemon/cli/status.hpp"
 #include "daemon/config/config.hpp"
 #include "daemon/run/daemon.hpp"
 #include "daemon/state/grant_file.hpp"
+#include "node/auth/authenticator.hpp"
 #include "node/database/database.hpp"
 #include "node/peers/wire.hpp"
 #include "ops/advice/diagnosis.hpp"
@@ -179,6 +181,65 @@ void lists_text(const std::string& text) {
       require(!why.empty(), "a file, or a reason");
     }
   }
+}
+
+// The text, with the words of a genuine header field in place of %0 to %4. The fuzzer could not
+// guess a valid code.
+std::string with_genuine_words(std::string_view text, const std::string& genuine) {
+  const std::vector<std::string> words = split(genuine, ' ');
+  std::string made;
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    const bool is_marker = text[i] == '%' && i + 1 < text.size() && text[i + 1] >= '0' &&
+                           static_cast<std::size_t>(text[i + 1] - '0') < words.size();
+    made += is_marker ? words[static_cast<std::size_t>(text[++i] - '0')] : std::string(1, text[i]);
+  }
+  return made;
+}
+
+// The header field that authenticates a request for a vote, and its response, altered on the way
+// between two nodes that enforce their key.
+void auth(const std::string& text) {
+  const std::string target = "/primary?candidate=n1&voter=n2";
+  Node voter_row;
+  voter_row.id = 2;
+  Authenticator candidate, voter([] { return Time(1h); });
+  const Logger no_log = [](Log_Level, const std::string&) {};
+  for (Authenticator* each : {&candidate, &voter})
+    each->use_database_keys({{std::string(32, 'k')}});
+  voter.review(2, Voter_List(), no_log);
+  candidate.review(1, Voter_List{voter_row}, no_log);
+  int votes = 0;
+  const auto serve = [&](const std::string& header) {
+    const Answer answer = voter.serve({"/primary", parameters_of(target), header, true}, [&] {
+      ++votes;
+      return Answer{200, "{}"};
+    });
+    Http_Reply response{answer.status, answer.body, {}};
+    if (!answer.headers.empty()) response.authentication = answer.headers.back().second;
+    return response;
+  };
+  require(candidate.request(voter_row, target, serve).status == 200 && candidate.status().enforced,
+          "a genuine request is served");
+
+  bool is_altered = false;
+  const Http_Reply believed = candidate.request(voter_row, target, [&](const std::string& genuine) {
+    const std::string altered = with_genuine_words(text, genuine);
+    const std::size_t code = genuine.rfind(' ');
+    const bool has_signed_words = altered.starts_with(genuine.substr(0, code + 1)) &&
+                                  altered.find(genuine.substr(code)) != altered.npos;
+    votes = 0;
+    Http_Reply response = serve(altered);
+    require(votes == 0 || has_signed_words, "an altered request gets no vote");
+    if (votes == 0) response = serve(genuine);
+    serve(altered);
+    require(votes == 1, "a request gets one vote, however often it is sent");
+    const std::string signature = response.authentication;
+    response.authentication = with_genuine_words(text, signature);
+    is_altered = response.authentication != signature;
+    return response;
+  });
+  require(believed.status == (is_altered ? 0 : 200), "only the genuine response is believed");
+  require(believed.error.empty() != is_altered, "a response that is not believed has a reason");
 }
 
 // Two looks at a database server, in virtual time. The first byte selects the statement that gets
@@ -371,13 +432,13 @@ void http(const std::string& bytes) {
 
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   static const std::map<std::string, void (*)(const std::string&)> targets = {
-      {"config", config}, {"reply", reply},       {"node", node},       {"grants", grants},
-      {"http", http},     {"database", database}, {"lists", lists_text}};
+      {"config", config}, {"reply", reply},       {"node", node},        {"grants", grants},
+      {"http", http},     {"database", database}, {"lists", lists_text}, {"auth", auth}};
   static const auto target = [] {
     const char* name = getenv("FUZZ_TARGET");
     const auto found = targets.find(name ? name : "");
     require(found != targets.end(),
-            "FUZZ_TARGET is config, reply, node, grants, lists, http or database");
+            "FUZZ_TARGET is config, reply, node, grants, lists, http, database or auth");
     signal(SIGPIPE, SIG_IGN);
     return found->second;
   }();
