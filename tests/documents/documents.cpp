@@ -31,7 +31,7 @@ struct Page {
 };
 
 std::vector<Page> pages() {
-  std::vector<std::string> paths{"README.md", "CONTRIBUTING.md", "bench/results.md"};
+  std::vector<std::string> paths{"README.md", "CONTRIBUTING.md", "SECURITY.md", "bench/results.md"};
   for (const auto& file : std::filesystem::directory_iterator("doc")) {
     if (file.path().extension() == ".md") paths.push_back(file.path().string());
   }
@@ -96,6 +96,41 @@ TEST_CASE("each link of a page leads to a file and a heading that exist") {
       CHECK(anchors(read_file(target)).contains(link.substr(link.find('#') + 1)));
     }
   }
+}
+
+TEST_CASE("each page and heading that the program or a shipped file refers to exists") {
+  const std::string references =
+      shell(
+          "grep -rhoE 'doc/[a-z-]+\\.md(#[a-z0-9_-]+)?' base node ops daemon deploy web *.cpp"
+          " primgr.conf.example CHANGELOG.md | sort -u")
+          .output;
+  const std::vector<std::string> found = matches(references, "[^\n]+");
+  REQUIRE(found.size() > 10);
+  for (const std::string& reference : found) {
+    CAPTURE(reference);
+    const std::size_t hash = reference.find('#');
+    const std::string file = reference.substr(0, hash);
+    REQUIRE(std::filesystem::exists(file));
+    if (hash == reference.npos) continue;
+    CHECK(anchors(read_file(file)).contains(reference.substr(hash + 1)));
+  }
+}
+
+TEST_CASE("the diagrams are those that tools/draw-diagrams draws") {
+  const Ran compared = shell(
+      "exec 2>&1; drawn=$(mktemp -d); trap 'rm -r $drawn' EXIT;"
+      " tools/draw-diagrams $drawn && diff -q -x '*.png' $drawn doc/images");
+  INFO(compared.output);
+  CHECK(compared.status == 0);
+}
+
+TEST_CASE("doc/architecture.md lists the modules in the order that tools/check-rooms enforces") {
+  const std::string modules = matches(read_file("tools/check-rooms"), R"(\nrooms=\(([^)]+))").at(0);
+  std::vector<std::string> enforced = matches(modules, R"(\S+)");
+  std::ranges::reverse(enforced);
+  const std::string table =
+      matches(read_file("doc/architecture.md"), R"(\n\| Module \|[^#]+)").at(0);
+  CHECK(matches(table, R"(\n\| `([a-z_/]+?)(?:/|\.cpp)`)") == enforced);
 }
 
 TEST_CASE("each page of doc/ is linked from README.md") {
