@@ -250,7 +250,9 @@ TEST_CASE("each setting that a page for operators names exists") {
   // primgr's own, and those of PostgreSQL, repmgr and HAProxy, are in the sources. These are not.
   std::set<std::string> known{"ca_file",
                               "cert_file",
+                              "client_port",
                               "key_file",
+                              "pg_upgrade",
                               "pg_upgradecluster",
                               "primary_visibility_consensus",
                               "server_login_retry",
