@@ -6,12 +6,12 @@
 #include <cctype>
 #include <cstdlib>
 #include <cstring>
-#include <fstream>
 #include <memory>
 #include <utility>
 #include <vector>
 
 #include "base/error.hpp"
+#include "base/file.hpp"
 #include "base/text.hpp"
 
 namespace primgr {
@@ -153,12 +153,13 @@ std::string local_conninfo(const std::string& conninfo, const Conninfo_Values& p
          " dbname=" + quoted_value(database.empty() ? "repmgr" : database) + " user=primgr";
 }
 
-Conninfo_Values server_place(const std::string& data_directory) {
-  std::ifstream file(data_directory + "/postmaster.pid");
-  std::string other, port, folder;
-  for (std::string* line : {&other, &other, &other, &port, &folder}) std::getline(file, *line);
-  if (!folder.starts_with('/')) return {};
-  return {{"host", folder}, {"port", port}};
+Conninfo_Values server_place(const std::string& data_directory) try {
+  constexpr std::size_t port = 3, socket_directory = 4;  // lines of postmaster.pid
+  const std::vector<std::string> lines = split(read_file(data_directory + "/postmaster.pid"), '\n');
+  if (lines.size() <= socket_directory || !lines[socket_directory].starts_with('/')) return {};
+  return {{"host", lines[socket_directory]}, {"port", lines[port]}};
+} catch (const Input_Error&) {
+  return {};
 }
 
 std::string parse_conninfo(const std::string& text) {

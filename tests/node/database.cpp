@@ -1,11 +1,14 @@
 #include <doctest/doctest.h>
+#include <fcntl.h>
 #include <signal.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <optional>
 
+#include "base/file.hpp"
 #include "node/database/conninfo.hpp"
 #include "node/database/database.hpp"
 #include "tests/fake_postgres.hpp"
@@ -157,6 +160,16 @@ TEST_CASE("until the first login, postmaster.pid says where the server listens")
   std::filesystem::remove(data.path("postmaster.pid"));
   faked.server.disconnect();
   CHECK(look_at(faked, database).reachable);
+}
+
+TEST_CASE("a FIFO in place of postmaster.pid is not read") {
+  const State_Folder data;
+  const std::string path = data.path("postmaster.pid"), text = "1\n/data\n0\n5432\n/sockets\n";
+  REQUIRE(mkfifo(path.c_str(), 0600) == 0);
+  // With these lines in the FIFO, a reader fails the test instead of blocking it.
+  const Descriptor fifo(open(path.c_str(), O_RDWR | O_CLOEXEC));
+  REQUIRE(write(fifo.get(), text.data(), text.size()) == std::ssize(text));
+  CHECK(server_place(data.folder).empty());
 }
 
 TEST_CASE("a server that others reach on another port is found by its data directory") {
