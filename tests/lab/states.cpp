@@ -684,8 +684,7 @@ TEST_CASE("without pg_read_all_stats only the lag is unknown, and the reason say
   lab.sql("n1", "REVOKE pg_read_all_stats FROM primgr; REVOKE USAGE ON SCHEMA primgr FROM primgr");
   CHECK(lab.answers("n2", 503, "/replica"));
   CHECK(Json::parse(lab.ask("n2", "/replica").body)["reason"] ==
-        "primgr may not read the state of the WAL receiver: GRANT pg_read_all_stats TO primgr's "
-        "role");
+        "primgr may not read the state of the WAL receiver: run primgr --setup on the primary");
   CHECK(lab.ask("n2").status == 202);
   CHECK(lab.ask("n1").status == 200);
 }

@@ -78,7 +78,7 @@ TEST_CASE("lag: what is not known is unbounded, never zero") {
     return found;
   };
   CHECK(unbounded([](auto& r) { r = {}; }).problem == "the state of replication could not be read");
-  CHECK(unbounded([](auto& r) { r.status.clear(); }).problem.find("pg_read_all_stats") !=
+  CHECK(unbounded([](auto& r) { r.status.clear(); }).problem.find("primgr --setup") !=
         std::string::npos);
   CHECK(unbounded([](auto& r) { r.sender_lsn.reset(); }).streaming);
   CHECK(unbounded([](auto& r) { r.position.reset(); }).streaming);
