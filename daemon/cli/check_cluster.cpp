@@ -17,7 +17,7 @@ namespace {
 // A load balancer counts ten seconds after its first check, which may have been just now.
 constexpr auto observation_time = 12s;
 
-constexpr const char* host_checks = "logins, and the commands in repmgr.conf";
+constexpr const char* host_checks = "the logins and the commands in repmgr.conf";
 
 // One line on a terminal, which is erased in the end.
 class Progress {
@@ -72,7 +72,7 @@ Findings check_own_host(Host_Inspection& own, const Json& cluster) {
   }
   if (own.error.empty()) return {};
   return {{Level::unchecked, "host",
-           text_at(cluster, "from") + ": not checked: " + host_checks + ": " + own.error}};
+           text_at(cluster, "from") + ": could not check " + host_checks + ": " + own.error}};
 }
 
 void note_other_hosts(const Json& cluster, bool is_own_host, Findings& findings) {
@@ -82,9 +82,10 @@ void note_other_hosts(const Json& cluster, bool is_own_host, Findings& findings)
   }
   if (is_own_host) std::erase(names, text_at(cluster, "from"));
   if (names.empty()) return;
-  findings.push_back({Level::skipped, "other-hosts",
-                      joined(names) + ": not checked from here: " + host_checks +
-                          ". Run primgr --check-cluster as root on each node"});
+  findings.push_back(
+      {Level::skipped, "other-hosts",
+       joined(names) + ": " + host_checks +
+           " can only be checked on each node. Run `primgr --check-cluster` there as root."});
 }
 
 // The daemons predict a failover without knowing what the checks of this host have found.
@@ -92,19 +93,19 @@ void withdraw_forecast(Findings& findings) {
   for (Finding& finding : findings) {
     if (finding.check != "failover" || finding.level != Level::ok) continue;
     finding.level = Level::warning;
-    finding.text = "Only when the problems below are solved: " + finding.text;
+    finding.text = "This holds only after the problems below are solved: " + finding.text;
   }
 }
 
 int print_result(const Options& options, const Findings& findings, const Json& cluster,
-                 bool colour) {
+                 const Terminal& terminal) {
   if (options.nagios) {
     const Plugin_Result result = plugin_result(findings, cluster);
     std::cout << result.line << '\n';
     return result.status;
   }
   std::cout << (options.json ? dump(findings_json(findings)) + "\n"
-                             : print_findings(findings, colour));
+                             : print_findings(findings, terminal));
   return count_level(findings, Level::problem) == 0 ? 0 : 2;
 }
 
@@ -126,16 +127,16 @@ void add_findings(const ops::Requirement& requirement, const ops::Inputs& inputs
   }
   if (!plan.actions().empty()) {
     add(level, self,
-        requirement.why + (": run " + ops::setup_command(inputs.host).text + " there"));
+        requirement.why + (". Run `" + ops::setup_command(inputs.host).text + "` there."));
   }
   for (const ops::Task& task : plan.tasks()) {
     const std::string command =
-        task.commands.size() == 1 ? " Run there: " + task.commands[0].text : "";
+        task.commands.size() == 1 ? " Run `" + task.commands[0].text + "` there." : "";
     add(level, task.nodes.empty() ? self : joined(task.nodes), task.description + command);
   }
   for (const ops::Unchecked& unchecked : plan.unchecked()) {
     add(Level::unchecked, self,
-        "not checked whether " + (requirement.what + (": " + unchecked.reason)));
+        "could not check whether " + (requirement.what + (": " + unchecked.reason)));
   }
   if (findings.size() == before) add(Level::ok, self, requirement.what);
 }
@@ -170,7 +171,8 @@ int run_check_cluster(const Options& options, const std::function<Json()>& ask, 
   if (count_level(of_host, Level::problem) > 0) withdraw_forecast(findings);
   findings.insert(findings.end(), of_host.begin(), of_host.end());
   note_other_hosts(after, is_own_host, findings);
-  return print_result(options, findings, after, colour);
+  const Terminal terminal{find_terminal(STDOUT_FILENO).width, colour};
+  return print_result(options, findings, after, terminal);
 }
 
 }  // namespace primgr::checks

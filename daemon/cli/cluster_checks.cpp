@@ -31,9 +31,10 @@ void add_problems_of(Texts& texts, const Json& json, const std::string& prefix) 
 void check_nodes(const Json& cluster, Findings& findings) {
   Texts primary, nodes, paths, memory;
   if (!at(cluster, "realPrimary").is_string()) {
-    primary.emplace_back(at(cluster, "claimants").is_array()
-                             ? "more than one node is Primary: see primgr --status"
-                             : "no node is Primary: see primgr --status");
+    primary.emplace_back(
+        at(cluster, "claimants").is_array()
+            ? "split brain: more than one node is Primary. See `primgr --status`."
+            : "no node is Primary, so clients cannot write. See `primgr --status`.");
   }
   for (const Json& site : list_at(cluster, "sites")) {
     for (const Json& node : list_at(site, "nodes")) {
@@ -42,21 +43,24 @@ void check_nodes(const Json& cluster, Findings& findings) {
       for (const Json& other : list_at(node, "unanswered")) {
         const std::string peer = text_at(other, "name");
         paths.push_back(name + " does not reach " + peer + " (" + text_at(other, "error") +
-                        "): check the firewall between them, and primgr on " + peer);
+                        "). Check the firewall between them, and that primgr is running on " +
+                        peer + ".");
       }
       if (at(node, "reachable") != true || !node.contains("stateFile")) continue;
       for (const auto& [key, setting] :
            {std::pair("stateFile", "state_file"), std::pair("stateDirectory", "state_directory")}) {
         if (!text_at(node, key).empty()) continue;
         memory.push_back(name + ": " + setting +
-                         " is not set: set it, as deploy/primgr.service does");
+                         " is not set, so the node forgets its votes or the membership at a "
+                         "restart. Set it in primgr.conf, or run primgr with its systemd unit.");
       }
     }
   }
-  add_check(findings, "primary", "exactly one node is Primary", primary);
+  add_check(findings, "primary", "exactly one node is the primary and has a quorum", primary);
   add_check(findings, "nodes", "every node answers, and reports no problem", nodes);
   add_check(findings, "network", "every node reaches every other node", paths);
-  add_check(findings, "state", "every node remembers its votes over a restart", memory);
+  add_check(findings, "state", "every node keeps its votes and the membership across a restart",
+            memory);
 }
 
 // A daemon that cannot read repmgr.conf does not know whether repmgrd should run, and so reports
@@ -70,9 +74,10 @@ Texts check_unread_confs(const Json& site, std::optional<bool> is_automatic, Fin
     unread.push_back(name);
     const bool is_paused = at(repmgr, "paused") == true;
     if (is_automatic == false || (at(repmgr, "running") == true && !is_paused)) continue;
-    findings.push_back({is_automatic ? Level::problem : Level::warning, "repmgrd",
-                        name + (is_paused ? ": repmgrd is paused: run repmgr service unpause"
-                                          : ": repmgrd does not run: run primgr --setup there")});
+    findings.push_back(
+        {is_automatic ? Level::problem : Level::warning, "repmgrd",
+         name + (is_paused ? ": repmgrd is paused. Run `repmgr service unpause`."
+                           : ": repmgrd is not running. Run `primgr --setup` there.")});
   }
   return unread;
 }
@@ -92,10 +97,10 @@ void check_failover(const Json& site, bool several, std::optional<bool> is_autom
   if (unread.empty()) return;
   findings.push_back(
       {Level::unchecked, "failover",
-       prefix + "not checked whether repmgrd would promote a standby, because primgr on " +
+       prefix + "could not check whether repmgrd would promote a standby, because primgr on " +
            joined(unread) +
-           " cannot read repmgr.conf: keep passwords in ~/.pgpass, and let the group "
-           "primgr read the file"});
+           " cannot read repmgr.conf. Move any passwords to ~/.pgpass, and make the file readable "
+           "for the group primgr."});
 }
 
 // Load balancers whose file lacks a node: they check other nodes of its site.
@@ -116,8 +121,8 @@ std::set<std::string> find_left_out(const Json& cluster) {
       for (const std::string& node : nodes) {
         if (known.contains(node)) continue;
         problems.insert(balancer + " checks other nodes, and not " + node +
-                        ": get its file again (curl -fo /etc/haproxy/haproxy.cfg "
-                        "http://NODE:5999/haproxy.cfg), and reload it");
+                        ". Download its configuration again from http://NODE:5999/haproxy.cfg, and "
+                        "reload HAProxy.");
       }
     }
   }
@@ -136,16 +141,16 @@ void check_balancers(const Json& before, const Json& cluster, Findings& findings
   }
   if (!reports) {
     problems.emplace_back(
-        "no load balancer reports that it checks a node: HAProxy does with http-check send-state, "
-        "as in deploy/haproxy.cfg");
+        "no load balancer reports its health checks. HAProxy reports them with `http-check "
+        "send-state`, as in the configuration at http://NODE:5999/haproxy.cfg.");
   }
   // A node that has just started does not know its load balancers yet.
   const std::set<std::string> earlier = find_left_out(before);
   for (const std::string& problem : find_left_out(cluster)) {
     if (earlier.contains(problem)) problems.push_back(problem);
   }
-  add_check(findings, "load-balancers",
-            "a load balancer checks the nodes, and reports what it makes of them", problems);
+  add_check(findings, "load-balancers", "a load balancer checks the nodes, and reports its results",
+            problems);
 }
 
 // How long each node's primgr has run, in seconds by its clock.
@@ -171,15 +176,21 @@ void check_clocks(const Json& before, const Json& after, Findings& findings) {
   }
   const std::string self = text_at(after, "from");
   const auto own = passed.find(self);
+  if (own == passed.end()) {
+    findings.push_back({Level::unchecked, "clocks",
+                        "could not compare the clocks, because primgr on " + self +
+                            " was restarted during the check"});
+    return;
+  }
   Texts problems;
   for (const auto& [name, time] : passed) {
-    if (own == passed.end() || std::abs(time / own->second - 1) <= most) continue;
+    if (std::abs(time / own->second - 1) <= most) continue;
     char rate[32];
     std::snprintf(rate, sizeof rate, "%+.1f %%", 100 * (time / own->second - 1));
     problems.push_back("the clock of " + name + " differs in rate from that of " + self + " by " +
                        rate +
-                       ", and votes allow for 1 %: repeat this on an idle host; if it stays "
-                       "so, check the clock source of that machine");
+                       ", but leases allow for only 1 %. Repeat the check while the hosts are "
+                       "idle. If the difference remains, check the clock source of that host.");
   }
   add_check(findings, "clocks", "the clocks of the nodes run at the same rate", problems);
 }
@@ -189,8 +200,8 @@ void check_authentication(const Json& cluster, Findings& findings) {
   const std::string summary = text_at(authentication, "summary");
   if (summary.empty()) {
     findings.push_back({Level::warning, "authentication",
-                        "The nodes do not authenticate each other: upgrade primgr on " +
-                            text_at(cluster, "from")});
+                        "The nodes do not authenticate each other. Upgrade primgr on " +
+                            text_at(cluster, "from") + "."});
     return;
   }
   const bool is_settled = at(authentication, "settled") == true;

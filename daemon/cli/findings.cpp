@@ -11,15 +11,15 @@ namespace {
 
 struct Level_Names {
   const char *json, *label;
-  const char* colour;  // a parameter of the escape sequence SGR
+  Colour colour;
 };
 
 // In the order of Level.
-constexpr Level_Names level_names[] = {{"ok", "ok", "32"},
-                                       {"skipped", "skipped", "0"},
-                                       {"unchecked", "UNKNOWN", "33"},
-                                       {"warning", "WARNING", "33"},
-                                       {"problem", "PROBLEM", "31"}};
+constexpr Level_Names level_names[] = {{"ok", "ok", Colour::green},
+                                       {"skipped", "skipped", Colour::none},
+                                       {"unchecked", "UNKNOWN", Colour::yellow},
+                                       {"warning", "WARNING", Colour::yellow},
+                                       {"problem", "PROBLEM", Colour::red}};
 
 const Level_Names& names_of(Level level) {
   return level_names[static_cast<std::size_t>(level)];
@@ -53,14 +53,15 @@ std::size_t count_level(const Findings& findings, Level level) {
   return static_cast<std::size_t>(std::ranges::count(findings, level, &Finding::level));
 }
 
-std::string print_findings(const Findings& findings, bool colour) {
+std::string print_findings(const Findings& findings, const Terminal& terminal) {
   constexpr std::size_t label_width = 9;
   std::string text;
   for (const Finding& finding : findings) {
     const Level_Names& names = names_of(finding.level);
     const std::string label = names.label;
-    text += colour ? "\x1b[" + std::string(names.colour) + "m" + label + "\x1b[0m" : label;
-    text += std::string(label_width - label.size(), ' ') + printable(finding.text) + "\n";
+    const std::string padding(label_width - label.size(), ' ');
+    text += terminal.paragraph(terminal.paint(label, names.colour) + padding,
+                               printable(finding.text), label_width);
   }
   return text + "Summary: " + summary_of(findings) + ".\n";
 }

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/json.hpp"
+#include "daemon/cli/terminal.hpp"
 
 namespace primgr::checks {
 
@@ -26,10 +27,10 @@ using Findings = std::vector<Finding>;
 
 std::size_t count_level(const Findings& findings, Level level);
 
-// A line for each finding, and a summary. `colour`: with escape sequences for a terminal.
-std::string print_findings(const Findings& findings, bool colour);
+// A paragraph for each finding, and a summary.
+std::string print_findings(const Findings& findings, const Terminal& terminal);
 
-// The fields are described in doc/setup.md.
+// The fields are described in doc/automation.md.
 Json findings_json(const Findings& findings);
 
 // The output and the exit status of a Nagios plugin.

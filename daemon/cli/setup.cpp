@@ -12,6 +12,7 @@
 #include "daemon/config/repmgrd_times.hpp"
 #include "ops/host/apply.hpp"
 #include "ops/host/plan_output.hpp"
+#include "ops/host/shell_words.hpp"
 #include "ops/setup/requirements.hpp"
 
 namespace primgr {
@@ -32,6 +33,21 @@ std::optional<ops::Strings> find_older_nodes(const ops::Inputs& inputs, const Js
   return older;
 }
 
+// Asks as the daemon's user, because that user controls the TLS files that primgr.conf names.
+Json ask_as_daemon_user(const ops::Agent& agent, const std::function<Json(const Config&)>& ask) {
+  if (!agent.daemon_user) return nullptr;
+  const ops::Call call{*agent.daemon_user, [&] { return ops::Strings{dump(ask(agent.config))}; }};
+  const ops::Call_Result answer = ops::call_all({call}, 20s).front();
+  return answer.values.empty() ? Json() : parse_json(answer.values.front(), 9);
+}
+
+std::string describe_unchecked(const ops::Unchecked& unchecked) {
+  const ops::Requirements& rows = ops::requirements();
+  const auto row = std::ranges::find(rows, unchecked.requirement, &ops::Requirement::name);
+  const std::string subject = row == rows.end() ? "" : std::string(" whether ") + row->what;
+  return "Could not check" + subject + ": " + unchecked.reason + ".";
+}
+
 // One run of --setup. As text, each action is shown before it is applied; as JSON, all is printed
 // at the end.
 class Setup_Run {
@@ -49,7 +65,8 @@ class Setup_Run {
     make_plan(log.pending());
     for (const ops::Action& action : plan_->actions()) {
       ++started_;
-      if (!options_.json) std::cout << ops::print_action(action, started_, node()) << std::flush;
+      if (!options_.json)
+        std::cout << fit_action(terminal_, action, started_, node()) << std::flush;
       if (options_.dry_run) continue;
       try {
         ops::apply_action(action, log);
@@ -62,15 +79,20 @@ class Setup_Run {
   }
 
   void print_ending() const {
-    for (const ops::Task& task : plan_->tasks()) std::cout << ops::print_task(task, node());
-    for (const ops::Unchecked& unchecked : plan_->unchecked()) {
-      std::cout << "Not checked: " << printable(unchecked.reason) << ".\n";
-    }
-    for (const std::string& note : plan_->notes()) std::cout << printable(note) << '\n';
-    if (const std::string line = last_line(); !line.empty()) std::cout << printable(line) << '\n';
+    const auto print = [&](const std::string& text) {
+      std::cout << terminal_.paragraph("", printable(text), 0);
+    };
+    const bool has_remarks =
+        !plan_->tasks().empty() || !plan_->unchecked().empty() || !plan_->notes().empty();
+    if (started_ > 0) std::cout << '\n';
+    for (const ops::Task& task : plan_->tasks()) std::cout << fit_task(terminal_, task, node());
+    for (const ops::Unchecked& unchecked : plan_->unchecked()) print(describe_unchecked(unchecked));
+    for (const std::string& note : plan_->notes()) print(note);
+    if (has_remarks) std::cout << '\n';
+    print(last_line());
   }
 
-  // The fields are described in doc/setup.md.
+  // The fields are described in doc/automation.md.
   Json to_json(const std::string& error) const {
     Json json = {{"node", or_null(node())},
                  {"changed", started_ > 0},
@@ -106,8 +128,9 @@ class Setup_Run {
       return;
     }
     inputs_ = ops::gather_inputs(inputs_.host);
+    inputs_.auto_rejoin = options_.auto_rejoin;
     inputs_.find_older_nodes = [this] {
-      return find_older_nodes(inputs_, ask_cluster_(inputs_.host.agent.config));
+      return find_older_nodes(inputs_, ask_as_daemon_user(inputs_.host.agent, ask_cluster_));
     };
     if (!options_.outage.empty()) {
       inputs_.outage = parse_duration(options_.outage, shortest_outage, longest_outage);
@@ -131,22 +154,43 @@ class Setup_Run {
           return task.requirement == "other-nodes";
         });
     if (plan_->actions().empty()) {
-      return (is_complete ? "Nothing is missing on " : "Nothing was changed on ") + node() + ".";
+      const bool is_set_up = is_complete && !options_.remove;
+      return (is_set_up ? "Nothing is missing on " : "Nothing was changed on ") + node() + ".";
     }
-    if (options_.dry_run) return {};
-    return "Done on " + node() +
-           (tasks.empty() ? ". When all nodes are done: HAProxy, then primgr --check-cluster"
-                          : ". See above for what remains to do.");
+    if (options_.dry_run) return "This was a dry run. Nothing was changed on " + node() + ".";
+    const std::string done = "Done on " + node() + ".";
+    if (!tasks.empty()) return done + " See above for what remains to be done.";
+    if (options_.remove) return done;
+    return done + " When all nodes are set up, configure HAProxy and run `" +
+           ops::quote_command(inputs_.host.primgr_command({"--check-cluster"})) + "`.";
   }
 
   const Options& options_;
   const std::function<Json(const Config&)>& ask_cluster_;
+  const Terminal terminal_ = find_terminal(STDOUT_FILENO);
   ops::Inputs inputs_;
   std::optional<ops::Plan> plan_;  // refers to `inputs_`
   std::size_t started_ = 0, applied_ = 0;
 };
 
 }  // namespace
+
+std::string fit_action(const Terminal& terminal, const ops::Action& action, std::size_t number,
+                       const std::string& node) {
+  std::string fitted;
+  for (const std::string& line : split(ops::print_action(action, number, node), '\n')) {
+    const std::size_t indent = line.find_first_not_of(' ');
+    if (indent == line.npos) continue;
+    fitted += terminal.paragraph(line.substr(0, indent), line, indent + 4);
+  }
+  return fitted;
+}
+
+std::string fit_task(const Terminal& terminal, const ops::Task& task, const std::string& node) {
+  const std::string text = ops::print_task(task, node);
+  const std::size_t end = text.find('\n');
+  return terminal.paragraph("", text.substr(0, end), 2) + text.substr(end + 1);
+}
 
 int run_setup(const Options& options, const std::function<Json(const Config&)>& ask_cluster) {
   Setup_Run setup(options, ask_cluster);

@@ -11,6 +11,7 @@
 #include <thread>
 
 #include "base/text.hpp"
+#include "ops/host/units.hpp"
 
 namespace primgr::ops {
 
@@ -117,7 +118,7 @@ void perform(const User& /*of the login*/, const Wait_For_Sql& wait) {
 void perform(const User& user, const Control_Unit& control) {
   Strings arguments = {"systemctl"};
   arguments.insert(arguments.end(), control.verb.begin(), control.verb.end());
-  if (!control.unit.empty()) arguments.push_back(control.unit + ".service");
+  if (!control.unit.empty()) arguments.push_back(full_unit_name(control.unit));
   must_run(user, {arguments, {}, unit_limit});
 }
 

@@ -118,6 +118,7 @@ struct Agent {
   bool is_installed = false;             // these two are the same
   bool runs_old_program = false;         // the daemon was started from another one
   std::optional<User> daemon_user = {};
+  Unit rejoin_timer = {};  // of --auto-rejoin
 };
 
 struct Host {

@@ -60,6 +60,13 @@ Strings find_other_units(const std::string& own) {
   return names;
 }
 
+// Few hosts have the timer, so systemd is asked only if its file exists.
+Unit inspect_rejoin_timer(const std::string& instance) {
+  const std::string name = "primgr-rejoin" + (instance.empty() ? "" : "-" + instance) + ".timer";
+  const bool has_file = access(("/etc/systemd/system/" + name).c_str(), F_OK) == 0;
+  return has_file ? inspect_unit(name) : Unit{name};
+}
+
 std::optional<User> find_daemon_user(const Agent& agent) {
   if (agent.unit.exists) return find_user(agent.unit.user.empty() ? "root" : agent.unit.user);
   // A daemon that is started by hand owns its state. Only root's configuration may name another
@@ -105,6 +112,7 @@ void inspect_agent(Host& host) {
   const std::string unit = agent.instance.empty() ? primgr_name : "primgr@" + agent.instance;
   agent.unit = inspect_unit(unit);
   agent.other_units = find_other_units(unit);
+  agent.rejoin_timer = inspect_rejoin_timer(agent.instance);
   agent.has_system_user = find_user(primgr_name).has_value();
   agent.daemon_user = find_daemon_user(agent);
   for (const std::string directory : {"/usr/lib", "/lib", "/usr/local/lib"}) {

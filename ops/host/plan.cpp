@@ -34,8 +34,9 @@ bool Plan::add(Action action) {
     const bool is_left = is_kept(summary.file);
     if (is_left || (edits_text && !file.replaceable)) {
       Task task{action.description + ". " +
-                    (is_left ? "primgr leaves this file alone."
-                             : "The user " + action.user.name + " may not change this file."),
+                    (is_left ? "The file is named with --keep, so make this change yourself."
+                             : "The user " + action.user.name +
+                                   " may not change the file, so make this change yourself."),
                 {},
                 summary.file,
                 summary.lines};
@@ -63,7 +64,7 @@ void Plan::add(Unchecked unchecked) {
 
 void Plan::reload_systemd() {
   if (!is_due(Follow_Up::reload_systemd) || !host_.has_systemd) return;
-  add(Action{"Let systemd read its units again",
+  add(Action{"Reload the units of systemd",
              {},
              Control_Unit{{"daemon-reload"}},
              {},
@@ -72,7 +73,7 @@ void Plan::reload_systemd() {
 
 void Plan::reload_postgres() {
   if (!is_due(Follow_Up::reload_postgres) || !host_.postgres.database) return;
-  add(Action{"Let PostgreSQL read its configuration again",
+  add(Action{"Reload the configuration of PostgreSQL",
              host_.postgres.owner,
              Run_Sql{{host_.postgres.database->superuser, "SELECT pg_reload_conf()"}},
              {},

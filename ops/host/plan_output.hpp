@@ -13,7 +13,7 @@ namespace primgr::ops {
 std::string print_action(const Action& action, std::size_t number, const std::string& node);
 std::string print_task(const Task& task, const std::string& node);
 
-// The fields are described in doc/setup.md.
+// The fields are described in doc/automation.md.
 Json action_json(const Action& action);
 Json task_json(const Task& task, const std::string& node);
 

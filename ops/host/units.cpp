@@ -52,12 +52,16 @@ bool is_safe_path(const std::string& path) {
   return consists_of(path, "/_.@+-") && path.front() == '/';
 }
 
+std::string full_unit_name(const std::string& name) {
+  return name.ends_with(".timer") ? name : name + ".service";
+}
+
 Unit inspect_unit(const std::string& name) {
   if (!is_safe_unit_name(name)) return {};
   if (!has_systemd()) return {name};
   const Program_Result shown = ask_system(
       {"systemctl", "show", "--property=LoadState,ActiveState,UnitFileState,MainPID,User,ExecStart",
-       name + ".service"});
+       full_unit_name(name)});
   if (!shown.succeeded()) {
     throw std::runtime_error("systemctl cannot show the unit " + name + ": " + shown.error + ": " +
                              one_line(shown.output));

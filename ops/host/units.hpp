@@ -6,7 +6,7 @@
 
 namespace primgr::ops {
 
-// Names are without the suffix ".service".
+// The name of a service is without its suffix ".service"; that of a timer ends in ".timer".
 struct Unit {
   std::string name = {};  // empty: there is no unit, or it is not known
   bool exists = false, active = false, enabled = false;
@@ -23,6 +23,9 @@ bool has_systemd();
 bool is_safe_unit_name(const std::string& name);
 bool is_safe_user_name(const std::string& name);
 bool is_safe_path(const std::string& path);
+
+// The name with its suffix, as systemctl needs it.
+std::string full_unit_name(const std::string& name);
 
 // Without systemd, the unit has only its name. An unsafe name gives no unit.
 Unit inspect_unit(const std::string& name);

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/text.hpp"
+#include "ops/setup/conninfo_limits.hpp"
 #include "ops/setup/requirements.hpp"
 
 namespace primgr::ops {
@@ -15,9 +16,10 @@ void compare_node_logins(const Inputs& inputs, Plan& plan) {
   for (const Node_Probe& probe : inputs.probes.nodes) {
     const std::string& name = probe.node.name;
     if (!probe.login_error.empty()) {
-      plan.add(Task{"repmgr cannot log in to " + name + ": " +
-                    and_then(probe.login_error, "Check that it runs, its pg_hba.conf, and ~" +
-                                                    owner + "/.pgpass here.")});
+      plan.add(Task{
+          "repmgr cannot log in to " + name + ": " +
+          and_then(probe.login_error, "Check that the server is running, its pg_hba.conf, and ~" +
+                                          owner + "/.pgpass on this host.")});
     } else if (!probe.replication_error.empty()) {
       plan.add(
           Task{"This node could not follow " + name + ", because " + probe.node.replication_user +
@@ -41,8 +43,8 @@ void compare_daemon_logins(const Inputs& inputs, Plan& plan) {
     const Hba_Rule* const rule = find_local_rule(*probe.hba, inputs.host.repmgr.database);
     if (!refuses_role(*probe.hba, rule)) continue;
     plan.add(Task{.description = (rule ? rule->place() : "pg_hba.conf") +
-                                 " does not let primgr in, so the node will be Down after the next "
-                                 "restart of PostgreSQL.",
+                                 " refuses the role primgr, so the node will be Down after the "
+                                 "next restart of PostgreSQL.",
                   .nodes = {name},
                   .commands = {setup_command(inputs.host)}});
   }
@@ -85,23 +87,70 @@ void compare_voters(const Inputs& inputs, Plan& plan) {
   };
   if (std::ranges::count_if(inputs.database().nodes, votes_here) != 2) return;
   plan.note(
-      "Warning: there are only two voters, and a quorum needs both. Behind HAProxy, nobody can "
-      "write "
-      "while either node is stopped, the standby included. Add a witness or a third node first.");
+      "Warning: there are only two voters, and a quorum needs both. Writes through HAProxy stop "
+      "while either node is down, even the standby. Add a witness or a third node first.");
+}
+
+// None: the node does not answer.
+const std::optional<Server_Probe>& server_of(const Inputs& inputs, const Registered_Node& node) {
+  const Node_Probe* const probe = inputs.probe_of(node);
+  return probe ? probe->server : inputs.probes.own_server;
+}
+
+// A base backup leaves slots out, and streaming replication does not copy them. So a slot survives
+// only if something else keeps a copy on the standby: PostgreSQL itself from version 17 on, or an
+// extension.
+void compare_logical_slots(const Inputs& inputs, Plan& plan) {
+  const Registered_Node* const primary = inputs.primary();
+  if (!primary || !server_of(inputs, *primary)) {
+    plan.add(Unchecked{"the slots of the primary cannot be read"});
+    return;
+  }
+  const std::set<std::string>& slots = server_of(inputs, *primary)->logical_slots;
+  if (slots.empty()) return;
+  std::map<std::string, Strings> missing_on;  // by slot
+  for (const Registered_Node& node : inputs.database().nodes) {
+    if (!node.active || node.type != "standby") continue;
+    const std::optional<Server_Probe>& standby = server_of(inputs, node);
+    if (!standby) {
+      plan.add(Unchecked{"the slots of " + node.name + " cannot be read"});
+      continue;
+    }
+    for (const std::string& slot : slots) {
+      if (!standby->logical_slots.contains(slot)) missing_on[slot].push_back(node.name);
+    }
+  }
+  const std::string advice =
+      inputs.host.postgres.version >= 17
+          ? "Enable the failover option of the slot, and sync_replication_slots on the standbys."
+          : "Synchronize it with an extension such as pg_failover_slots, or plan to resynchronize "
+            "the subscriber after a failover.";
+  for (const auto& [slot, standbys] : missing_on) {
+    plan.add(Task{.description = "The logical replication slot " + slot + " does not exist on " +
+                                 joined(standbys) +
+                                 ", so a failover or a switchover would lose it, and its "
+                                 "subscriber would stop receiving changes. " +
+                                 advice,
+                  .nodes = {primary->name}});
+  }
+}
+
+// Another node sees little of what --setup does. The limits in a row are not enough for an upstream
+// node, because --setup on its standbys sets them, too.
+bool seems_set_up(const Inputs& inputs, const Registered_Node& node) {
+  const bool is_upstream =
+      std::ranges::count(inputs.database().nodes, node.id, &Registered_Node::upstream) > 0;
+  const std::optional<Server_Probe>& server = server_of(inputs, node);
+  return has_time_limits(inputs, node) && !(is_upstream && server && !server->has_daemon);
 }
 
 void compare_other_nodes(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
-  Task task{.description = "Set the other nodes up, too.", .commands = {setup_command(host)}};
+  Task task{.description = "Set up the other nodes, in any order.",
+            .commands = {setup_command(host)}};
   for (const Registered_Node& node : inputs.database().nodes) {
-    // Of what --setup does, only this can be seen from another node.
-    const bool is_set_up =
-        conninfo_values(inputs.registered_conninfo(node)).contains("tcp_user_timeout");
-    if (!node.active || &node == host.row() || is_set_up) continue;
-    task.nodes.push_back(node.name);
-    if (node.id != host.row()->upstream) continue;
-    task.description += " After " + node.name + ", run --setup on " + host.name() +
-                        " again, so that its repmgrd reads the new conninfo.";
+    if (node.active && &node != host.row() && !seems_set_up(inputs, node))
+      task.nodes.push_back(node.name);
   }
   if (!task.nodes.empty()) plan.add(std::move(task));
 }
@@ -110,14 +159,16 @@ void compare_other_nodes(const Inputs& inputs, Plan& plan) {
 
 Requirements cluster_requirements() {
   return {
-      {"node-logins", "repmgr can log in to each other node, also for replication",
+      {"node-logins", "repmgr can log in to every other node, also for replication",
        "this node could not follow a new primary, which would then lack its vote",
        Severity::problem, compare_node_logins},
-      {"daemon-logins", "pg_hba.conf of each other node lets its primgr in",
+      {"daemon-logins", "pg_hba.conf on every other node admits the role primgr",
        "that node would be Down after its next restart", Severity::problem, compare_daemon_logins},
-      {"trust", "no load balancer's address is trusted as a superuser",
-       "every client would be a superuser", Severity::warning, compare_trust},
-      {"voters", "there are not just two voters", "stopping the standby would stop all writes",
+      {"trust", "no trust rule admits a superuser from a load balancer",
+       "every client could log in as a superuser", Severity::warning, compare_trust},
+      {"logical-slots", "a failover would lose no logical replication slot",
+       "its subscriber would stop receiving changes", Severity::warning, compare_logical_slots},
+      {"voters", "the number of voters is not two", "stopping the standby would stop all writes",
        Severity::none, compare_voters},
       {"other-nodes", "the other nodes are set up", "they would not vote", Severity::none,
        compare_other_nodes},

@@ -1,6 +1,5 @@
 #include "ops/setup/database_access.hpp"
 
-#include <algorithm>
 #include <stdexcept>
 
 #include "base/text.hpp"
@@ -53,38 +52,35 @@ bool holds(const Host& host, const Login& login, const char* sql) {
   return host.query({login, sql}) == Rows{{"t"}};
 }
 
-const Registered_Node* registered_primary(const Inputs& inputs) {
-  const std::vector<Registered_Node>& nodes = inputs.database().nodes;
-  const auto found = std::ranges::find_if(
-      nodes, [](const Registered_Node& node) { return node.type == "primary" && node.active; });
-  return found == nodes.end() ? nullptr : &*found;
-}
-
-// `missing`: a sentence without its end.
+// `missing`: the subject of a sentence.
 Task task_for_primary(const Inputs& inputs, const std::string& missing) {
-  Task task{.description = missing + " is missing on " + inputs.host.name() +
-                           ". It comes from the primary: run primgr --setup there.",
+  const std::string& self = inputs.host.name();
+  Task task{.description = missing + " is missing on " + self +
+                           ". It is replicated from the primary, so run --setup there.",
             .commands = {setup_command(inputs.host)}};
-  if (const Registered_Node* primary = registered_primary(inputs)) task.nodes = {primary->name};
+  if (inputs.database().setting("recovery_min_apply_delay") != "0") {
+    task.description +=
+        " If you have done so already, wait for the recovery_min_apply_delay of " + self + ".";
+  }
+  if (const Registered_Node* primary = inputs.primary()) task.nodes = {primary->name};
   return task;
 }
 
 // A witness has a database of its own, which replication does not reach. It logs in to the primary
 // as repmgr does. If the primary is not set up yet, the key is created there first, so that the
 // hosts can be set up in any order. Throws std::runtime_error if the primary cannot be used.
-void plan_key_copy(const Inputs& inputs, Plan& plan, bool has_schema) {
+void plan_key_copy(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const Login& local = inputs.database().superuser;
-  const Registered_Node* const primary = registered_primary(inputs);
-  if (!primary) throw std::runtime_error("repmgr.nodes has no active primary");
-  Login remote{host.postgres.owner, conninfo_values(primary->conninfo), host.repmgrd.environment};
-  remote.environment.insert(local.environment.begin(), local.environment.end());
+  const Login remote = inputs.primary_login();
+  const Registered_Node* const primary = inputs.primary();
   if (!holds(host, remote, can_create_key_sql)) {
-    throw std::runtime_error(primary->name + " is in recovery, or repmgr's role is no superuser");
+    throw std::runtime_error(primary->name +
+                             " is in recovery, or repmgr's role is not a superuser");
   }
-  const bool primary_has_schema = holds(host, remote, role_is_complete_sql);
+  const bool primary_has_schema = has_complete_role(host, remote);
   const bool primary_has_key = primary_has_schema && holds(host, remote, has_key_sql);
-  if (primary_has_key && has_schema &&
+  if (primary_has_key && inputs.probes.has_role &&
       host.query({remote, key_digest_sql}) == host.query({local, key_digest_sql})) {
     return;
   }
@@ -102,10 +98,14 @@ void plan_key_copy(const Inputs& inputs, Plan& plan, bool has_schema) {
 
 }  // namespace
 
+bool has_complete_role(const Host& host, const Login& superuser) {
+  return holds(host, superuser, role_is_complete_sql);
+}
+
 void compare_database_role(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const Database_Facts& database = inputs.database();
-  if (holds(host, database.superuser, role_is_complete_sql)) return;
+  if (inputs.probes.has_role) return;
   if (database.in_recovery) {
     plan.add(task_for_primary(inputs, "The database role primgr, or one of its privileges,"));
     return;
@@ -118,10 +118,10 @@ void compare_cluster_key(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const Database_Facts& database = inputs.database();
   if (!host.agent.config.cluster_key_file.empty()) return;
-  const bool has_schema = holds(host, database.superuser, role_is_complete_sql);
+  const bool has_schema = inputs.probes.has_role;
   if (inputs.is_witness()) {
     try {
-      plan_key_copy(inputs, plan, has_schema);
+      plan_key_copy(inputs, plan);
     } catch (const std::runtime_error& error) {
       plan.add(Task{.description = "The cluster key cannot be compared with the primary's: " +
                                    and_then(error.what(),

@@ -7,6 +7,9 @@
 
 namespace primgr::ops {
 
+// Whether that database has all that deploy/primgr.sql creates. Throws std::runtime_error.
+bool has_complete_role(const Host& host, const Login& superuser);
+
 void compare_database_role(const Inputs& inputs, Plan& plan);
 void compare_cluster_key(const Inputs& inputs, Plan& plan);
 // Must come after the daemon's restart: the privileges are revoked only from this version.

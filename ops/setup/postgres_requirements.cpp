@@ -38,8 +38,7 @@ void compare_rewind_config(const Inputs& inputs, Plan& plan) {
   const std::string start = inputs.host.repmgr.conf.value("service_start_command");
   if (present.exists && start.find("pg_ctl ") != start.npos) return;
   plan.add(Action{
-      "Give pg_rewind the server's settings, without letting a copy start the original",
-      postgres.owner,
+      "Write a postgresql.conf for pg_rewind into the data directory", postgres.owner,
       Write_File{path, "# Only for pg_rewind. No server can be started with this file.\n" +
                            include + "hba_file = '/postgresql.conf-is-only-for-pg_rewind'\n"}});
 }
@@ -52,14 +51,13 @@ void compare_wal_keep_size(const Inputs& inputs, Plan& plan) {
   const bool is_missing =
       !inputs.is_witness() && setting != database.settings.end() && setting->second.is_default;
   if (is_missing && allows_alter_system(database)) {
-    plan.add(Action{"Keep the WAL that a rewind, or a standby that follows, will need",
+    plan.add(Action{"Keep enough WAL for pg_rewind and for standbys that follow",
                     postgres.owner,
                     Alter_System{database.superuser, postgres.data_directory, name, value},
                     {Follow_Up::reload_postgres}});
   } else if (is_missing) {
-    plan.add(Task{.description =
-                      "Keep the WAL that a rewind will need. allow_alter_system is off, so "
-                      "set this yourself, and reload PostgreSQL.",
+    plan.add(Task{.description = "Keep enough WAL for pg_rewind. allow_alter_system is off, so add "
+                                 "this setting yourself, and reload PostgreSQL.",
                   .file = postgres.config_file,
                   .lines = {print_setting(Syntax::repmgr, name, value)}});
   }
@@ -108,11 +106,11 @@ void compare_restart_settings(const Inputs& inputs, Plan& plan) {
             "repmgrd needs repmgr in shared_preload_libraries");
   }
   if (reasons.empty()) return;
-  task.description = joined(reasons, ", and ") +
-                     ". That takes a restart of PostgreSQL, so choose a time when clients can do "
-                     "without it for a few seconds. " +
-                     (allows_alter_system(database) ? "The commands set it with ALTER SYSTEM."
-                                                    : "Change the file first.");
+  task.description =
+      joined(reasons, ", and ") +
+      ". This requires a restart of PostgreSQL, which interrupts its clients for a few seconds. " +
+      (allows_alter_system(database) ? "The commands set it with ALTER SYSTEM."
+                                     : "Change the file first.");
   for (const Typed_Command& command : restart_commands(inputs)) task.commands.push_back(command);
   task.commands.push_back(setup_command(host));
   plan.add(std::move(task));
@@ -125,12 +123,13 @@ Requirements postgres_requirements() {
       {"hba-syntax", "pg_hba.conf has no errors", "PostgreSQL would not start again",
        Severity::problem, compare_hba_syntax},
       {"rewind-config", "pg_rewind finds the server's settings",
-       "postgresql.conf in the data directory is missing, so pg_rewind fails after a crash, or it "
-       "lets "
-       "a copy of the directory start the original",
+       "the postgresql.conf for pg_rewind in the data directory is missing or outdated, so "
+       "pg_rewind would fail after a crash, or a server started in a copy of the directory would "
+       "use the original",
        Severity::warning, compare_rewind_config},
       {"wal-keep-size", "wal_keep_size is set",
-       "wal_keep_size is not set, so the WAL that a rewind needs is recycled at once",
+       "wal_keep_size is not set, so the WAL that pg_rewind needs may be removed at the next "
+       "checkpoint",
        Severity::warning, compare_wal_keep_size},
       {"restart-settings", "PostgreSQL has the settings that pg_rewind and repmgrd need",
        "repmgrd would not start, or the old primary could not be rewound", Severity::none,

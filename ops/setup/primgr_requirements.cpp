@@ -5,6 +5,7 @@
 #include "ops/host/shell_words.hpp"
 #include "ops/setup/database_access.hpp"
 #include "ops/setup/primgr_unit.hpp"
+#include "ops/setup/rejoin_timer.hpp"
 #include "ops/setup/requirements.hpp"
 
 namespace primgr::ops {
@@ -68,16 +69,19 @@ void compare_unit(const Inputs& inputs, Plan& plan) {
   const std::string path = unit_path(agent), drop_ins = drop_in_directory(agent);
   const std::string present = host.file({}, path).text.value_or("");
   if (!agent.is_packaged) {
-    plan.add(Action{
-        "Install the unit of this version", {}, Write_File{path, unit_text(agent)}, restart});
+    plan.add(Action{"Install the systemd unit of this version",
+                    {},
+                    Write_File{path, unit_text(agent)},
+                    restart});
   } else if (agent.program != copied_program &&
              present.find(std::string("\nExecStart=") + copied_program) != present.npos) {
     if (host.has_systemd) {
-      plan.add(Action{"Disable the unit from before the package",
+      plan.add(Action{"Disable the unit that was installed before the package",
                       {},
                       Control_Unit{{"disable"}, agent.unit.name}});
     }
-    plan.add(Action{"Remove that unit, which hides the package's", {}, Remove_Path{path}, restart});
+    plan.add(Action{
+        "Remove the old unit, which overrides the package's unit", {}, Remove_Path{path}, restart});
   }
   const bool is_configured =
       agent.unit.command.find(" " + agent.config_path + " ") != std::string::npos;
@@ -133,7 +137,7 @@ void compare_peer_rule(const Inputs& inputs, Plan& plan) {
         .file = path,
         .lines = {print_peer_rule(*database, primgr_name)}});
   } else {
-    plan.add(Action{"Let the role primgr log in by peer authentication, as the first rule",
+    plan.add(Action{"Add a first rule that admits the role primgr by peer authentication",
                     host.postgres.hba_editor,
                     Add_Peer_Rule{path, *database, primgr_name},
                     {Follow_Up::reload_postgres}});
@@ -169,7 +173,7 @@ void compare_configuration(const Inputs& inputs, Plan& plan) {
     set.settings.emplace_back("peer_port", std::to_string(config.listen.port));
   }
   if (set.settings.empty()) return;
-  plan.add(Action{"Tell primgr which node and server are its own",
+  plan.add(Action{"Configure primgr for this node and its server",
                   agent.config_editor,
                   set,
                   {Follow_Up::restart_primgr}});
@@ -181,9 +185,8 @@ void compare_service(const Inputs& inputs, Plan& plan) {
   const Unit& unit = agent.unit;
   if (!host.has_systemd) {
     const std::string start = quote_command(host.primgr_command({}, agent.program));
-    plan.add(
-        Task{.description = "There is no systemd. Start primgr now, and whenever this host starts.",
-             .commands = {{"root", "setsid runuser -u primgr -- " + start + " &"}}});
+    plan.add(Task{.description = "This host has no systemd. Start primgr now, and at each boot.",
+                  .commands = {{"root", "setsid runuser -u primgr -- " + start + " &"}}});
     return;
   }
   const bool will_exist = unit.exists || has_action(plan, "unit") || agent.is_packaged;
@@ -215,17 +218,17 @@ void compare_database_login(const Inputs& inputs, Plan& plan) {
   if (!login.was_tried) {
     plan.add(Unchecked{login.error});
   } else if (login.role.empty()) {
-    plan.add(
-        Task{.description = "primgr cannot log in anew, so this node will be Down after the next "
-                            "restart of PostgreSQL or primgr: " +
-                            and_then(login.error, "Check pg_hba.conf."),
-             .commands = commands});
+    plan.add(Task{.description = "primgr cannot open a new connection, so this node will be Down "
+                                 "after the next restart of PostgreSQL or primgr: " +
+                                 and_then(login.error, "Check pg_hba.conf."),
+                  .commands = commands});
   } else if (login.role == primgr_name && database &&
              !admits_daemon(inputs, find_local_rule(inputs.database().hba, *database))) {
-    plan.add(Task{.description = inputs.database().setting("hba_file") +
-                                 " no longer lets primgr in, so this node will be Down after the "
-                                 "next restart of PostgreSQL.",
-                  .commands = commands});
+    plan.add(Task{
+        .description = inputs.database().setting("hba_file") +
+                       " no longer admits the role primgr, so this node will be Down after the "
+                       "next restart of PostgreSQL.",
+        .commands = commands});
   }
 }
 
@@ -234,11 +237,13 @@ void compare_event_command(const Inputs& inputs, Plan& plan) {
   const std::string present = host.repmgr.conf.value("event_notification_command");
   const std::string look = look_command(host, host.agent.program);
   if (present.empty()) {
-    plan.set_repmgr_keys("Let repmgr tell primgr of each event",
+    plan.set_repmgr_keys("Make repmgr notify primgr of each event",
                          {{"event_notification_command", look}});
   } else if (present.find("--look", present.find(primgr_name)) == present.npos) {
     plan.note(host.repmgr.conf_path +
-              " has an event_notification_command. Let that run this, too: " + look);
+              " already has an event_notification_command. primgr notices a promotion sooner if "
+              "that command also runs `" +
+              look + "`.");
   }
 }
 
@@ -248,29 +253,33 @@ Requirements primgr_requirements() {
   return {
       {"system-user", "the system user primgr exists",
        "the daemon would need another user's privileges", Severity::none, compare_system_user},
-      {"program", "this version of primgr is installed", "the service would run another one",
+      {"program", "this version of primgr is installed", "the service would run another version",
        Severity::none, compare_program},
       {"unit", "systemd has a unit for this cluster's primgr", "nothing would start the daemon",
        Severity::none, compare_unit},
       {"database-role", "the database role primgr has the privileges that it needs",
-       "the database role primgr is missing, or its privileges differ from those of this version",
+       "the database role primgr is missing, or lacks a privilege that this version needs",
        Severity::warning, compare_database_role},
       {"cluster-key", "this node's database has the cluster key",
-       "the nodes would not authenticate each other", Severity::warning, compare_cluster_key},
-      {"peer-rule", "pg_hba.conf lets the role primgr in",
-       "pg_hba.conf does not let the role primgr in", Severity::warning, compare_peer_rule},
-      {"configuration", "primgr's configuration leads to this node and its server",
-       "the daemon would not find them", Severity::none, compare_configuration},
-      {"service", "primgr runs, and starts at boot", "nothing would answer the health checks",
+       "the cluster key is missing or outdated, so the nodes cannot authenticate each other",
+       Severity::warning, compare_cluster_key},
+      {"peer-rule", "pg_hba.conf admits the role primgr",
+       "pg_hba.conf has no rule that admits the role primgr", Severity::warning, compare_peer_rule},
+      {"configuration", "primgr's configuration identifies this node and its server",
+       "the daemon would not find its node or its server", Severity::none, compare_configuration},
+      {"service", "primgr is running, and starts at boot", "nothing would answer the health checks",
        Severity::none, compare_service},
-      {"database-login", "primgr can log in to PostgreSQL anew",
+      {"database-login", "primgr can open a new connection to PostgreSQL",
        "the node would be Down after the next restart", Severity::problem, compare_database_login},
-      {"older-nodes", "the role primgr has none of the privileges that only older versions need",
-       "it could read repmgr's passwords, and control repmgrd", Severity::warning,
-       compare_older_privileges},
-      {"event-command", "repmgr tells primgr of each event",
+      {"older-nodes", "the role primgr has no privileges left from older versions",
+       "the role primgr still has the privileges of older versions, so it can read repmgr's "
+       "passwords and control repmgrd",
+       Severity::warning, compare_older_privileges},
+      {"event-command", "repmgr notifies primgr of each event",
        "primgr would notice a promotion up to refresh_interval later", Severity::none,
        compare_event_command},
+      {"auto-rejoin", "the timer for automatic rejoin is installed, if it was requested",
+       "an old primary would wait for an operator", Severity::none, compare_rejoin_timer},
   };
 }
 

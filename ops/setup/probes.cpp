@@ -6,6 +6,7 @@
 
 #include "base/text.hpp"
 #include "ops/host/apply.hpp"
+#include "ops/setup/database_access.hpp"
 
 namespace primgr::ops {
 
@@ -21,7 +22,7 @@ SELECT node.node_id, node.conninfo,
 FROM repmgr.nodes AS node, LATERAL (
   SELECT
     max(event_timestamp) FILTER (WHERE node_id = node.upstream_node_id
-      AND event IN ('primary_register', 'standby_register')) AS registered,
+      AND event IN ('primary_register', 'standby_register', 'primgr_conninfo')) AS registered,
     max(event_timestamp) FILTER (WHERE node_id = node.node_id AND event = 'repmgrd_start')
       AS started,
     max(event_timestamp) FILTER (WHERE node_id = node.upstream_node_id AND event = 'standby_promote'
@@ -29,6 +30,21 @@ FROM repmgr.nodes AS node, LATERAL (
         ('repmgrd_shutdown', 'repmgrd_failover_follow', 'standby_follow', 'node_rejoin')) AS changed
   FROM repmgr.events WHERE successful) AS latest
 WHERE NOT pg_is_in_recovery())";
+
+// Every role may read these columns.
+constexpr const char* server_sql = R"(
+SELECT EXISTS (SELECT FROM pg_stat_activity WHERE 'primgr' IN (usename::text, application_name)),
+  (SELECT string_agg(slot_name, ' ') FROM pg_replication_slots
+   WHERE slot_type = 'logical' AND NOT temporary AND wal_status IS DISTINCT FROM 'lost'))";
+
+std::optional<Server_Probe> read_server(const Query_Result& result) {
+  if (result.rows.size() != 1 || result.rows[0].size() != 2) return std::nullopt;
+  Server_Probe server{.has_daemon = result.rows[0][0] == "t"};
+  for (const std::string& slot : split(result.rows[0][1], ' ')) {
+    if (!slot.empty()) server.logical_slots.insert(slot);
+  }
+  return server;
+}
 
 Daemon_Login probe_daemon_login(const Host& host) {
   const std::optional<User>& user = host.agent.daemon_user;
@@ -101,6 +117,8 @@ void probe_nodes(const Host& host, Probes& probes) {
   };
   probes.primary_error = "repmgr.nodes lists no active primary";
   probes.nodes.reserve(database.nodes.size());  // the takers keep references
+  ask({database.superuser, server_sql},
+      [&](const Query_Result& result) { probes.own_server = read_server(result); });
   for (const Registered_Node& node : database.nodes) {
     if (!node.active) continue;
     if (node.type == "primary") {
@@ -113,7 +131,10 @@ void probe_nodes(const Host& host, Probes& probes) {
       if (!result.logged_in) probe.login_error = without_passwords(result.error);
       if (result.error.empty()) probe.hba = read_hba(result.rows, primgr_name);
     });
-    if (!replicates || node.type == "witness") continue;
+    if (node.type == "witness") continue;
+    ask({repmgr_login(host, node), server_sql},
+        [&probe](const Query_Result& result) { probe.server = read_server(result); });
+    if (!replicates) continue;
     ask({replication_login(host, node)}, [&probe](const Query_Result& result) {
       probe.replication_error = without_passwords(result.error);
     });
@@ -127,6 +148,7 @@ void probe_nodes(const Host& host, Probes& probes) {
 Probes probe_host(const Host& host) {
   Probes probes{probe_daemon_login(host)};
   probe_nodes(host, probes);
+  probes.has_role = has_complete_role(host, host.postgres.database->superuser);
   Strings keys = {"service_start_command", "service_stop_command", "service_restart_command",
                   "service_reload_command", "service_promote_command"};
   if (host.repmgr.conf.value("failover") == "automatic") {

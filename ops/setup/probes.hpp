@@ -8,6 +8,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -22,18 +23,25 @@ struct Daemon_Login {
   std::string error = {};  // why it failed, or was not tried
 };
 
+// What a server reports about its clients.
+struct Server_Probe {
+  bool has_daemon = false;                   // a primgr daemon is connected to it
+  std::set<std::string> logical_slots = {};  // the permanent ones that have not lost their WAL
+};
+
 // The logins that repmgr makes from this host to another node. An empty error means success.
 struct Node_Probe {
   Registered_Node node;
   std::string login_error = {}, replication_error = {};
   std::optional<Hba> hba = {};  // none: repmgr's user could not read that node's rules
+  std::optional<Server_Probe> server = {};
 };
 
 // What the primary's database knows of a node. A standby's own copy may lag.
 struct Registration {
   std::string conninfo = {};
-  // How long ago its upstream node was registered anew. None: repmgrd has had a reason to read that
-  // node's row since, such as a failover.
+  // How long ago the row of its upstream node was last written. None: repmgrd has had a reason to
+  // read that row since, such as a failover.
   std::optional<Time> upstream_registered = {};
   bool repmgrd_started_before = false;  // according to repmgr.events
 };
@@ -51,6 +59,8 @@ struct Probes {
   std::map<int, Registration> registrations = {};  // by node_id; empty: see `primary_error`
   std::string primary_error = {};
   std::vector<Command_Probe> commands = {};
+  std::optional<Server_Probe> own_server = {};
+  bool has_role = false;  // this node's database has all that deploy/primgr.sql creates
 };
 
 // The host must have a database. Takes a few seconds if another node does not answer.

@@ -2,6 +2,7 @@
 
 #include "ops/host/shell_words.hpp"
 #include "ops/setup/primgr_unit.hpp"
+#include "ops/setup/rejoin_timer.hpp"
 #include "ops/setup/repmgrd_service.hpp"
 #include "ops/setup/requirements.hpp"
 
@@ -13,13 +14,13 @@ void remove_event_command(const Host& host, Plan& plan) {
   const std::string key = "event_notification_command", command = host.repmgr.conf.value(key);
   if (command == look_command(host, host.agent.program) ||
       command == look_command(host, copied_program)) {
-    plan.add(Action{"Remove the setting with which repmgr tells primgr of events",
+    plan.add(Action{"Remove the setting with which repmgr notifies primgr",
                     host.repmgr.editor,
                     Remove_Key{host.repmgr.conf.files.at(key), Syntax::repmgr, key},
                     {Follow_Up::restart_repmgrd}});
   } else if (command.find("--look", command.find(primgr_name)) != command.npos) {
     plan.add(Task{"The " + key + " in " + host.repmgr.conf_path +
-                  " runs primgr --look: take that out."});
+                  " runs `primgr --look`. Remove that part of the command."});
   }
 }
 
@@ -33,7 +34,7 @@ void remove_service(const Host& host, Plan& plan) {
   // Purging the package stops its primgr.service.
   const bool is_left_to_package = agent.is_packaged && is_last && !is_instance;
   if (!is_left_to_package && (agent.unit.active || agent.unit.enabled)) {
-    plan.add(Action{"Stop primgr for good",
+    plan.add(Action{"Stop and disable primgr",
                     {},
                     Control_Unit{{"disable", "--now"}, agent.unit.name},
                     {},
@@ -69,21 +70,22 @@ void note_what_stays(const Host& host, Plan& plan) {
   const bool is_last = agent.other_units.empty();
   if (!agent.is_packaged || !agent.instance.empty()) {
     const std::string remove = quote_command({"rm", "-f", agent.config_path});
-    plan.add(Task{.description = "If primgr will not come back, remove what is left of it.",
+    plan.add(Task{.description = "Unless you plan to reinstall primgr, remove what is left of it.",
                   .commands = {{"root", remove + (is_last && !agent.is_packaged ? "; userdel primgr"
                                                                                 : "")}}});
   }
   if (!host.postgres.database->in_recovery) {
     plan.add(
-        Task{.description = "When primgr runs on no other node, drop its role and its schema.",
+        Task{.description =
+                 "After you have removed primgr from all nodes, drop its role and its schema.",
              .commands = {psql_command(
                  host,
                  "DROP SCHEMA IF EXISTS primgr CASCADE; DROP OWNED BY primgr; DROP ROLE primgr")}});
   }
-  plan.note(
-      "What --setup did for repmgr stays: the settings in " + host.repmgr.conf_path +
-      " (with automatic failover), the service of repmgrd, the rule in /etc/sudoers.d/repmgr, "
-      "wal_keep_size, and the postgresql.conf for pg_rewind in the data directory.");
+  plan.note("These changes for repmgr stay in place: the settings in " + host.repmgr.conf_path +
+            " (including automatic failover), the timeouts in repmgr.nodes, the repmgrd service, "
+            "the rule in /etc/sudoers.d/repmgr, "
+            "wal_keep_size, and the postgresql.conf for pg_rewind in the data directory.");
   if (!is_last)
     plan.note("The program, its units and its user stay, because other clusters use them.");
 }
@@ -91,6 +93,8 @@ void note_what_stays(const Host& host, Plan& plan) {
 }  // namespace
 
 void plan_removal(const Host& host, Plan& plan) {
+  plan.begin("auto-rejoin");
+  plan_rejoin_timer_removal(host, plan);
   plan.begin("event-command");
   remove_event_command(host, plan);
   // repmgrd would run the program that is about to be removed.

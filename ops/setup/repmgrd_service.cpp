@@ -35,7 +35,7 @@ bool plan_pgdg_unit(const Host& host, Plan& plan) {
     plan.add(
         Action{"Disable repmgrd of the previous version", {}, Control_Unit{{"disable"}, previous}});
   }
-  plan.add(Action{"Give " + name + ".service the name repmgrd.service, too",
+  plan.add(Action{"Make repmgrd.service an alias of " + name + ".service",
                   {},
                   Make_Link{alias, "/usr/lib/systemd/system/" + name + ".service"},
                   {Follow_Up::reload_systemd}});
@@ -63,8 +63,7 @@ bool plan_debian_defaults(const Host& host, Plan& plan) {
     want("REPMGRD_OPTS", options + (options.empty() ? "" : " ") + foreground);
   }
   return set.settings.empty() ||
-         plan.add(Action{
-             "Switch Debian's service of repmgrd on", {}, set, {Follow_Up::restart_repmgrd}});
+         plan.add(Action{"Enable Debian's repmgrd service", {}, set, {Follow_Up::restart_repmgrd}});
 }
 
 bool plan_new_unit(const Host& host, Plan& plan) {
@@ -119,14 +118,15 @@ void plan_repmgrd_restart(const Host& host, Plan& plan, bool has_unit) {
     const std::string program =
         repmgrd.program.empty() ? host.postgres.bindir + "/repmgrd" : repmgrd.program;
     plan.add(Task{
-        .description = "No service runs repmgrd. Start it anew now, and whenever this host starts.",
+        .description =
+            "No service manages repmgrd. Start or restart it now, and start it at each boot.",
         .commands = {{owner.name,
                       (repmgrd.pid ? stop : "") +
                           quote_command({program, "-f", host.repmgr.conf_path, "--daemonize"})}}});
     return;
   }
   if (repmgrd.is_stray) {
-    plan.add(Action{"End the repmgrd that its service does not know",
+    plan.add(Action{"Stop the repmgrd that was started outside its service",
                     owner,
                     End_Process{repmgrd.pid},
                     {Follow_Up::restart_repmgrd}});
@@ -137,7 +137,7 @@ void plan_repmgrd_restart(const Host& host, Plan& plan, bool has_unit) {
                   {},
                   Follow_Up::restart_repmgrd});
   plan.add(
-      Action{"Wait until repmgrd runs", owner,
+      Action{"Wait until repmgrd is running", owner,
              Wait_For_Sql{{host.postgres.database->superuser, "SELECT repmgr.repmgrd_is_running()"},
                           20s,
                           "repmgrd does not start. Its log says why"}});

@@ -12,6 +12,29 @@ const std::string& Inputs::registered_conninfo(const Registered_Node& node) cons
   return on_primary == probes.registrations.end() ? node.conninfo : on_primary->second.conninfo;
 }
 
+const Registered_Node* Inputs::primary() const {
+  const std::vector<Registered_Node>& nodes = database().nodes;
+  const auto found = std::ranges::find_if(
+      nodes, [](const Registered_Node& node) { return node.type == "primary" && node.active; });
+  return found == nodes.end() ? nullptr : &*found;
+}
+
+Login Inputs::primary_login() const {
+  const Login& local = database().superuser;
+  const Registered_Node* const node = primary();
+  if (!node) throw std::runtime_error("repmgr.nodes lists no active primary");
+  if (node == host.row()) return local;
+  Login login{host.postgres.owner, conninfo_values(node->conninfo), host.repmgrd.environment};
+  login.environment.insert(local.environment.begin(), local.environment.end());
+  return login;
+}
+
+const Node_Probe* Inputs::probe_of(const Registered_Node& node) const {
+  const auto found = std::ranges::find_if(
+      probes.nodes, [&](const Node_Probe& probe) { return probe.node.id == node.id; });
+  return found == probes.nodes.end() ? nullptr : &*found;
+}
+
 const Requirements& requirements() {
   static const Requirements all = [] {
     Requirements rows;
@@ -32,9 +55,9 @@ void require_database(const Host& host) {
     throw std::runtime_error(postgres.database_error + ". It is a standby, so start it first");
   }
   throw std::runtime_error(postgres.database_error +
-                           ". If another node has become the primary, this server would accept "
-                           "writes beside it, and must rejoin instead. See primgr --status, or "
-                           "repmgr cluster show on another node");
+                           ". If another node has become the primary, this server must rejoin as a "
+                           "standby, because starting it would cause a split brain. Check with "
+                           "primgr --status, or with repmgr cluster show on another node");
 }
 
 Inputs gather_inputs(Host host) {
@@ -56,6 +79,11 @@ void plan_setup(const Inputs& inputs, Plan& plan) {
 
 bool has_action(const Plan& plan, const std::string& requirement) {
   return std::ranges::count(plan.actions(), requirement, &Action::requirement) > 0;
+}
+
+std::string planned_value(const Plan& plan, const std::string& key) {
+  const auto found = plan.repmgr_settings().find(key);
+  return found == plan.repmgr_settings().end() ? "" : found->second;
 }
 
 Typed_Command setup_command(const Host& host) {

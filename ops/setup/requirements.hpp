@@ -20,6 +20,7 @@ struct Inputs {
   Host host = {};
   Probes probes = {};
   std::optional<Time> outage = {};  // of --outage
+  bool auto_rejoin = false;         // --auto-rejoin was given
   // Asks this host's daemon which registered nodes do not answer with this version or a later one.
   // None: that is not known.
   std::function<std::optional<Strings>()> find_older_nodes = [] { return std::nullopt; };
@@ -30,6 +31,12 @@ struct Inputs {
   const Database_Facts& database() const { return *host.postgres.database; }
   // The conninfo in a node's row on the primary; if that does not answer, in the local copy.
   const std::string& registered_conninfo(const Registered_Node& node) const;
+  // The active primary in this node's repmgr.nodes. Null: there is none.
+  const Registered_Node* primary() const;
+  // The login to that node; from another node, it is repmgr's. Throws std::runtime_error.
+  Login primary_login() const;
+  // Null for this node and for inactive nodes.
+  const Node_Probe* probe_of(const Registered_Node& node) const;
   bool is_witness() const { return host.row()->type == "witness"; }
 };
 
@@ -43,7 +50,7 @@ enum class Severity {
 struct Requirement {
   const char* name;  // for programs, and in the manual; it must not change
   const char* what;  // what must hold, as a statement
-  const char* why;   // what happens if it does not
+  const char* why;   // what is wrong if it does not hold, and the consequence
   Severity severity;
   // Adds nothing to the plan if the requirement holds. It does no I/O, except through Host::file
   // and Host::query. Throws Input_Error if the configuration rules the set-up out.
@@ -74,6 +81,9 @@ void plan_removal(const Host& host, Plan& plan);
 
 // Whether the plan has an action for that requirement.
 bool has_action(const Plan& plan, const std::string& requirement);
+
+// The value that a key of repmgr.conf will have after the actions planned so far; empty: none.
+std::string planned_value(const Plan& plan, const std::string& key);
 
 // The command that sets this cluster up, for the operator to type.
 Typed_Command setup_command(const Host& host);

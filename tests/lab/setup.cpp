@@ -4,9 +4,12 @@
 #include <doctest/doctest.h>
 
 #include <filesystem>
+#include <nlohmann/json.hpp>
+#include <set>
 #include <thread>
 
 #include "base/file.hpp"
+#include "base/json.hpp"
 #include "tests/lab/hosts.hpp"
 
 TEST_SUITE_BEGIN("lab");
@@ -72,6 +75,22 @@ class Bare_Hosts {
     CAPTURE(ran.output);
     CHECK(ran.status == 0);
     return ran.output;
+  }
+  primgr::Json set_up_as_json(const std::string& node, const std::string& options = "") const {
+    return primgr::parse_json(set_up(node, "--json " + options));
+  }
+  // Waits for that, because a node that was just set up may not have connected or replayed yet.
+  bool misses_nothing(const std::string& node, const std::string& options = "") const {
+    std::string said;
+    const bool is_complete = eventually(30, [&] {
+      said = set_up(node, "--dry-run " + options);
+      return said == "Nothing is missing on " + node + ".";
+    });
+    if (!is_complete) MESSAGE(said);
+    return is_complete;
+  }
+  std::string output(const std::string& node, const std::string& command) const {
+    return hosts.run(node, "root", command).output;
   }
   // Types the first command that --status shows, until the node answers with that status.
   void heal(const std::string& asked, const std::string& node, int status) const {
@@ -156,9 +175,8 @@ TEST_CASE("--setup shows what it does, misses each right, and --remove leads bac
              "cp -a /etc/repmgr.conf . && chmod 600 /etc/repmgr.conf && mv /run/systemd/system . &&"
              " printf %s \"event_notification_command = 'other'\" >>/etc/repmgr.conf");
   const std::string odd = set_up("n2", "--dry-run");
-  for (const char* part :
-       {"node_name = 'n2'", "Start primgr now, and whenever this host starts.",
-        "/etc/repmgr.conf has an event_notification_command. Let that run this"}) {
+  for (const char* part : {"node_name = 'n2'", "Start primgr now, and at each boot.",
+                           "/etc/repmgr.conf already has an event_notification_command."}) {
     CAPTURE(odd);
     CHECK(odd.find(part) != odd.npos);
   }
@@ -218,18 +236,19 @@ TEST_CASE("--setup converges with the standbys first, and when it is killed at e
   if (!hosts_possible("an interrupted --setup")) return;
   const Bare_Hosts bare("debian");
   const Hosts& hosts = bare.hosts;
-  bare.set_up("n2");
+  CHECK(count(bare.set_up("n2"), "To do on n1,n3: Set up the other nodes") == 1);
   // Each run is killed when it announces its second step, or its third if that one needs a reload.
-  hosts.must("n1", "root",
-             "mkfifo out; for run in $(seq 60); do ./primgr --setup >out & "
-             "grep -qm 1 \"^$((2 + run % 2))\\.\" out || break; kill -9 $!; wait; done; wait");
+  const std::string runs = bare.output(
+      "n1",
+      "exec 2>/dev/null; mkfifo out; for run in $(seq 60); do ./primgr --setup >out & "
+      "grep -qm 1 \"^$((2 + run % 2))\\.\" out || break; kill -9 $!; wait; done; wait; echo $run");
+  CHECK(std::stoi(runs) > 3);
+  CHECK(std::stoi(runs) < 60);
   bare.set_up("n1");
-  CHECK(count(hosts.run("n1", "root", "cat /etc/repmgr.conf").output, "tcp_user_timeout") == 1);
-  CHECK(count(bare.set_up("n2"), "Restart repmgrd") == 1);
+  CHECK(count(bare.output("n1", "cat /etc/repmgr.conf"), "tcp_user_timeout") == 1);
   bare.set_up("n3");
-  for (const std::string& node : bare.lab.nodes()) {
-    CHECK(bare.set_up(node) == "Nothing is missing on " + node + ".");
-  }
+  // n2 needs no second run.
+  for (const std::string& node : bare.lab.nodes()) CHECK(bare.misses_nothing(node));
   CHECK(bare.lab.answers("n1", 200));
 
   hosts.must("n2", "root", "sed -i 's/sudo systemctl/systemctl/' /etc/repmgr.conf");
@@ -239,7 +258,140 @@ TEST_CASE("--setup converges with the standbys first, and when it is killed at e
   CAPTURE(checked.output);
   CHECK(checked.status == 2);
   CHECK(count(checked.output, "cannot run service_restart_command") == 1);
-  CHECK(count(checked.output, "pg_hba.conf:1 does not let primgr in") == 1);
+  CHECK(count(checked.output, "pg_hba.conf:1 refuses the role primgr") == 1);
+}
+
+namespace {
+
+// n3 replays nothing meanwhile, and n2 runs two commands at once.
+void set_up_all_at_once(const Bare_Hosts& bare) {
+  const auto delay_n3 = [&](const std::string& delay) {
+    bare.lab.sql("n3", "ALTER SYSTEM SET recovery_min_apply_delay = " + delay);
+    bare.lab.sql("n3", "SELECT pg_reload_conf()");
+  };
+  delay_n3("'1h'");
+  const std::vector<std::string> nodes = {"n1", "n2", "n2", "n3", "w"};
+  std::vector<Ran> runs(nodes.size());
+  {
+    std::vector<std::jthread> threads;
+    for (std::size_t i = 0; i < nodes.size(); ++i) {
+      threads.emplace_back(
+          [&, i] { runs[i] = bare.hosts.run(nodes[i], "root", "./primgr --setup"); });
+    }
+  }
+  for (const Ran& ran : runs) CHECK_MESSAGE(ran.status == 0, ran.output);
+  CHECK(count(runs[1].output + runs[2].output, "Create the system user") == 1);
+  CHECK(count(runs[3].output, "wait for the recovery_min_apply_delay of n3") == 1);
+  CHECK(bare.set_up_as_json("n3")["changed"] == false);
+  delay_n3("0");
+  for (const std::string& node : bare.lab.nodes()) CHECK(bare.misses_nothing(node));
+  CHECK(bare.lab.sql(
+            "n1", "SELECT count(*) FROM repmgr.nodes WHERE conninfo ~ 'tcp_user_timeout'") == "4");
+  CHECK(bare.lab.answers("n1", 200));
+}
+
+// As configuration management would: its template lacks a line, and gets it from `remaining`.
+void keep_repmgr_conf(const Bare_Hosts& bare) {
+  bare.hosts.must("n2", "root",
+                  "sed -i /^ssh_options/d /etc/repmgr.conf && cp /etc/repmgr.conf template");
+  const primgr::Json result = bare.set_up_as_json("n2", "--keep repmgr.conf");
+  CHECK(result.at("changed") == false);
+  bare.hosts.must("n2", "root", "cmp template /etc/repmgr.conf");
+  const std::string page = primgr::read_file("doc/automation.md");
+  for (const auto& field : result.items()) {
+    CHECK_MESSAGE(count(page, "\n| `" + field.key() + "`") > 0, field.key());
+  }
+  REQUIRE(result.at("remaining").size() == 1);
+  const primgr::Json& task = result.at("remaining").at(0);
+  bare.hosts.must("n2", "root",
+                  "echo " + shell_word(task.at("lines").at(0).get<std::string>()) + " >>" +
+                      shell_word(primgr::text_at(task, "file")));
+  CHECK(bare.misses_nothing("n2", "--keep repmgr.conf"));
+}
+
+void replace_copy_with_package(const Bare_Hosts& bare) {
+  make_package(lab_folder());
+  bare.hosts.must("n3", "root", "dpkg -i /run/lab/*.deb && /usr/bin/primgr --setup");
+  CHECK(bare.output(
+            "n3", "readlink /usr/local/bin/primgr /proc/$(systemctl show -P MainPID primgr)/exe") ==
+        "/usr/bin/primgr\n/usr/bin/primgr");
+  CHECK(bare.output("n3", "systemctl is-enabled primgr") == "enabled");
+  bare.hosts.must("n3", "root", "test ! -e /etc/systemd/system/primgr.service");
+  CHECK(bare.misses_nothing("n3"));
+  CHECK(bare.lab.answers("n3", 202));
+}
+
+// The timer on n2 runs its service again and again, and leaves nothing in the journal.
+void check_idle_timer(const Bare_Hosts& bare, const std::string& name) {
+  std::set<std::string> ends;
+  CHECK(eventually(60, [&] {
+    ends.insert(bare.output("n2", "systemctl show -P ExecMainExitTimestampMonotonic " + name));
+    ends.erase("0");
+    return ends.size() >= 2;
+  }));
+  CHECK(bare.output("n2", "systemctl show -P Result " + name) == "success");
+  CHECK(bare.output("n2", "journalctl -q -u " + name + ".service") == "");
+}
+
+// A cluster of one node, on the host of n2.
+void add_and_remove_second_cluster(const Bare_Hosts& bare) {
+  const Hosts& hosts = bare.hosts;
+  hosts.must("n2", "root", R"(set -e; version=$(ls /etc/postgresql)
+    pg_createcluster $version b -p 5433 -o shared_preload_libraries=repmgr -o wal_log_hints=on -- -N
+    systemctl start postgresql@$version-b
+    mkdir -p /etc/primgr
+    printf '%s\n' "listen = '*:6999'" "repmgr_conf = '/etc/repmgr-b.conf'" >/etc/primgr/b.conf
+    printf '%s\n' "node_id = 1" "node_name = 'b1'" "conninfo = 'port=5433 user=postgres dbname=repmgr'" \
+      "data_directory = '/var/lib/postgresql/$version/b'" >/etc/repmgr-b.conf)");
+  hosts.must("n2", "postgres",
+             "createdb -p 5433 repmgr && repmgr -f /etc/repmgr-b.conf primary register");
+  const std::string config = "--config /etc/primgr/b.conf";
+  const std::string first_cluster =
+      "systemctl show -P MainPID primgr; cat /run/repmgrd.pid /etc/repmgr.conf";
+  const std::string before = bare.output("n2", first_cluster);
+  bare.set_up("n2", config + " --auto-rejoin");
+  CHECK(eventually(30, [&] { return bare.output("n2", "primgr --once " + config) == "Primary"; }));
+  CHECK(bare.output("n2", "systemctl is-active primgr@b repmgrd-b") == "active\nactive");
+  check_idle_timer(bare, "primgr-rejoin-b");
+  CHECK(bare.set_up("n2", config) == "Nothing is missing on b1.");
+  bare.set_up("n2", config + " --remove");
+  CHECK(bare.output("n2", "systemctl is-active primgr@b primgr-rejoin-b.timer") ==
+        "inactive\ninactive");
+  CHECK(bare.output("n2", "find /etc/systemd/system -name 'primgr-rejoin*'") == "");
+  CHECK(bare.output("n2", first_cluster) == before);
+  CHECK(bare.misses_nothing("n2"));
+}
+
+// Nothing else is wrong, so this also shows that no repmgrd was left with an old conninfo.
+void report_logical_slot_to_nagios(const Bare_Hosts& bare) {
+  bare.lab.sql("n1", "SELECT pg_create_logical_replication_slot('feed', 'pgoutput')");
+  const Ran checked = bare.hosts.run("n2", "root", "primgr --check-cluster --nagios");
+  CAPTURE(checked.output);
+  CHECK(checked.status == 1);
+  CHECK(
+      checked.output.starts_with("PRIMGR WARNING - no problems, 1 warning: n1: The logical "
+                                 "replication slot feed does not exist on n2, n3"));
+  CHECK(checked.output.ends_with("reachable_nodes=4;;;0;4"));
+  const Ran silent =
+      bare.hosts.run("n2", "root", "primgr --check-cluster --nagios --url http://127.0.0.1:1");
+  CHECK(silent.status == 3);
+  CHECK(silent.output.starts_with("PRIMGR UNKNOWN - "));
+}
+
+}  // namespace
+
+TEST_CASE("--setup works on all hosts at once, with --keep, a package and a second cluster") {
+  if (!hosts_possible("--setup driven by programs")) return;
+  const Bare_Hosts bare(
+      "debian", "--nodes 3 --names n1,n2,n3,w --witness --postgres-set 'wal_level = logical'");
+  set_up_all_at_once(bare);
+  bare.hosts.must(
+      "lb", "root",
+      "curl -fo /etc/haproxy/haproxy.cfg http://n1:5999/haproxy.cfg && systemctl restart haproxy");
+  keep_repmgr_conf(bare);
+  replace_copy_with_package(bare);
+  add_and_remove_second_cluster(bare);
+  report_logical_slot_to_nagios(bare);
 }
 
 TEST_CASE("every command of doc/setup.md works as it stands, in order, on hosts without primgr") {

@@ -1,4 +1,4 @@
-// The table of requirements, on hosts that are only values.
+// Whole plans and reports, on hosts that are only values. rows.cpp tests each requirement alone.
 
 #include "ops/setup/requirements.hpp"
 
@@ -6,10 +6,12 @@
 
 #include <nlohmann/json.hpp>
 
-#include "base/file.hpp"
+#include "base/text.hpp"
 #include "daemon/cli/check_cluster.hpp"
 #include "daemon/cli/cluster_checks.hpp"
+#include "daemon/cli/setup.hpp"
 #include "ops/host/plan_output.hpp"
+#include "tests/ops/example_host.hpp"
 #include "tests/support.hpp"
 
 using namespace primgr;
@@ -18,58 +20,58 @@ TEST_SUITE_BEGIN("setup");
 
 namespace {
 
-// The primary of three nodes on Debian, as repmgr's quickstart leaves it. It has no files.
-ops::Inputs quickstart_primary() {
-  ops::Inputs inputs;
-  ops::Host& host = inputs.host;
-  host.has_systemd = host.has_sudo = true;
-  host.systemctl = "/usr/bin/systemctl";
-  host.file = [](const ops::User& /*user*/, const std::string& /*path*/) {
-    return ops::File_State();
-  };
-  host.query = [](const ops::Query& /*query*/) { return ops::Rows(); };
-  host.agent = {.config_path = "/etc/primgr.conf", .unit = {"primgr"}};
-  host.repmgr = {.conf_path = "/etc/repmgr.conf",
-                 .is_readable_by_daemon = true,
-                 .database = "repmgr",
-                 .program = "repmgr"};
-  host.repmgr.conf.settings = {
-      {"node_name", "n1"}, {"node_id", "1"}, {"conninfo", "host=n1"}, {"data_directory", "/data"}};
-  host.repmgr.conf.copy_named_settings();
-  host.repmgrd = {.origin = ops::Repmgrd::Origin::debian, .unit = {"repmgrd", true}};
-  host.postgres = {.owner = {"postgres", 26},
-                   .data_directory = "/data",
-                   .version = 15,
-                   .bindir = "/bin",
-                   .config_file = "/etc/postgresql/15/main/postgresql.conf",
-                   .debian_cluster = "15/main",
-                   .socket = {{"host", "/var/run/postgresql"}, {"port", "5432"}},
-                   .unit = {"postgresql@15-main", true}};
-  host.postgres.database =
-      ops::Database_Facts{.settings = {{"hba_file", {"/hba/pg_hba.conf"}},
-                                       {"wal_keep_size", {"0"}},
-                                       {"wal_log_hints", {"on"}},
-                                       {"shared_preload_libraries", {"repmgr"}}},
-                          .nodes = {{1, "n1", "primary", "a", "host=n1"},
-                                    {2, "n2", "standby", "a", "host=n2", "repmgr", 1},
-                                    {3, "n3", "standby", "a", "host=n3", "repmgr", 1}},
-                          .hba = {.role = "primgr"}};
-  return inputs;
-}
+// Runs of --setup on n1, n2 and n3, which share the rows of repmgr.nodes.
+class Example_Cluster {
+ public:
+  // Reads the rows as they are now.
+  void plan(int node_id) {
+    Example_Host example(node_id);
+    for (const auto& [id, conninfo] : rows) example.register_conninfo(id, conninfo);
+    actions_[node_id] = example.plan().actions();
+  }
 
-struct Planned {
-  std::string actions, rest;
+  void apply(int node_id) {
+    for (const ops::Action& action : actions_.at(node_id)) {
+      if (action.completes == ops::Follow_Up::restart_repmgrd) read_by_repmgrd[node_id] = rows[1];
+      const auto* run = std::get_if<ops::Run_Sql>(&action.operation);
+      if (!run || count(run->query.sql, "UPDATE repmgr.nodes") == 0) continue;
+      const ops::Strings& parameters = run->query.parameters;
+      std::string& row = rows.at(std::stoi(parameters.at(0)));
+      if (row == parameters.at(1)) row = parameters.at(2);
+    }
+  }
+
+  std::map<int, std::string> rows = {{1, "host=n1"}, {2, "host=n2"}, {3, "host=n3"}};
+  std::map<int, std::string> read_by_repmgrd;  // the primary's conninfo, by node
+
+ private:
+  std::map<int, std::vector<ops::Action>> actions_;
 };
 
-Planned plan_for(const ops::Inputs& inputs, const ops::Strings& kept = {}) {
-  ops::Plan plan(inputs.host, {}, kept);
-  ops::plan_setup(inputs, plan);
-  Planned text;
-  for (const ops::Action& action : plan.actions())
-    text.actions += ops::print_action(action, 1, "n1");
-  for (const ops::Task& task : plan.tasks()) text.rest += ops::print_task(task, "n1");
-  for (const std::string& note : plan.notes()) text.rest += note;
-  return text;
+void make_second_cluster(Example_Host& example) {
+  ops::Host& host = example.host;
+  host.agent = {.config_path = "/etc/primgr/b.conf",
+                .instance = "b",
+                .unit = {"primgr@b"},
+                .rejoin_timer = {"primgr-rejoin-b.timer"}};
+  host.agent.config.listen.port = 6999;
+  host.postgres.socket["port"] = "5433";
+  host.repmgrd = {.unit = {"repmgrd-b"}, .program = "/usr/bin/repmgrd"};
+}
+
+void install_timer(Example_Host& example) {
+  example.inputs.auto_rejoin = true;
+  example.write_files(example.plan());
+  example.inputs.auto_rejoin = false;
+  ops::Unit& timer = example.host.agent.rejoin_timer;
+  timer.exists = timer.active = timer.enabled = true;
+}
+
+std::size_t longest_line(const std::string& text) {
+  std::size_t longest = 0;
+  for (const std::string& line : split(text, '\n'))
+    longest = std::max(longest, count_columns(line));
+  return longest;
 }
 
 std::string problems_of(const ops::Inputs& inputs) {
@@ -83,14 +85,14 @@ std::string problems_of(const ops::Inputs& inputs) {
 }  // namespace
 
 TEST_CASE("the plan for repmgr's quickstart has each step once, in an order that works") {
-  const std::string actions = plan_for(quickstart_primary()).actions;
+  const std::string actions = Example_Host().print_plan().actions;
   CAPTURE(actions);
   std::size_t at = 0;
   for (const char* step :
        {"useradd", "daemon-reload", "CREATE ROLE", "local repmgr primgr peer",
         "enable --now primgr", "--look", "hba_file = ", "wal_keep_size", "NOPASSWD",
         "service_stop_command", "failover = 'automatic'", "tcp_user_timeout=3000",
-        "primary register", "REPMGRD_ENABLED=yes", "restart repmgrd"}) {
+        "UPDATE repmgr.nodes", "REPMGRD_ENABLED=yes", "restart repmgrd"}) {
     CAPTURE(step);
     at = actions.find(step, at);
     REQUIRE(at != actions.npos);
@@ -98,66 +100,170 @@ TEST_CASE("the plan for repmgr's quickstart has each step once, in an order that
   CHECK(count(actions, "restart repmgrd") == 1);
 }
 
-TEST_CASE("--setup leaves the administrator's settings, rules and kept files alone") {
-  ops::Inputs inputs = quickstart_primary();
-  const Planned kept = plan_for(inputs, {"repmgr.conf", "/hba/pg_hba.conf"});
+TEST_CASE("one run on each host is enough, in every order and however the runs overlap") {
+  // The first time that a node appears it makes its plan, and the second time it applies it.
+  std::vector<int> order = {1, 1, 2, 2, 3, 3};
+  do {
+    Example_Cluster cluster;
+    std::set<int> planned;
+    std::string name;
+    for (const int node_id : order) {
+      name += std::to_string(node_id);
+      if (planned.insert(node_id).second) {
+        cluster.plan(node_id);
+      } else {
+        cluster.apply(node_id);
+      }
+    }
+    CAPTURE(name);
+    for (const int node_id : {1, 2, 3}) {
+      CHECK(cluster.rows[node_id] == limited_conninfo(node_id));
+      CHECK(cluster.read_by_repmgrd[node_id] == limited_conninfo(1));
+    }
+  } while (std::ranges::next_permutation(order).found);
+}
+
+TEST_CASE("a kept file is not changed, and the lines that it needs are listed") {
+  const Example_Host example;
+  const Printed_Plan kept = example.print_plan({"repmgr.conf", "/hba/pg_hba.conf"});
   for (const char* line : {"local repmgr primgr peer", "tcp_user_timeout=3000"}) {
     CHECK(count(kept.actions, line) == 0);
-    CHECK(count(kept.rest, line) == 1);
+    CHECK(count(kept.tasks, line) == 1);
   }
-  CHECK(count(kept.actions, "register") == 0);
+  CHECK(count(kept.actions, "UPDATE repmgr.nodes") == 0);
+}
 
-  ops::Database_Facts& database = *inputs.host.postgres.database;
-  database.settings["allow_alter_system"] = {"off"};
-  CHECK(count(plan_for(inputs).actions, "wal_keep_size") == 0);
-  CHECK(count(plan_for(inputs).rest, "wal_keep_size") == 1);
-  database.settings["wal_keep_size"].is_default = false;
-  database.hba.rules = {
-      {.type = "local", .method = "reject", .databases = {"repmgr"}, .roles = {"primgr"}}};
-  database.nodes.pop_back();
-  inputs.host.repmgr.conf.settings["failover"] = "manual";
-  const Planned planned = plan_for(inputs);
-  CHECK(count(planned.actions + planned.rest, "wal_keep_size") == 0);
-  CHECK(count(planned.actions, "primgr peer") + count(planned.actions, "restart repmgrd") == 0);
-  CHECK(count(planned.rest, "overrides no such rule") == 1);
-  CHECK(count(planned.rest, "only two voters") == 1);
+TEST_CASE("with allow_alter_system = off, --setup uses no ALTER SYSTEM and still starts repmgrd") {
+  Example_Host example;
+  example.database().settings["allow_alter_system"] = {"off"};
+  example.database().settings["wal_log_hints"] = {"off"};
+  const Printed_Plan plan = example.print_plan();
+  CHECK(count(plan.all(), "ALTER SYSTEM") + count(plan.all(), "postgresql.auto.conf") == 0);
+  CHECK(count(plan.actions, "systemctl restart repmgrd") == 1);
+}
+
+TEST_CASE("with failover = manual, repmgrd is not started") {
+  Example_Host example;
+  example.set_repmgr_key("failover", "manual");
+  CHECK(count(example.print_plan().actions, "systemctl restart repmgrd") == 0);
 }
 
 TEST_CASE("a second cluster gets its own configuration and units") {
-  ops::Inputs inputs = quickstart_primary();
-  inputs.host.agent = {.config_path = "/etc/primgr/b.conf", .instance = "b", .unit = {"primgr@b"}};
-  inputs.host.agent.config.listen.port = 6999;
-  inputs.host.postgres.socket["port"] = "5433";
-  inputs.host.repmgrd = {.unit = {"repmgrd-b"}, .program = "/usr/bin/repmgrd"};
-  const std::string actions = plan_for(inputs).actions;
+  Example_Host example;
+  make_second_cluster(example);
+  example.inputs.auto_rejoin = true;
+  const std::string actions = example.print_plan().actions;
   for (const char* part : {"primgr@.service", "--now primgr@b", "port=5433", "peer_port = 6999",
-                           "--config /etc/primgr/b.conf --look", "restart repmgrd-b"}) {
+                           "--config /etc/primgr/b.conf --look", "restart repmgrd-b",
+                           "--config /etc/primgr/b.conf --repair --unattended",
+                           "/primgr-rejoin-b.service", "--now primgr-rejoin-b.timer"}) {
     CAPTURE(part);
     CHECK(count(actions, part) == 1);
   }
   CHECK(count(actions, "/etc/primgr.conf") + count(actions, "/etc/default") == 0);
 }
 
+TEST_CASE(
+    "the timer is installed only on request, and a later run updates but does not enable it") {
+  Example_Host example;
+  CHECK(count(example.print_plan().all(), "rejoin") == 0);
+  example.complete_setup();
+  install_timer(example);
+  CHECK(example.print_plan().all() == "");
+  example.host.agent.rejoin_timer.enabled = example.host.agent.rejoin_timer.active = false;
+  example.host.agent.program = "/usr/bin/primgr";
+  const std::string actions = example.print_row("auto-rejoin").actions;
+  CHECK(count(actions, "ExecStart=/usr/bin/primgr --repair --unattended") == 1);
+  CHECK(count(actions, "enable") == 0);
+}
+
+TEST_CASE("--remove stops the timer first, and removes the program last of its files") {
+  Example_Host example;
+  example.complete_setup();
+  install_timer(example);
+  const Printed_Plan plan = example.print_removal();
+  CAPTURE(plan.actions);
+  std::size_t at = 0;
+  for (const char* step :
+       {"disable --now primgr-rejoin.timer", "rm -r /etc/systemd/system/primgr-rejoin.timer",
+        "rm -r /etc/systemd/system/primgr-rejoin.service", "event_notification_command",
+        "restart repmgrd", "disable --now primgr\n", "rm -r /etc/systemd/system/primgr.service",
+        "rm -r /usr/local/bin/primgr", "daemon-reload", "local repmgr primgr peer",
+        "pg_reload_conf"}) {
+    CAPTURE(step);
+    at = plan.actions.find(step, at);
+    REQUIRE(at != std::string::npos);
+  }
+  CHECK(count(plan.tasks, "DROP ROLE primgr") == 1);
+  CHECK(count(plan.remarks, "stay in place") == 1);
+}
+
+TEST_CASE("--remove leaves the program and the units to another cluster") {
+  Example_Host example;
+  example.complete_setup();
+  example.host.agent.other_units = {"primgr@b"};
+  const std::string actions = example.print_removal().actions;
+  CHECK(count(actions, "disable --now primgr\n") == 1);
+  CHECK(count(actions, "rm -r") == 0);
+}
+
 TEST_CASE("--check-cluster reports each probe that fails as a problem") {
-  ops::Inputs inputs = quickstart_primary();
-  CHECK(problems_of(inputs).empty());
-  inputs.probes = {.daemon_login = {true, "", "refused"},
-                   .nodes = {{inputs.database().nodes[1], "", "no password", ops::Hba()}},
-                   .registrations = {{2, {"host=n2", 5s, true}}},
-                   .commands = {{"follow_command", ops::Command_Probe::Verdict::fails}}};
-  inputs.socket_logins = {"n2"};
-  inputs.host.postgres.database->hba.rules = {{.error = "bad"}};
-  CHECK(problems_of(inputs) ==
+  Example_Host example;
+  example.complete_setup();
+  CHECK(problems_of(example.inputs).empty());
+  example.probes.daemon_login = {true, "", "refused"};
+  example.probes.nodes[0] = {example.database().nodes[1], "", "no password", ops::Hba()};
+  example.probes.registrations[2] = {"host=n2", 5s, true};
+  example.probes.commands = {{"follow_command", ops::Command_Probe::Verdict::fails}};
+  example.inputs.socket_logins = {"n2"};
+  example.database().hba.rules = {{.error = "bad"}};
+  CHECK(problems_of(example.inputs) ==
         "database-login hba-syntax repmgrd-conninfo commands node-logins daemon-logins ");
 }
 
-TEST_CASE("a failover that no daemon can predict is not reported as fine") {
+TEST_CASE("a logical slot that a failover would lose is a warning") {
+  Example_Host example;
+  example.complete_setup();
+  example.probes.own_server->logical_slots = {"feed"};
+  const checks::Findings findings = checks::check_requirements(example.inputs);
+  const std::string text = checks::print_findings(findings, {});
+  CHECK(count(text, "WARNING  n1: The logical replication slot feed") == 1);
+  CHECK(text.ends_with("Summary: no problems, 1 warning.\n"));
+}
+
+TEST_CASE("--setup and --check-cluster fit a terminal of 80 columns, and wrap nothing in a pipe") {
+  Example_Host example(2);
+  example.inputs.auto_rejoin = true;
+  const Terminal terminal{80, true};
+  const ops::Plan plan = example.plan({"pg_hba.conf"});
+  REQUIRE_FALSE(plan.tasks().empty());
+  for (const ops::Action& action : plan.actions()) {
+    CAPTURE(action.description);
+    CHECK(longest_line(fit_action(terminal, action, 1, "n2")) <= 80);
+    CHECK(count(fit_action({}, action, 1, "n2"), "\n") <=
+          count(ops::print_action(action, 1, "n2"), "\n"));
+  }
+  for (const ops::Task& task : plan.tasks()) {
+    CHECK(longest_line(fit_task(terminal, task, "n2")) <= 80);
+    CHECK(fit_task({}, task, "n2") == ops::print_task(task, "n2"));
+  }
+  const checks::Findings findings = checks::check_requirements(example.inputs);
+  CHECK(longest_line(checks::print_findings(findings, terminal)) <= 80);
+  CHECK(count(checks::print_findings(findings, {}), "\n") == findings.size() + 1);
+
+  const std::string command = "psql -c '" + std::string(50, 'a') + " " + std::string(50, 'b') + "'";
+  CHECK(count(fit_task(terminal, {.description = "Run it.", .commands = {{"root", command}}}, "n2"),
+              command) == 1);
+}
+
+TEST_CASE("a failover or a clock that cannot be checked is not reported as fine") {
   const Json cluster = parse_json(R"({"sites": [{"failover": {"candidates": ["n2"]},
       "nodes": [{"name": "n2", "repmgr": {"running": false}}]}]})");
   const std::string text =
-      checks::print_findings(checks::check_answers(cluster, cluster, true), false);
-  CHECK(count(text, "PROBLEM  n2: repmgrd does not run") == 1);
-  CHECK(count(text, "UNKNOWN  not checked whether repmgrd would promote") == 1);
+      checks::print_findings(checks::check_answers(cluster, cluster, true), {});
+  CHECK(count(text, "PROBLEM  n2: repmgrd is not running") == 1);
+  CHECK(count(text, "UNKNOWN  could not check whether repmgrd would promote") == 1);
+  CHECK(count(text, "UNKNOWN  could not compare the clocks") == 1);
 }
 
 TEST_CASE("--nagios has the status of the worst finding, and --json counts them") {
@@ -171,19 +277,6 @@ TEST_CASE("--nagios has the status of the worst finding, and --json counts them"
   CHECK(result.status == 2);
   CHECK(count(result.line, "|") + count(result.line, "\n") == 1);
   CHECK(checks::findings_json(findings)["problems"] == 1);
-}
-
-TEST_CASE("doc/setup.md lists every requirement, in order, with its severity") {
-  const std::string page = read_file("doc/setup.md");
-  std::size_t at = 0;
-  for (const ops::Requirement& row : ops::requirements()) {
-    const char* const severities[] = {"", "warning ", "problem "};
-    const std::string line = std::string("| `") + row.name + "` | " + row.what + " | " +
-                             severities[static_cast<int>(row.severity)] + "|";
-    CAPTURE(line);
-    at = page.find(line, at);
-    REQUIRE(at != page.npos);
-  }
 }
 
 TEST_SUITE_END();

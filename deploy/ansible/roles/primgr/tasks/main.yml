@@ -33,7 +33,8 @@
   loop_control:
     loop_var: primgr_node
 
-# If the primary was registered anew after a standby, that standby's repmgrd has to be restarted.
+# Two steps wait for other nodes: revoking the privileges of an older version after an upgrade, and
+# restarting a standby's repmgrd after the primary's conninfo was changed by hand.
 - name: Finish the set-up
   ansible.builtin.include_tasks: setup.yml
   when: inventory_hostname in primgr_nodes and not ansible_check_mode

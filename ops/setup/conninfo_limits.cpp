@@ -1,0 +1,166 @@
+#include "ops/setup/conninfo_limits.hpp"
+
+#include <algorithm>
+
+#include "base/text.hpp"
+#include "daemon/config/repmgrd_times.hpp"
+#include "ops/setup/repmgrd_service.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+// Several hosts may make the same change at once. Only the first one records the event, so the
+// event never postdates the start of a repmgrd that has read the new value.
+constexpr const char* replace_conninfo_sql =
+    "WITH changed AS (UPDATE repmgr.nodes SET conninfo = $3\n"
+    "  WHERE node_id = $1 AND conninfo = $2 RETURNING node_id)\n"
+    "INSERT INTO repmgr.events (node_id, event, details)\n"
+    "SELECT node_id, 'primgr_conninfo', 'time limits set' FROM changed";
+
+Conninfo_Values usual_limits() {
+  return {{"connect_timeout", std::to_string(usual_connect_timeout / 1s)},
+          {"tcp_user_timeout", print_milliseconds(usual_user_timeout)}};
+}
+
+// Limits that the administrator has chosen are replaced only for --outage.
+std::optional<std::string> with_limits(const Inputs& inputs, const std::string& conninfo) {
+  return conninfo_with(conninfo, usual_limits(), inputs.outage.has_value());
+}
+
+Conninfo_Values without_limits(const std::string& conninfo) {
+  Conninfo_Values values = conninfo_values(conninfo);
+  for (const auto& [keyword, value] : usual_limits()) values.erase(keyword);
+  return values;
+}
+
+// Changes a node's row on the primary, unless somebody else has changed it since it was read.
+Action set_limits_in_row(const Inputs& inputs, const Registered_Node& node,
+                         const std::string& conninfo) {
+  const Strings parameters = {std::to_string(node.id), inputs.registered_conninfo(node), conninfo};
+  return {"Set connect_timeout and tcp_user_timeout for " + node.name + " in repmgr.nodes",
+          inputs.host.postgres.owner,
+          Run_Sql{{inputs.primary_login(), replace_conninfo_sql, parameters}},
+          {Follow_Up::restart_repmgrd}};
+}
+
+Run_Program register_command(const Inputs& inputs) {
+  const Host& host = inputs.host;
+  const Database_Facts& database = inputs.database();
+  Run_Program run{host.repmgr_command({"-q", "--force"}), database.superuser.environment};
+  const auto append = [&](const Strings& more) {
+    run.arguments.insert(run.arguments.end(), more.begin(), more.end());
+  };
+  if (database.in_recovery) {
+    append({"standby", "register"});
+    // A delayed standby gets its row only after the delay.
+    if (database.setting("recovery_min_apply_delay") == "0") append({"--wait-sync=30"});
+    if (host.row()->upstream)
+      append({"--upstream-node-id=" + std::to_string(host.row()->upstream)});
+  } else if (inputs.is_witness()) {
+    append({"witness", "register"});
+    for (const Registered_Node& node : database.nodes) {
+      if (node.type != "primary" || !node.active) continue;
+      append({"-d", print_conninfo(node.conninfo, true)});
+      const std::string password = conninfo_values(node.conninfo)["password"];
+      if (!password.empty()) run.environment["PGPASSWORD"] = password;
+      break;
+    }
+  } else {
+    append({"primary", "register"});
+  }
+  return run;
+}
+
+}  // namespace
+
+bool has_time_limits(const Inputs& inputs, const Registered_Node& node) {
+  return conninfo_values(inputs.registered_conninfo(node)).contains("tcp_user_timeout");
+}
+
+void compare_time_limits(const Inputs& inputs, Plan& plan) {
+  const Repmgr& repmgr = inputs.host.repmgr;
+  if (const auto conninfo = with_limits(inputs, repmgr.conf.conninfo)) {
+    plan.set_repmgr_keys("Limit how long repmgrd on the other nodes waits for this host",
+                         {{"conninfo", *conninfo}});
+    return;
+  }
+  const Conninfo_Values limits = usual_limits();
+  plan.add(Task{"Add connect_timeout=" + limits.at("connect_timeout") +
+                " and tcp_user_timeout=" + limits.at("tcp_user_timeout") + " to the conninfo in " +
+                repmgr.conf_path + ", and run --setup again."});
+}
+
+// The row gets the value that --setup on the upstream node would give it. That run then finds
+// nothing to change, so this node's repmgrd needs no second restart, whichever host comes first.
+void compare_upstream_limits(const Inputs& inputs, Plan& plan) {
+  const std::vector<Registered_Node>& nodes = inputs.database().nodes;
+  const auto upstream = std::ranges::find(nodes, inputs.host.row()->upstream, &Registered_Node::id);
+  // The row repmgrd-conninfo reports a primary that does not answer.
+  if (upstream == nodes.end() || !inputs.probes.registrations.contains(upstream->id)) return;
+  const std::string& registered = inputs.registered_conninfo(*upstream);
+  const std::string wanted = with_limits(inputs, registered).value_or(registered);
+  if (wanted != registered) plan.add(set_limits_in_row(inputs, *upstream, wanted));
+}
+
+void compare_registration(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  const Registered_Node& self = *host.row();
+  const std::string& registered = inputs.registered_conninfo(self);
+  const std::string planned = planned_value(plan, "conninfo");
+  // If repmgr.conf is kept without the limits, those that a standby has put into the row stay.
+  for (const std::string& wanted : {planned, with_limits(inputs, planned).value_or(planned)}) {
+    if (conninfo_values(registered) == conninfo_values(wanted)) return;
+  }
+  // Any other change is left to repmgr, which tries the new conninfo before it registers it.
+  if (inputs.probes.registrations.contains(self.id) &&
+      without_limits(registered) == without_limits(planned)) {
+    plan.add(set_limits_in_row(inputs, self, planned));
+  } else {
+    plan.add(Action{"Copy this node's conninfo to repmgr.nodes",
+                    host.postgres.owner,
+                    register_command(inputs),
+                    {Follow_Up::restart_repmgrd}});
+  }
+  // The others have yet to be set up, which the row other-nodes says.
+  Strings readers;
+  for (const Registered_Node& node : inputs.database().nodes) {
+    if (node.active && node.upstream == self.id && has_time_limits(inputs, node)) {
+      readers.push_back(node.name);
+    }
+  }
+  if (readers.empty()) return;
+  plan.add(Task{.description = "The conninfo of " + host.name() +
+                               " changes, and repmgrd reads it only at startup. Run --setup again, "
+                               "which restarts repmgrd.",
+                .nodes = readers,
+                .commands = {setup_command(host)}});
+}
+
+void compare_repmgrd_conninfo(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  const Probes& probes = inputs.probes;
+  if (probes.registrations.empty()) {
+    plan.add(Unchecked{probes.primary_error});
+    return;
+  }
+  for (const Registered_Node& node : inputs.database().nodes) {
+    const auto found = probes.registrations.find(node.id);
+    if (!node.active || found == probes.registrations.end()) continue;
+    const Registration& registration = found->second;
+    if (!registration.upstream_registered) continue;
+    if (&node != host.row()) {
+      if (!registration.repmgrd_started_before) continue;
+      plan.add(Task{
+          .description =
+              "repmgrd still uses the conninfo that its upstream node had when repmgrd started. If "
+              "that conninfo has no tcp_user_timeout, a failover can take 15 minutes.",
+          .nodes = {node.name},
+          .commands = {setup_command(host)}});
+    } else if (host.repmgrd.pid && host.repmgrd.age > *registration.upstream_registered) {
+      plan_repmgrd_restart(host, plan, host.repmgrd.unit.exists && !host.repmgrd.is_stray);
+    }
+  }
+}
+
+}  // namespace primgr::ops

@@ -1,0 +1,105 @@
+#include "ops/setup/rejoin_timer.hpp"
+
+#include <filesystem>
+
+#include "base/text.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+constexpr const char* rejoin_timer_text = R"(# Written by primgr --setup --auto-rejoin.
+[Unit]
+Description=Check whether this PostgreSQL node must rejoin its cluster
+Documentation=man:primgr(8)
+
+[Timer]
+OnActiveSec=1s
+OnUnitInactiveSec=5s
+AccuracySec=1s
+
+[Install]
+WantedBy=timers.target
+)";
+
+// The service has no sandbox, because a repair uses sudo and rewrites the data directory. The paths
+// in it have passed is_safe_path(), in the row `unit`.
+std::string rejoin_service_text(const Host& host) {
+  const Agent& agent = host.agent;
+  const Strings lines = {
+      "# Written by primgr --setup --auto-rejoin.",
+      "[Unit]",
+      "Description=Rejoin this PostgreSQL node to its cluster if it is safe",
+      "Documentation=man:primgr(8)",
+      "After=" + full_unit_name(agent.unit.name),
+      "ConditionFileIsExecutable=" + agent.program,
+      "StartLimitIntervalSec=0",
+      "",
+      "[Service]",
+      "Type=oneshot",
+      "ExecStart=" + joined(host.primgr_command({"--repair", "--unattended"}, agent.program), " "),
+      "# A server that repmgr starts without systemd must outlive the repair.",
+      "KillMode=process",
+      "# Log the output of a repair, but not the start and end of every run.",
+      "SyslogLevel=notice",
+      "LogLevelMax=notice"};
+  return joined(lines, "\n") + "\n";
+}
+
+// `suffix`: ".timer" or ".service".
+std::string rejoin_unit_path(const Agent& agent, const std::string& suffix) {
+  return std::filesystem::path("/etc/systemd/system/" + agent.rejoin_timer.name)
+      .replace_extension(suffix);
+}
+
+}  // namespace
+
+void compare_rejoin_timer(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  const Unit& timer = host.agent.rejoin_timer;
+  if (!inputs.auto_rejoin && !timer.exists) return;
+  if (inputs.is_witness()) {
+    plan.note("A witness never has to rejoin, so --auto-rejoin installs nothing here.");
+    return;
+  }
+  if (!host.has_systemd) {
+    const std::string command = joined(host.primgr_command({"--repair", "--unattended"}), " ");
+    plan.add(Task{"--auto-rejoin needs systemd. On this host, run `" + command +
+                  "` as root every few seconds by other means."});
+    return;
+  }
+  const auto write_unit = [&](const char* description, const char* suffix,
+                              const std::string& text) {
+    const std::string path = rejoin_unit_path(host.agent, suffix);
+    return plan.add(Action{description, {}, Write_File{path, text}, {Follow_Up::reload_systemd}}) ||
+           host.file({}, path).exists;
+  };
+  const bool has_service =
+      write_unit("Install the service for automatic rejoin", ".service", rejoin_service_text(host));
+  const bool has_timer =
+      write_unit("Install the timer for automatic rejoin", ".timer", rejoin_timer_text);
+  plan.reload_systemd();
+  if (!inputs.auto_rejoin || !has_service || !has_timer || (timer.enabled && timer.active)) return;
+  plan.add(Action{
+      "Start the timer, now and at each boot", {}, Control_Unit{{"enable", "--now"}, timer.name}});
+  plan.note(
+      "Warning: after a failover, this node now rejoins without asking. That discards any commits "
+      "that it never sent to the new primary.");
+}
+
+void plan_rejoin_timer_removal(const Host& host, Plan& plan) {
+  const Unit& timer = host.agent.rejoin_timer;
+  if (timer.enabled || timer.active) {
+    plan.add(Action{"Stop and disable the timer for automatic rejoin",
+                    {},
+                    Control_Unit{{"disable", "--now"}, timer.name}});
+  }
+  for (const std::string kind : {"timer", "service"}) {
+    plan.add(Action{"Remove the " + kind + " for automatic rejoin",
+                    {},
+                    Remove_Path{rejoin_unit_path(host.agent, "." + kind)},
+                    {Follow_Up::reload_systemd}});
+  }
+}
+
+}  // namespace primgr::ops
