@@ -1,0 +1,714 @@
+// Each row of the table of requirements on its own. A case begins with a host that is set up,
+// changes one thing, and states what the row plans then.
+
+#include <doctest/doctest.h>
+
+#include <functional>
+#include <set>
+
+#include "tests/ops/example_host.hpp"
+#include "tests/support.hpp"
+
+using namespace primgr;
+
+TEST_SUITE_BEGIN("setup");
+
+namespace {
+
+// The parts of a plan that a case expects. An empty text means that the part must be empty.
+struct Expected {
+  std::string action = {}, task = {}, remark = {};
+};
+
+struct Row_Case {
+  const char* row;
+  const char* situation;
+  int node_id;
+  std::function<void(Example_Host&)> change;
+  Expected expected;
+};
+
+using Row_Cases = std::vector<Row_Case>;
+constexpr int on_primary = 1, on_standby = 2;
+
+void install_package(Example_Host& example) {
+  example.host.agent.is_packaged = true;
+  example.host.agent.program = "/usr/bin/primgr";
+}
+
+void lose_role(Example_Host& example) {
+  example.probes.has_role = false;
+  example.own_database = {};
+}
+
+Row_Cases installation_cases() {
+  return {
+      {"system-user",
+       "no user",
+       on_primary,
+       [](auto& e) { e.host.agent.has_system_user = false; },
+       {"useradd --system"}},
+      {"program",
+       "another version",
+       on_primary,
+       [](auto& e) { e.host.agent.is_installed = false; },
+       {"Install this program"}},
+      {"program",
+       "a package after a copy",
+       on_primary,
+       install_package,
+       {"ln -sfn /usr/bin/primgr /usr/local/bin/primgr"}},
+      {"unit",
+       "an older unit",
+       on_primary,
+       [](auto& e) { e.files["/etc/systemd/system/primgr.service"].text = "old"; },
+       {"daemon-reload"}},
+      {"unit",
+       "a package after a copy",
+       on_primary,
+       install_package,
+       {"rm -r /etc/systemd/system/primgr.service"}},
+      {"unit",
+       "a socket in /tmp",
+       on_primary,
+       [](auto& e) { e.host.postgres.socket["host"] = "/tmp"; },
+       {"PrivateTmp=no"}},
+      {"unit",
+       "--config with another path",
+       on_primary,
+       [](auto& e) { e.host.agent.config_path = "/srv/a.conf"; },
+       {"ExecStart=/usr/local/bin/primgr --config /srv/a.conf"}},
+      {"configuration",
+       "an unreadable repmgr.conf",
+       on_standby,
+       [](auto& e) { e.host.repmgr.is_readable_by_daemon = false; },
+       {"node_name = 'n2'"}},
+      {"configuration",
+       "another port",
+       on_primary,
+       [](auto& e) { e.host.postgres.socket["port"] = "5433"; },
+       {"port=5433"}},
+      {"service",
+       "stopped",
+       on_primary,
+       [](auto& e) { e.host.agent.unit.active = false; },
+       {"systemctl enable --now primgr\n"}},
+      {"service",
+       "disabled",
+       on_primary,
+       [](auto& e) { e.host.agent.unit.enabled = false; },
+       {"systemctl enable primgr\n"}},
+      {"service",
+       "an old process",
+       on_primary,
+       [](auto& e) { e.host.agent.runs_old_program = true; },
+       {"systemctl restart primgr\n"}},
+      {"service",
+       "no systemd",
+       on_primary,
+       [](auto& e) { e.host.has_systemd = false; },
+       {.task = "runuser -u primgr"}},
+      {"event-command",
+       "not set",
+       on_primary,
+       [](auto& e) { e.set_repmgr_key("event_notification_command", ""); },
+       {"'/usr/local/bin/primgr --look'"}},
+      {"event-command",
+       "the administrator's",
+       on_primary,
+       [](auto& e) { e.set_repmgr_key("event_notification_command", "mail"); },
+       {.remark = "also runs `/usr/local/bin/primgr --look`"}},
+      {"auto-rejoin",
+       "requested",
+       on_primary,
+       [](auto& e) { e.inputs.auto_rejoin = true; },
+       {.action = "enable --now primgr-rejoin.timer", .remark = "discards any commits"}},
+      {"auto-rejoin",
+       "no systemd",
+       on_primary,
+       [](auto& e) {
+         e.inputs.auto_rejoin = true;
+         e.host.has_systemd = false;
+       },
+       {.task = "`primgr --repair --unattended`"}},
+      {"auto-rejoin",
+       "a witness",
+       on_standby,
+       [](auto& e) {
+         e.inputs.auto_rejoin = true;
+         e.make_witness();
+       },
+       {.remark = "installs nothing"}},
+  };
+}
+
+Row_Cases database_cases() {
+  return {
+      {"database-role", "missing", on_primary, lose_role, {"CREATE ROLE primgr"}},
+      {"database-role",
+       "missing on a standby",
+       on_standby,
+       lose_role,
+       {.task = "root@n1# primgr --setup"}},
+      {"database-role",
+       "missing on a delayed standby",
+       on_standby,
+       [](auto& e) {
+         lose_role(e);
+         e.database().settings["recovery_min_apply_delay"] = {"3600000"};
+       },
+       {.task = "wait for the recovery_min_apply_delay of n2"}},
+      {"cluster-key",
+       "missing",
+       on_primary,
+       [](auto& e) { e.own_database.key.clear(); },
+       {"primgr.create_key()"}},
+      {"cluster-key", "no schema yet", on_primary, lose_role, {"primgr.create_key()"}},
+      {"cluster-key",
+       "missing on a standby",
+       on_standby,
+       [](auto& e) { e.own_database.key.clear(); },
+       {.task = "To do on n1: The cluster key is missing on n2"}},
+      {"cluster-key",
+       "a key file",
+       on_primary,
+       [](auto& e) {
+         e.own_database.key.clear();
+         e.host.agent.config.cluster_key_file = "/key";
+       },
+       {}},
+      {"cluster-key", "a witness with the key", on_standby, [](auto& e) { e.make_witness(); }, {}},
+      {"cluster-key",
+       "a witness after a rotation",
+       on_standby,
+       [](auto& e) {
+         e.make_witness();
+         e.primary_database.key = "b";
+       },
+       {"Copy the cluster key from n1"}},
+      {"cluster-key",
+       "a new witness",
+       on_standby,
+       [](auto& e) {
+         e.make_witness();
+         lose_role(e);
+       },
+       {"Copy the cluster key from n1"}},
+      {"cluster-key",
+       "a witness before the primary",
+       on_standby,
+       [](auto& e) {
+         e.make_witness();
+         e.primary_database = {};
+       },
+       {"Create the database role primgr and its schema on n1"}},
+      {"cluster-key",
+       "a primary without a key",
+       on_standby,
+       [](auto& e) {
+         e.make_witness();
+         e.primary_database.key.clear();
+       },
+       {"Create the cluster key on n1"}},
+      {"cluster-key",
+       "a witness without the primary",
+       on_standby,
+       [](auto& e) {
+         e.make_witness();
+         e.primary_database.answers = false;
+       },
+       {.task = "connection refused"}},
+      {"older-nodes",
+       "all are upgraded",
+       on_primary,
+       [](auto& e) {
+         e.own_database.has_older_privileges = true;
+         e.inputs.find_older_nodes = [] { return ops::Strings(); };
+       },
+       {"primgr.disallow_older_nodes()"}},
+      {"older-nodes",
+       "one is not upgraded",
+       on_primary,
+       [](auto& e) {
+         e.own_database.has_older_privileges = true;
+         e.inputs.find_older_nodes = [] { return ops::Strings{"n3"}; };
+       },
+       {.task = "(not yet: n3)"}},
+      {"older-nodes",
+       "the versions are unknown",
+       on_primary,
+       [](auto& e) { e.own_database.has_older_privileges = true; },
+       {.task = "When every node runs this version,"}},
+      {"older-nodes",
+       "on a standby",
+       on_standby,
+       [](auto& e) { e.own_database.has_older_privileges = true; },
+       {}},
+      {"peer-rule",
+       "no rule",
+       on_primary,
+       [](auto& e) {
+         e.database().hba.rules.clear();
+         e.files.erase("/hba/pg_hba.conf");
+       },
+       {"local repmgr primgr peer"}},
+      {"peer-rule",
+       "a reject rule",
+       on_primary,
+       [](auto& e) { e.database().hba.rules[0].method = "reject"; },
+       {.task = "/hba/pg_hba.conf:90 decides"}},
+      {"database-login",
+       "refused",
+       on_primary,
+       [](auto& e) {
+         e.probes.daemon_login = {true, "", "refused"};
+       },
+       {.task = "refused"}},
+      {"database-login",
+       "not tried",
+       on_primary,
+       [](auto& e) {
+         e.probes.daemon_login = {false, "", "not root"};
+       },
+       {.remark = "unchecked: not root"}},
+      {"database-login",
+       "the rule is gone before a reload",
+       on_primary,
+       [](auto& e) { e.database().hba.rules.clear(); },
+       {.task = "no longer admits"}},
+  };
+}
+
+Row_Cases postgres_cases() {
+  const auto forbid_alter_system = [](Example_Host& e) {
+    e.database().settings["allow_alter_system"] = {"off"};
+  };
+  return {
+      {"hba-syntax",
+       "an error",
+       on_primary,
+       [](auto& e) { e.database().hba.rules[0].error = "bad method"; },
+       {.task = "pg_hba.conf:90 is not valid"}},
+      {"rewind-config",
+       "missing",
+       on_primary,
+       [](auto& e) { e.files.erase("/data/postgresql.conf"); },
+       {"hba_file = "}},
+      {"rewind-config",
+       "that of an older version",
+       on_primary,
+       [](auto& e) {
+         e.files["/data/postgresql.conf"].text = "include '" + e.host.postgres.config_file + "'\n";
+       },
+       {"hba_file = "}},
+      {"rewind-config",
+       "the administrator's",
+       on_primary,
+       [](auto& e) { e.files["/data/postgresql.conf"].text = "port = 1\n"; },
+       {}},
+      {"wal-keep-size",
+       "not set",
+       on_primary,
+       [](auto& e) { e.database().settings["wal_keep_size"] = {"0"}; },
+       {"wal_keep_size = '1GB'"}},
+      {"wal-keep-size",
+       "set to 0",
+       on_primary,
+       [](auto& e) {
+         e.database().settings["wal_keep_size"] = {"0", false};
+       },
+       {}},
+      {"wal-keep-size",
+       "no ALTER SYSTEM",
+       on_primary,
+       [=](auto& e) {
+         e.database().settings["wal_keep_size"] = {"0"};
+         forbid_alter_system(e);
+       },
+       {.task = "wal_keep_size = '1GB'"}},
+      {"restart-settings",
+       "no hints",
+       on_primary,
+       [](auto& e) { e.database().settings["wal_log_hints"] = {"off"}; },
+       {.task = "service pause"}},
+      {"restart-settings",
+       "checksums",
+       on_primary,
+       [](auto& e) {
+         e.database().settings["wal_log_hints"] = {"off"};
+         e.database().settings["data_checksums"] = {"on"};
+       },
+       {}},
+      {"restart-settings",
+       "other libraries",
+       on_primary,
+       [](auto& e) { e.database().settings["shared_preload_libraries"] = {"a, \"b\""}; },
+       {.task = "shared_preload_libraries = 'a', 'b', 'repmgr'"}},
+      {"restart-settings",
+       "no ALTER SYSTEM",
+       on_primary,
+       [=](auto& e) {
+         e.database().settings["wal_log_hints"] = {"off"};
+         forbid_alter_system(e);
+       },
+       {.task = "Change the file first"}},
+  };
+}
+
+Row_Cases repmgr_cases() {
+  using Verdict = ops::Command_Probe::Verdict;
+  return {
+      {"repmgr-link",
+       "PGDG's RPM",
+       on_primary,
+       [](auto& e) {
+         e.host.repmgr.is_in_path = false;
+         e.host.repmgr.pgdg_program = "/usr/pgsql-15/bin/repmgr";
+       },
+       {"/usr/pgsql-15/bin/repmgr /usr/local/bin/repmgr"}},
+      {"sudo-rule",
+       "missing",
+       on_primary,
+       [](auto& e) {
+         e.probes.commands[0].verdict = Verdict::fails;
+         e.files.erase("/etc/sudoers.d/repmgr");
+       },
+       {"postgres ALL = NOPASSWD: /usr/bin/systemctl start postgresql@15-main,"}},
+      {"sudo-rule",
+       "in another file",
+       on_primary,
+       [](auto& e) { e.files.erase("/etc/sudoers.d/repmgr"); },
+       {}},
+      {"service-commands",
+       "one is missing",
+       on_primary,
+       [](auto& e) { e.set_repmgr_key("service_stop_command", ""); },
+       {"'sudo systemctl stop postgresql@15-main'"}},
+      {"service-commands",
+       "no sudo",
+       on_primary,
+       [](auto& e) {
+         e.set_repmgr_key("service_restart_command", "");
+         e.host.has_sudo = false;
+       },
+       {.action = "--skip-systemctl-redirect 15 main restart", .remark = "install sudo"}},
+      {"failover-settings",
+       "missing",
+       on_primary,
+       [](auto& e) { e.set_repmgr_key("failover", ""); },
+       {"failover = 'automatic'"}},
+      {"failover-settings",
+       "manual",
+       on_primary,
+       [](auto& e) { e.set_repmgr_key("failover", "manual"); },
+       {}},
+      {"promote-command",
+       "a longer timeout",
+       on_primary,
+       [](auto& e) { e.set_repmgr_key("promote_check_timeout", "600"); },
+       {"pg_ctl -w -t 600 -D /data promote"}},
+      {"promote-command",
+       "the administrator's",
+       on_primary,
+       [](auto& e) { e.set_repmgr_key("service_promote_command", "promote"); },
+       {}},
+      {"ssh-and-log",
+       "no options",
+       on_primary,
+       [](auto& e) { e.set_repmgr_key("ssh_options", ""); },
+       {"ConnectTimeout=10"}},
+      {"ssh-and-log",
+       "no log",
+       on_primary,
+       [](auto& e) { e.files["/var/log/postgresql"].exists = true; },
+       {"/var/log/postgresql/repmgrd.log"}},
+      {"outage",
+       "requested",
+       on_primary,
+       [](auto& e) { e.inputs.outage = 15s; },
+       {"reconnect_attempts = "}},
+      {"repmgrd-service",
+       "stopped",
+       on_primary,
+       [](auto& e) { e.host.repmgrd.pid = 0; },
+       {"systemctl restart repmgrd"}},
+      {"repmgrd-service",
+       "disabled",
+       on_primary,
+       [](auto& e) { e.host.repmgrd.unit.enabled = false; },
+       {"systemctl enable repmgrd"}},
+      {"repmgrd-service",
+       "started by hand",
+       on_primary,
+       [](auto& e) { e.host.repmgrd.is_stray = true; },
+       {"kill 77"}},
+      {"repmgrd-service",
+       "PGDG's unit",
+       on_primary,
+       [](auto& e) {
+         e.host.repmgrd.origin = ops::Repmgrd::Origin::pgdg;
+         e.host.repmgrd.unit.name = "repmgr-15";
+       },
+       {"REPMGRDCONF=/etc/repmgr.conf"}},
+      {"repmgrd-service",
+       "no systemd",
+       on_primary,
+       [](auto& e) {
+         e.host.has_systemd = false;
+         e.host.repmgrd.pid = 0;
+       },
+       {.task = "repmgrd -f /etc/repmgr.conf --daemonize"}},
+      {"commands",
+       "one fails",
+       on_primary,
+       [](auto& e) {
+         e.probes.commands = {{"follow_command", Verdict::fails, "missing"}};
+       },
+       {.task = "cannot run follow_command"}},
+      {"commands",
+       "one needs a shell",
+       on_primary,
+       [](auto& e) {
+         e.probes.commands = {{"follow_command", Verdict::unknown, "shell"}};
+       },
+       {.remark = "unchecked: follow_command"}},
+  };
+}
+
+Row_Cases conninfo_cases() {
+  return {
+      {"time-limits",
+       "missing",
+       on_primary,
+       [](auto& e) { e.set_repmgr_key("conninfo", "host=n1"); },
+       {limited_conninfo(1)}},
+      {"time-limits",
+       "the administrator's",
+       on_primary,
+       [](auto& e) { e.set_repmgr_key("conninfo", "connect_timeout=9 tcp_user_timeout=9000"); },
+       {}},
+      {"time-limits",
+       "they cannot be appended",
+       on_primary,
+       [](auto& e) { e.set_repmgr_key("conninfo", "host=n1 password="); },
+       {.task = "Add connect_timeout=2"}},
+      {"upstream-limits",
+       "missing",
+       on_standby,
+       [](auto& e) { e.register_conninfo(1, "host=n1"); },
+       {"tcp_user_timeout for n1 in repmgr.nodes"}},
+      {"upstream-limits",
+       "no primary",
+       on_standby,
+       [](auto& e) {
+         e.register_conninfo(1, "host=n1");
+         e.probes.registrations.clear();
+       },
+       {}},
+      {"registration",
+       "no limits",
+       on_standby,
+       [](auto& e) { e.register_conninfo(2, "host=n2"); },
+       {"tcp_user_timeout for n2 in repmgr.nodes"}},
+      {"registration",
+       "limits only in the row",
+       on_primary,
+       [](auto& e) { e.set_repmgr_key("conninfo", "host=n1"); },
+       {}},
+      {"registration",
+       "another host",
+       on_primary,
+       [](auto& e) { e.register_conninfo(1, "host=old"); },
+       {"--force primary register", "To do on n2,n3"}},
+      {"registration",
+       "a standby",
+       on_standby,
+       [](auto& e) { e.register_conninfo(2, "host=old"); },
+       {"standby register --wait-sync=30 --upstream-node-id=1"}},
+      {"registration",
+       "a delayed standby",
+       on_standby,
+       [](auto& e) {
+         e.register_conninfo(2, "host=old");
+         e.database().settings["recovery_min_apply_delay"] = {"1000"};
+       },
+       {"standby register --upstream-node-id=1"}},
+      {"registration",
+       "a row that is not replayed yet",
+       on_standby,
+       [](auto& e) { e.database().nodes[1].conninfo = "host=n2"; },
+       {}},
+      {"registration",
+       "a witness",
+       on_standby,
+       [](auto& e) {
+         e.make_witness();
+         e.register_conninfo(1, "host=n1 password=secret");
+         e.register_conninfo(2, "host=old");
+       },
+       {"witness register -d host=n1\n"}},
+      {"repmgrd-conninfo",
+       "older than the row",
+       on_standby,
+       [](auto& e) { e.probes.registrations[2].upstream_registered = 5s; },
+       {"systemctl restart repmgrd"}},
+      {"repmgrd-conninfo",
+       "younger than the row",
+       on_standby,
+       [](auto& e) { e.probes.registrations[2].upstream_registered = 1h; },
+       {}},
+      {"repmgrd-conninfo",
+       "on another node",
+       on_primary,
+       [](auto& e) {
+         e.probes.registrations[3] = {"", 5s, true};
+       },
+       {.task = "To do on n3"}},
+      {"repmgrd-conninfo",
+       "no primary",
+       on_standby,
+       [](auto& e) {
+         e.probes.registrations.clear();
+         e.probes.primary_error = "down";
+       },
+       {.remark = "unchecked: down"}},
+  };
+}
+
+Row_Cases cluster_cases() {
+  const auto trust_all = [](Example_Host& e) {
+    e.inputs.balancer_addresses = {"10.0.0.9"};
+    e.probes.nodes[0].hba = ops::Hba{.rules = {{.type = "host",
+                                                .address = "all",
+                                                .method = "trust",
+                                                .databases = {"repmgr"},
+                                                .roles = {"repmgr"}}},
+                                     .superusers = {"repmgr"}};
+  };
+  return {
+      {"node-logins",
+       "no login",
+       on_primary,
+       [](auto& e) { e.probes.nodes[0].login_error = "refused"; },
+       {.task = "cannot log in to n2: refused"}},
+      {"node-logins",
+       "no replication",
+       on_primary,
+       [](auto& e) { e.probes.nodes[1].replication_error = "refused"; },
+       {.task = "could not follow n3"}},
+      {"daemon-logins",
+       "the rule is gone",
+       on_primary,
+       [](auto& e) {
+         e.inputs.socket_logins = {"n2"};
+         e.probes.nodes[0].hba->rules.clear();
+       },
+       {.task = "To do on n2"}},
+      {"daemon-logins",
+       "unreadable rules",
+       on_primary,
+       [](auto& e) {
+         e.inputs.socket_logins = {"n2"};
+         e.probes.nodes[0].hba.reset();
+       },
+       {.remark = "unchecked"}},
+      {"trust", "every address", on_primary, trust_all, {.task = "load balancer at 10.0.0.9"}},
+      {"logical-slots",
+       "only on the primary",
+       on_primary,
+       [](auto& e) { e.probes.own_server->logical_slots = {"feed"}; },
+       {.task = "feed does not exist on n2, n3"}},
+      {"logical-slots",
+       "on one standby",
+       on_standby,
+       [](auto& e) {
+         e.probes.own_server->logical_slots = e.probes.nodes[0].server->logical_slots = {"feed"};
+       },
+       {.task = "To do on n1: The logical replication slot feed does not exist on n3,"}},
+      {"logical-slots",
+       "on all nodes",
+       on_primary,
+       [](auto& e) {
+         e.probes.nodes[0].server = e.probes.nodes[1].server = e.probes.own_server =
+             ops::Server_Probe{.logical_slots = {"feed"}};
+       },
+       {}},
+      {"logical-slots",
+       "PostgreSQL 17",
+       on_primary,
+       [](auto& e) {
+         e.probes.own_server->logical_slots = {"feed"};
+         e.host.postgres.version = 17;
+       },
+       {.task = "sync_replication_slots"}},
+      {"logical-slots",
+       "no primary",
+       on_standby,
+       [](auto& e) { e.probes.nodes[0].server.reset(); },
+       {.remark = "unchecked"}},
+      {"voters",
+       "two in this location",
+       on_primary,
+       [](auto& e) { e.database().nodes[2].location = "b"; },
+       {.remark = "only two voters"}},
+      {"other-nodes",
+       "a new standby",
+       on_primary,
+       [](auto& e) { e.register_conninfo(3, "host=n3"); },
+       {.task = "To do on n3:"}},
+      {"other-nodes",
+       "a primary whose limits a standby has set",
+       on_standby,
+       [](auto& e) { e.probes.nodes[0].server->has_daemon = false; },
+       {.task = "To do on n1:"}},
+  };
+}
+
+Row_Cases all_row_cases() {
+  Row_Cases all;
+  for (const Row_Cases& part : {installation_cases(), database_cases(), postgres_cases(),
+                                repmgr_cases(), conninfo_cases(), cluster_cases()}) {
+    all.insert(all.end(), part.begin(), part.end());
+  }
+  return all;
+}
+
+bool has_expected(const std::string& printed, const std::string& expected) {
+  return expected.empty() ? printed.empty() : printed.find(expected) != std::string::npos;
+}
+
+}  // namespace
+
+TEST_CASE("no requirement asks for anything on a host that is set up") {
+  for (const int node_id : {on_primary, on_standby}) {
+    Example_Host example(node_id);
+    example.complete_setup();
+    CHECK(example.print_plan().all() == "");
+  }
+}
+
+TEST_CASE("each requirement plans what its situation needs, and nothing else") {
+  for (const Row_Case& row_case : all_row_cases()) {
+    Example_Host example(row_case.node_id);
+    example.complete_setup();
+    row_case.change(example);
+    const Printed_Plan plan = example.print_row(row_case.row);
+    INFO(std::string(row_case.row), ", ", std::string(row_case.situation), ":\n", plan.all());
+    CHECK(has_expected(plan.actions, row_case.expected.action));
+    CHECK(has_expected(plan.tasks, row_case.expected.task));
+    CHECK(has_expected(plan.remarks, row_case.expected.remark));
+  }
+}
+
+TEST_CASE("each requirement has a case in which it does not hold") {
+  std::set<std::string> covered;
+  for (const Row_Case& row_case : all_row_cases()) {
+    const Expected& expected = row_case.expected;
+    if (!(expected.action + expected.task + expected.remark).empty()) covered.insert(row_case.row);
+  }
+  for (const ops::Requirement& row : ops::requirements()) {
+    CHECK_MESSAGE(covered.contains(row.name), std::string(row.name));
+  }
+}
+
+TEST_SUITE_END();
