@@ -160,7 +160,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, cluster: c}
             exp_annotations:
-              runbook: /usr/share/doc/primgr/doc/runbook.md#two-nodes-take-writes
+              runbook: /usr/share/doc/primgr/doc/runbook.md#split-brain
               summary: 2 nodes were in the state Primary at the same time in cluster c
               description: >-
                 Commits on the old primary may be missing on the new one. `primgr --history` on a database host shows
@@ -244,7 +244,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: primgr, instance: n3}
             exp_annotations:
-              runbook: &reads /usr/share/doc/primgr/doc/runbook.md#reads-answer-503
+              runbook: &reads /usr/share/doc/primgr/doc/runbook.md#replication-lag
               summary: Standby n3 has 256MiB of WAL to replay
               description: &lag >-
                 Replication lag makes reads stale and a promotion slower. If primgr_receive_lag_bytes is about as

@@ -28,7 +28,7 @@ groups:
         for: 15s
         labels: {severity: critical}
         annotations:
-          runbook: /usr/share/doc/primgr/doc/runbook.md#what-is-wrong
+          runbook: /usr/share/doc/primgr/doc/runbook.md#no-primary
           summary: No primary has a quorum{{ with $labels.cluster }} in cluster {{ . }}{{ end }}
           description: >-
             No node reports the state Primary, so clients cannot write. Run `primgr --status` on a database host: it
@@ -44,7 +44,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          runbook: /usr/share/doc/primgr/doc/runbook.md#a-primary-but-no-writes
+          runbook: /usr/share/doc/primgr/doc/runbook.md#clients-cannot-write
           summary: No HAProxy is routing writes{{ with $labels.cluster }} in cluster {{ . }}{{ end }}
           description: >-
             Either no primary has a quorum, or HAProxy is not running or cannot reach the primary. `primgr --status`
@@ -73,7 +73,7 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          runbook: /usr/share/doc/primgr/doc/runbook.md#two-nodes-take-writes
+          runbook: /usr/share/doc/primgr/doc/runbook.md#split-brain
           summary: '{{ $value }} nodes report the state Primary{{ with $labels.cluster }} in cluster {{ . }}{{ end }}'
           description: >-
             This is a split brain. `primgr --status` on a database host shows which node to stop and how to rejoin it.
@@ -86,7 +86,7 @@ groups:
         expr: max by (cluster) (primgr_rivals) > 0
         labels: {severity: critical}
         annotations:
-          runbook: /usr/share/doc/primgr/doc/runbook.md#two-nodes-take-writes
+          runbook: /usr/share/doc/primgr/doc/runbook.md#split-brain
           summary: 'Split brain: two nodes of one site accept writes{{ with $labels.cluster }} in cluster {{ . }}{{ end }}'
           description: >-
             Each node has commits that the other lacks. `primgr --status` on a database host shows which one to stop.
@@ -106,7 +106,7 @@ groups:
           ) > 1
         labels: {severity: critical}
         annotations:
-          runbook: /usr/share/doc/primgr/doc/runbook.md#two-nodes-take-writes
+          runbook: /usr/share/doc/primgr/doc/runbook.md#split-brain
           summary: '{{ $value }} nodes were in the state Primary at the same time{{ with $labels.cluster }} in cluster {{ . }}{{ end }}'
           description: >-
             Commits on the old primary may be missing on the new one. `primgr --history` on a database host shows the
@@ -122,7 +122,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          runbook: /usr/share/doc/primgr/doc/runbook.md#what-you-see
+          runbook: /usr/share/doc/primgr/doc/runbook.md#symptoms
           summary: Node {{ $labels.instance }} is {{ $labels.state }}
           description: >-
             The node receives neither writes nor reads. `primgr --status` shows the next step, and `journalctl -u
@@ -160,7 +160,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          runbook: /usr/share/doc/primgr/doc/runbook.md#reads-answer-503
+          runbook: /usr/share/doc/primgr/doc/runbook.md#replication-lag
           summary: Standby {{ $labels.instance }} is not streaming
           description: >-
             The standby is falling behind, and promoting it would lose commits. `primgr --status` shows the reason.
@@ -177,7 +177,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          runbook: /usr/share/doc/primgr/doc/runbook.md#reads-answer-503
+          runbook: /usr/share/doc/primgr/doc/runbook.md#replication-lag
           summary: Standby {{ $labels.instance }} has {{ $value | humanize1024 }}B of WAL to replay
           description: &lag >-
             Replication lag makes reads stale and a promotion slower. If primgr_receive_lag_bytes is about as high,
@@ -188,7 +188,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          runbook: /usr/share/doc/primgr/doc/runbook.md#reads-answer-503
+          runbook: /usr/share/doc/primgr/doc/runbook.md#replication-lag
           summary: Standby {{ $labels.instance }} has a replay lag of {{ $value | humanizeDuration }}
           description: *lag
 
@@ -198,7 +198,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          runbook: /usr/share/doc/primgr/doc/runbook.md#a-voter-is-gone-for-long
+          runbook: /usr/share/doc/primgr/doc/runbook.md#a-voter-is-missing
           summary: '{{ $labels.instance }} has only the {{ $value }} votes that its quorum needs'
           description: >-
             If one more voter fails, the primary loses its quorum and writes stop. `primgr --status` shows which node
@@ -215,7 +215,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          runbook: /usr/share/doc/primgr/doc/runbook.md#no-node-could-take-over
+          runbook: /usr/share/doc/primgr/doc/runbook.md#failover-is-not-possible
           summary: No standby in site {{ $labels.site }} could take over if the primary failed
           description: >-
             No standby there would get a quorum. `primgr --check-cluster` on a database host shows which votes would
@@ -227,7 +227,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          runbook: /usr/share/doc/primgr/doc/runbook.md#no-node-could-take-over
+          runbook: /usr/share/doc/primgr/doc/runbook.md#failover-is-not-possible
           summary: repmgrd is stopped or paused on {{ $labels.instance }}
           description: >-
             This node cannot take part in an automatic failover. `primgr --status` on a database host shows the
@@ -250,7 +250,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          runbook: /usr/share/doc/primgr/doc/runbook.md#a-load-balancer-does-not-fit
+          runbook: /usr/share/doc/primgr/doc/runbook.md#a-load-balancer-is-misconfigured
           summary: A load balancer that checks {{ $labels.instance }} is misconfigured
           description: >-
             It checks the node too rarely, kept using it for too long after the last 200, or keeps write sessions open
