@@ -258,6 +258,13 @@ void limit_shutdown_time() {
   setitimer(ITIMER_REAL, &timer, nullptr);
 }
 
+// The connection string that the hook receives. Without a configuration file, the daemon adds
+// require_auth to its own, which a psql older than 16 rejects. A reload can add a hook even then.
+std::string hook_conninfo(const Config& config) {
+  const std::string& conninfo = config.node.conninfo;
+  return print_conninfo(config.file.empty() ? local_conninfo(conninfo) : conninfo, true);
+}
+
 }  // namespace
 
 Connected_Node::Connected_Node(const Config& config, const Tls& tls, const Stderr_Log& log,
@@ -297,8 +304,7 @@ int run_daemon(const Config& config, const std::function<Config()>& read_again, 
   raise_descriptor_limit();
   Persistent_State saved(std::cref(log));
   if (const int status = saved.open(config)) return status;
-  Change_Hook hook(config.node.node_name, print_conninfo(config.node.conninfo, true),
-                   std::cref(log));
+  Change_Hook hook(config.node.node_name, hook_conninfo(config), std::cref(log));
   hook.configure(config.on_change, config.on_change_timeout);
   Node_Environment known = saved.environment();
   known.on_change = [&hook, store = std::move(known.on_change)](const History& history) {

@@ -167,6 +167,7 @@ TEST_CASE("the commands of the guides and of Troubleshooting work as they stand"
   for (const std::string& node : lab.nodes()) {
     hosts.must(node, "root", "install -D -t /usr/share/doc/primgr/examples /run/lab/examples/*");
   }
+  // Their daemons were started without a configuration file, so a reload adds the hook.
   follow("hooks.md", "### Install the fence");
   CHECK(admits_clients("n1"));
   fail_over("n1", "n2");
