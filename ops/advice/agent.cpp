@@ -70,6 +70,12 @@ Advices admit_primgr(const Cluster_View& view, const Told_Node& node) {
     return or_else({{Repair::set_up, node, refuses}}, if_no_help, grant);
   }
   if (reason.cause() == Cause::right) {
+    // A witness has a server of its own, and --setup needs repmgr.nodes there.
+    if (node.is_witness() && node.server == Server::refuses && is_managed && view.primary) {
+      return {{Repair::register_node, node, *view.primary,
+               "Register the witness {node} again: its server does not admit the role primgr, as "
+               "if it had been created anew."}};
+    }
     // Debian's packages create an empty cluster where the volume should be mounted.
     return or_else(grant, if_no_help,
                    {{Repair::by_hand, node,

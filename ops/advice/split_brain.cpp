@@ -30,6 +30,9 @@ bool is_listed_as_failed(const Told_Node& observer, const Told_Node& node) {
 bool can_resume(const Cluster_View& view, const Told_Node& former, const Told_Node& writer) {
   if (&former == &writer || &former == view.lacks_wal || former.conf.no_space) return false;
   if (former.server != Server::stopped && former.server != Server::silent) return false;
+  // The operator has promoted the writer because that server does not start.
+  if (former.failed_repair && former.failed_repair->name == find_repair(Repair::start)->name)
+    return false;
   const bool writer_came_next =
       former.reigned().value_or(0) < in_seconds(writer.time_in_state) + 600;
   // A failed primary that `former` already knew of came before it.

@@ -35,6 +35,17 @@ void add_slot_removal(const Host& host, const std::string& slot, Repair_Plan& pl
   plan.warnings.push_back("If that node returns, it may have to be cloned again.");
 }
 
+void add_setup(const Host& host, Repair_Plan& plan) {
+  const Strings command = host.primgr_command({"--setup"});
+  const auto set_up = [command] {
+    const Program_Result result = run_program({}, command, {}, 10min);
+    if (result.succeeded()) return;
+    fail_with_log("primgr --setup failed (" + result.error + ").", last_lines(result.output));
+  };
+  plan.steps.emplace_back(
+      Procedure{"Create the role primgr, and copy the cluster key", {}, set_up, command});
+}
+
 }  // namespace
 
 void plan_register(const Repair_Context& context, Repair_Plan& plan) {
@@ -63,6 +74,7 @@ void plan_register(const Repair_Context& context, Repair_Plan& plan) {
   plan.steps.emplace_back(run_as_owner(host, "Write the row of " + host.name() + " in repmgr.nodes",
                                        host.repmgr_command(arguments), environment,
                                        "repmgr could not register the node"));
+  if (advice.on->is_witness() && advice.on->server == Server::refuses) add_setup(host, plan);
   plan.result = host.name() + " is registered";
 }
 

@@ -91,6 +91,24 @@ bool accepts_connections(const Host& host) {
   return status == "ready" || status == "standby";
 }
 
+// Why a server that has just ended may have done so, as far as this host can see it.
+std::string explain_failed_start(const Host& host) {
+  const auto find_full_directory = [&] {
+    constexpr std::uintmax_t wal_segment = 16 << 20;
+    const std::string& data = host.postgres.data_directory;
+    for (const std::string& directory : {data, data + "/pg_wal"}) {
+      std::error_code error;
+      const std::uintmax_t available = std::filesystem::space(directory, error).available;
+      if (!error && available < wal_segment) return Strings{directory};
+    }
+    return Strings();
+  };
+  const Strings full = call_as(host.postgres.owner, find_full_directory);
+  if (full.empty()) return "PostgreSQL does not start; the end of its log says why.";
+  return "PostgreSQL does not start, and the file system of " + full.front() +
+         " is full. Enlarge it or free some space, but delete nothing in pg_wal.";
+}
+
 void start_server(const Host& host, const User& user, const Strings& command) {
   // Crash recovery may take long, and a start command may give up before it has finished.
   constexpr Time longest_start = 1h;
@@ -99,9 +117,9 @@ void start_server(const Host& host, const User& user, const Strings& command) {
       longest_start, [&] { return find_postmaster(host) == 0 || accepts_connections(host); });
   if (has_settled && find_postmaster(host) != 0) return;
   const std::string log = server_log(host);
-  fail_with_log(has_settled ? "PostgreSQL does not start; the end of its log says why."
-                            : "PostgreSQL is still starting after an hour.",
-                log.empty() ? last_lines(started.output) : log);
+  fail_with_log(
+      has_settled ? explain_failed_start(host) : "PostgreSQL is still starting after an hour.",
+      log.empty() ? last_lines(started.output) : log);
 }
 
 // The first file or directory near the top of the data directory that another user owns.
@@ -261,6 +279,17 @@ void add_stop(const Host& host, Repair_Plan& plan) {
                                     postgres.owner,
                                     remove,
                                     {"rm", pid_file_of(host)}});
+}
+
+void add_immediate_stop(const Host& host, Repair_Plan& plan) {
+  const auto stop = [&host] {
+    // The signal comes first, because stopping the unit would begin a fast shutdown.
+    if (const int pid = find_postmaster(host); pid != 0) signal_server(host, pid, SIGQUIT);
+    stop_server(host, 7s);
+  };
+  plan.stops_server = true;
+  plan.steps.emplace_back(
+      Procedure{"Stop PostgreSQL immediately, without a checkpoint", host.postgres.owner, stop});
 }
 
 void add_stop_again(const Host& host, Repair_Plan& plan) {

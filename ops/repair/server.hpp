@@ -45,6 +45,8 @@ bool has_interrupted_rewind(const Host& host);
 
 // Adds the steps after which no server runs, and none is kept from starting by a stale lock file.
 void add_stop(const Host& host, Repair_Plan& plan);
+// Adds a step that stops the running server without letting it write any more WAL.
+void add_immediate_stop(const Host& host, Repair_Plan& plan);
 // Adds a step that stops a server which an earlier step has started.
 void add_stop_again(const Host& host, Repair_Plan& plan);
 // Adds a step that starts the server and waits until it accepts connections.

@@ -44,7 +44,13 @@ void plan_start(const Repair_Context& context, Repair_Plan& plan) {
 
 void plan_stop(const Repair_Context& context, Repair_Plan& plan) {
   add_pause_if_replaceable(context, plan);
-  add_stop(context.host, plan);
+  if (context.advice.on == context.view.lacks_wal) {
+    // Its standbys overwrite their current WAL segment with whatever it sends. With archive_mode, a
+    // clean shutdown fills that segment with zeros, which destroys the commits that only they have.
+    add_immediate_stop(context.host, plan);
+  } else {
+    add_stop(context.host, plan);
+  }
   plan.result = "PostgreSQL is stopped on " + context.host.name();
 }
 

@@ -59,6 +59,25 @@ TEST_CASE("a repair is not suggested after it has failed, nor to an older versio
   CHECK(nodes.next().ends_with("run primgr --status there."));
 }
 
+TEST_CASE("a promoted standby is not stopped in favour of a primary that does not start") {
+  Nodes nodes;
+  nodes.down(1, "stopped");
+  nodes.at(1)["history"] = {{{"from", "Primary"}, {"to", "Down"}, {"agoSeconds", 200}}};
+  nodes.promoted(2);
+  nodes.writes(2, "Unknown", 0);
+  REQUIRE(nodes.next() == "root@n2 primgr --repair stop");
+  nodes.at(1)["repair"]["failed"] = {{"name", "start"}, {"cause", "No disk."}, {"agoSeconds", 150}};
+  CHECK(nodes.next() == "root@n3 primgr --repair follow n2");
+}
+
+TEST_CASE("a witness whose server lacks the role primgr is registered again") {
+  Nodes nodes;
+  nodes.down(3, "refuses", "role \"primgr\" does not exist", "right");
+  REQUIRE(nodes.next() == "root@n1 primgr --setup");
+  nodes.at(1)["nodes"][2]["type"] = "witness";
+  CHECK(nodes.next() == "root@n3 primgr --repair register n1");
+}
+
 TEST_CASE("with several clusters on a host, no command acts on the wrong one") {
   Nodes nodes;
   nodes.down(3, "stopped");
