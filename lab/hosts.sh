@@ -208,8 +208,10 @@ save_hosts() {
   for name in "${NODES[@]}" lb; do save_host "$name" "$1/$name"; done
 }
 
-# save_host HOST FILE
-save_host() { tar -C "/proc/$(first_pid "$1")/root/run/host" -cf "$2" --xattrs --xattrs-include='trusted.*' etc root usr var; }
+# save_host HOST FILE: without the journal, which is still being written
+save_host() {
+  tar -C "/proc/$(first_pid "$1")/root/run/host" -cf "$2" --xattrs --xattrs-include='trusted.*' --exclude='var/log/journal/*' etc root usr var
+}
 
 # The settings that cannot be there while the hosts are made: primgr's own, and a synchronous standby, for which every commit
 # would wait.
