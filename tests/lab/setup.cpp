@@ -306,6 +306,7 @@ void keep_repmgr_conf(const Bare_Hosts& bare) {
   bare.hosts.must("n2", "root",
                   "echo " + shell_word(task.at("lines").at(0).get<std::string>()) + " >>" +
                       shell_word(primgr::text_at(task, "file")));
+  bare.hosts.must("n2", "root", "systemctl restart repmgrd");
   CHECK(bare.misses_nothing("n2", "--keep repmgr.conf"));
 }
 
@@ -362,15 +363,19 @@ void add_and_remove_second_cluster(const Bare_Hosts& bare) {
   CHECK(bare.misses_nothing("n2"));
 }
 
-// Nothing else is wrong, so this also shows that no repmgrd was left with an old conninfo.
-void report_logical_slot_to_nagios(const Bare_Hosts& bare) {
+// The lab's trust rules cause warnings, too. A repmgrd with an old conninfo would be a problem.
+void report_logical_slot(const Bare_Hosts& bare) {
   bare.lab.sql("n1", "SELECT pg_create_logical_replication_slot('feed', 'pgoutput')");
+  std::string text;
+  std::jthread meanwhile([&] { text = bare.output("n1", "primgr --check-cluster"); });
   const Ran checked = bare.hosts.run("n2", "root", "primgr --check-cluster --nagios");
+  meanwhile.join();
+  CAPTURE(text);
   CAPTURE(checked.output);
+  CHECK(count(text, "WARNING  n1: The logical replication slot feed does not exist on n2, n3,") ==
+        1);
   CHECK(checked.status == 1);
-  CHECK(
-      checked.output.starts_with("PRIMGR WARNING - no problems, 1 warning: n1: The logical "
-                                 "replication slot feed does not exist on n2, n3"));
+  CHECK(checked.output.starts_with("PRIMGR WARNING - no problems, "));
   CHECK(checked.output.ends_with("reachable_nodes=4;;;0;4"));
   const Ran silent =
       bare.hosts.run("n2", "root", "primgr --check-cluster --nagios --url http://127.0.0.1:1");
@@ -391,7 +396,7 @@ TEST_CASE("--setup works on all hosts at once, with --keep, a package and a seco
   keep_repmgr_conf(bare);
   replace_copy_with_package(bare);
   add_and_remove_second_cluster(bare);
-  report_logical_slot_to_nagios(bare);
+  report_logical_slot(bare);
 }
 
 TEST_CASE("every command of doc/setup.md works as it stands, in order, on hosts without primgr") {
