@@ -142,6 +142,10 @@ Outage fail(const Lab& lab, Failure failure, double patience) {
     }
     return found.next != "nobody";
   });
+  // A commit that waits for a lost synchronous standby would keep the writers from ending.
+  if (found.next == "nobody") {
+    for (const std::string& node : lab.nodes()) lab.attempt("kill " + node);
+  }
   return found;
 }
 
