@@ -35,6 +35,15 @@ bool is_name(std::string_view text) {
              "-_.:/") == text.npos;
 }
 
+// Whether the User-Agent is that of a person, a script or a monitoring plugin. HAProxy sends none.
+bool is_interactive_or_script(std::string_view user_agent) {
+  constexpr std::string_view programs[] = {"curl/",    "Wget",       "HTTPie/",
+                                           "Mozilla/", "python-",    "Python-",
+                                           "Blackbox", "check_http", "check_curl"};
+  return std::ranges::any_of(programs,
+                             [&](std::string_view name) { return user_agent.starts_with(name); });
+}
+
 // Two load balancers may have the same name, so a node may report a section twice.
 bool add_once(std::vector<std::string>& values, const std::string& value) {
   if (std::find(values.begin(), values.end(), value) != values.end()) return false;
@@ -129,6 +138,7 @@ std::optional<Load_Balancer> Load_Balancers::checked(const Request& check, Check
                                                      int status, Time now) {
   std::string request = std::string(check.method) + " " + std::string(check.path);
   auto state = parse_server_state(check.server_state);
+  if (!state && is_interactive_or_script(check.user_agent)) return std::nullopt;
   const Key key{check.client_address, state ? state->balancer + " " + state->server : request};
   const Mutex_Lock lock(mutex_);
   if (!entries_.contains(key) && !make_room(check.client_address, now)) return std::nullopt;
@@ -274,10 +284,10 @@ Json Balancer_Sections::list() const {
   for (const auto& [names, section] : sections_) {
     std::string problem;
     if (section.writes_to.size() > 1) {
-      problem = "it sends writes to several nodes: " + joined(section.writes_to);
+      problem = "this load balancer sends writes to several nodes: " + joined(section.writes_to);
     } else if (!section.writes_to.empty() && !section.standbys_up.empty()) {
-      problem = "it sends writes to standbys too (" + joined(section.standbys_up) +
-                "), since it accepts 202: add http-check expect status 200";
+      problem = "this load balancer also sends writes to standbys (" + joined(section.standbys_up) +
+                "), because it accepts status 202: add http-check expect status 200";
     }
     // Anybody can report any name.
     if (!problem.empty()) problem += "; its checks come from " + joined(section.addresses);

@@ -106,7 +106,7 @@ class Load_Balancers {
 
   // Notes a check, and the status of its answer. Returns the load balancer if the check shows that
   // it has begun to use this node, or has stopped using it, with its last_check as the time of
-  // that.
+  // that. Ignores curl, browsers and similar clients, unless they send X-Haproxy-Server-State.
   std::optional<Load_Balancer> checked(const Request& check, Check_For purpose, int status,
                                        Time now);
 

@@ -299,6 +299,25 @@ TEST_CASE("a load balancer is who goes on for ten seconds, until a minute after 
   CHECK(table.list(now).empty());  // nine checks may be a person
 }
 
+TEST_CASE("a person or a script that polls the node is no load balancer") {
+  const auto is_listed = [](const std::string& user_agent, const std::string& state = "") {
+    Load_Balancers table;
+    const std::string address = "10.0.0.9";
+    Request request{"GET", "/state", none, address, false, state};
+    request.user_agent = user_agent;
+    Time now = 1000s;
+    for (int i = 0; i < 20; ++i) table.checked(request, Check_For::writes, 200, now += 2s);
+    return !table.list(now).empty();
+  };
+  CHECK_FALSE(is_listed("curl/7.88.1"));
+  CHECK_FALSE(is_listed("Wget/1.21.3"));
+  CHECK_FALSE(is_listed("python-requests/2.28.1"));
+  CHECK_FALSE(is_listed("Mozilla/5.0 (X11; Linux x86_64)"));
+  CHECK(is_listed(""));  // HAProxy without http-check send-state
+  CHECK(is_listed("ELB-HealthChecker/2.0"));
+  CHECK(is_listed("curl/7.88.1", field("UP")));
+}
+
 TEST_CASE("an address has 16 names in an hour, and takes no place from one that has fewer") {
   Haproxy haproxy;
   haproxy.checks(20, 200);
