@@ -28,6 +28,7 @@
 #include "ops/advice/diagnosis.hpp"
 #include "ops/advice/outlook.hpp"
 #include "ops/advice/steps.hpp"
+#include "ops/advice/verdict.hpp"
 #include "ops/status/load_balancers.hpp"
 #include "ops/status/told.hpp"
 #include "tests/fake_postgres.hpp"
@@ -116,9 +117,12 @@ void node(const std::string& bytes) {
   require(!dump(cluster).empty(), "it can be serialized");
   require_harmless(dump(cluster), false);
   require(!Json::parse(dump(cluster), nullptr, false).is_discarded(), "what is passed on is JSON");
-  require_harmless(print_status(cluster, false), true);
+  for (const Terminal& terminal : {Terminal(), Terminal{80, false}}) {
+    require_harmless(print_status(cluster, terminal) + print_changes(cluster, terminal), true);
+  }
   Balancer_Sections balancers;
   const std::vector<Told_Node> members = {read_told(peer, document)};
+  require_harmless(find_verdict(members).summary, false);
   balancers.add("n1", members[0].balancers);
   const Outlook found = find_outlook(members, &members[0], foresee_promotion(members, peer));
   for (const Step& step : make_steps(diagnose(members)))

@@ -14,6 +14,7 @@
 #include "ops/advice/diagnosis.hpp"
 #include "ops/advice/outlook.hpp"
 #include "ops/advice/steps.hpp"
+#include "ops/advice/verdict.hpp"
 #include "ops/status/authentication.hpp"
 
 namespace primgr {
@@ -87,9 +88,10 @@ class Document {
       document = {{"role", node.type}, {"error", error}, {"problems", {problem}}};
       document["cause"] = or_null(std::string(to_string(error.cause())));
     } else if (!told.answered) {
-      document["problems"] = {"its answer tells no state"};
+      document["problems"] = {"its response contains no state"};
     } else if (!at(document, "problems").is_array()) {
-      document["problems"] = {"its primgr tells no problems: it is older than this one"};
+      told.problems = {"its primgr is an older version, which does not report problems"};
+      document["problems"] = told.problems;
     }
     entry.insert(document.begin(), document.end());
     site.nodes += (site.nodes.empty() ? "" : ",") + dump(entry);
@@ -113,6 +115,9 @@ class Document {
                  {"at", print_time()},
                  {"realPrimary", claimants_.size() == 1 ? Json(claimants_[0]) : Json(nullptr)}};
     if (claimants_.size() > 1) head["claimants"] = claimants_;
+    const Cluster_Verdict verdict = find_verdict(nodes_);
+    head["verdict"] = {{"health", to_string(verdict.health)}, {"summary", verdict.summary}};
+    head["oldPrimaries"] = find_old_primaries(nodes_);
     const Cluster_Authentication authentication = summarize_authentication(nodes_);
     head["authentication"] = {{"enforced", authentication.enforced},
                               {"settled", authentication.settled},
@@ -173,7 +178,8 @@ Answer Cluster::get(bool may_wait) {
   const auto now = std::chrono::steady_clock::now();
   const Time timeout = this->timeout();
   if (!may_wait) {
-    Answer answer{503, R"({"error":"too many wait for the other nodes: ask again"})"};
+    Answer answer{503,
+                  R"({"error":"too many requests are waiting for the other nodes: try again"})"};
     if (now < collected_at_ + timeout + 5s) answer = answer_;
     if (answer.status == 503) {
       const auto seconds = std::chrono::ceil<std::chrono::seconds>(timeout).count();
@@ -184,7 +190,7 @@ Answer Cluster::get(bool may_wait) {
   while (collecting_ && changed_.wait_until(mutex_, now + timeout + 1s)) {
   }
   if (collecting_ || now < collected_at_ + 200ms) return answer_;
-  Answer answer{503, R"({"error":"no memory"})"};
+  Answer answer{503, R"({"error":"out of memory"})"};
   collecting_ = true;
   try {
     answer = unlocked(mutex_, [&] { return collect(); });

@@ -3,7 +3,6 @@
 #include <grp.h>
 #include <pwd.h>
 #include <signal.h>
-#include <sys/ioctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -245,20 +244,6 @@ Json ask_own_cluster(const Config& config) try {
   return nullptr;  // its TLS files cannot be used
 }
 
-// Whether the output is for a terminal that shows colours.
-bool wants_colour() {
-  const char *no_colour = getenv("NO_COLOR"), *terminal = getenv("TERM");
-  return isatty(STDOUT_FILENO) && !(no_colour && *no_colour) &&
-         !(terminal && std::string_view(terminal) == "dumb");
-}
-
-// The text for this terminal: sentences end where it does, and not within a word.
-std::string fitted(const std::string& text) {
-  winsize size{};
-  if (ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) != 0 || size.ws_col < 40) return text;
-  return wrapped(text, size.ws_col);
-}
-
 // What to do if the daemon of this host does not answer.
 std::string restart_step(Config config) {
   char host[256] = {};
@@ -270,10 +255,11 @@ std::string restart_step(Config config) {
     config.found_repmgr_conf = true;
   }
   if (!config.found_repmgr_conf && config.file.empty()) {
-    return "\nprimgr runs on the database hosts. Ask one of them: primgr --status --url "
-           "http://HOST:5999\n";
+    return "\nprimgr runs on the database hosts. Ask one of them:\n"
+           "    primgr --status --url http://HOST:5999\n";
   }
-  return "\nWhat to do now:\n    root@" + config.node.node_name + "# systemctl restart primgr\n";
+  return "\nNext step: Restart primgr on this host.\n    root@" + config.node.node_name +
+         "# systemctl restart primgr\n";
 }
 
 // With --watch, repeats it every 2 s.
@@ -292,8 +278,9 @@ int run_status(const Config& config, const Options& options, const Stderr_Log& l
     } else if (options.json) {
       std::cout << printable_json(daemon.text) << '\n';
     } else {
-      std::cout << fitted(history ? print_changes(daemon.cluster, wants_colour())
-                                  : print_status(daemon.cluster, wants_colour()));
+      const Terminal output = find_terminal(STDOUT_FILENO);  // it may have been resized
+      std::cout << (history ? print_changes(daemon.cluster, output)
+                            : print_status(daemon.cluster, output));
     }
     if (!options.watch) return status;
     if (!terminal && !options.json) std::cout << '\n';
@@ -308,7 +295,7 @@ int run_check_cluster(const Config& config, const Options& options, const Stderr
       throw std::runtime_error(problem);
     return daemon.cluster;
   };
-  return checks::run_check_cluster(options, ask, wants_colour());
+  return checks::run_check_cluster(options, ask, find_terminal(STDOUT_FILENO).colour);
 }
 
 // ---- --lost, --found, --forget-timeline, --drain and --undrain

@@ -476,9 +476,10 @@ Json parse_node_document(const std::string& node, const Http_Reply& reply, Reaso
   if (reply.status == 0) {
     why = reply.error;
   } else if (reply.status != 200) {
-    why = Reason("HTTP status " + std::to_string(reply.status) + " to /node: another version?");
+    why = Reason("HTTP status " + std::to_string(reply.status) +
+                 " for /node: it may run another version of primgr");
   } else if (!name.is_string()) {
-    why = "its answer to /node is none";
+    why = "its response to /node is not valid";
   } else if (!node.empty() && !names_equal(name.get<std::string>(), node)) {
     why = {Cause::another_node, name.get<std::string>()};
   } else {

@@ -66,17 +66,19 @@ TEST_CASE("/cluster: every node, those that do not answer with the reason") {
   CHECK(told["from"] == "n2");
   CHECK(told["realPrimary"] == "n1");
   CHECK_FALSE(told.contains("claimants"));
+  CHECK(told["verdict"]["health"] == "degraded");
+  CHECK(told["verdict"]["summary"] == "n1 accepts writes, but n3 and n4 are unreachable.");
   REQUIRE(told["sites"].size() == 2);
   CHECK(told["sites"][1]["site"] == "east");
   const Json& site = told["sites"][0]["nodes"];
   REQUIRE(site.size() == 3);
   CHECK(
       site[0].dump() ==
-      R"({"name":"n1","id":1,"site":"default","reachable":true,"state":"Primary","problems":["its primgr tells no problems: it is older than this one"]})");
+      R"({"name":"n1","id":1,"site":"default","reachable":true,"state":"Primary","problems":["its primgr is an older version, which does not report problems"]})");
   CHECK(site[1]["state"] == "Standby");
   CHECK(
       site[2].dump() ==
-      R"({"name":"n3","id":3,"site":"default","reachable":false,"role":"standby","error":"HTTP status 404 to /node: another version?","problems":["unreachable: HTTP status 404 to /node: another version?"],"cause":null})");
+      R"({"name":"n3","id":3,"site":"default","reachable":false,"role":"standby","error":"HTTP status 404 for /node: it may run another version of primgr","problems":["unreachable: HTTP status 404 for /node: it may run another version of primgr"],"cause":null})");
   CHECK(told["sites"][1]["nodes"][0]["error"] == "refused");
 
   // Two claimants.
@@ -84,6 +86,7 @@ TEST_CASE("/cluster: every node, those that do not answer with the reason") {
   told = sites.cluster(200);
   CHECK(told["realPrimary"].is_null());
   CHECK(told["claimants"].dump() == R"(["n1","n4"])");
+  CHECK(told["verdict"]["health"] == "splitBrain");
 
   // Down: from the node list as last read.
   Facts down;
@@ -106,7 +109,7 @@ TEST_CASE("/cluster: untrusted answers of a node are an error of that node") {
        {std::string("[]"), std::string("{}"), std::string(R"({"name":4})"),
         std::string(50'000, '['), std::string("{\"name\":\"n4\""), std::string("\xff")}) {
     CAPTURE(body.substr(0, 100));
-    CHECK(error_of_n4(body) == "its answer to /node is none");
+    CHECK(error_of_n4(body) == "its response to /node is not valid");
   }
   CHECK(error_of_n4(R"({"name":"n4","state":5,"votes":[[[[[[[[1]]]]]]]]})").empty());
   std::string deep = R"({"name":"n4","x":)";
@@ -186,19 +189,18 @@ TEST_CASE("--status: a table, and each problem in words") {
        "problems":[1,null,"replay is paused"]},
       {"name":"n\u001b[31m3","role":"standby","reachable":false,"problems":["unreachable: refused"]},
       {"name":"n4","reachable":true,"state":"Standby","problems":"no receiver"}]}]})json");
-  const std::string text = print_status(cluster, false);
+  const std::string text = print_status(cluster, {});
   INFO(text);
-  CHECK(text.find(
-            " default | n1         | primary | Primary     | 1 min 1 s | 2 of 3 | 2        | 0/3 "
-            "     |\n") != std::string::npos);
+  CHECK(text.find(" default | n1         | primary | Primary     | 61 s  | 2 of 3 | 2        | 0/3 "
+                  "     |\n") != std::string::npos);
   CHECK(text.find("20 kB, 1.5 s\n") != std::string::npos);
   CHECK(text.find("\nn1: a vote is missing: n3: refused\nn1: a second one\n") != std::string::npos);
   CHECK(text.find("\nn2: replay is paused\n") != std::string::npos);
   CHECK(text.find("\nn\\x1b[31m3: unreachable: refused\n") != std::string::npos);
   CHECK(text.find("no receiver") == std::string::npos);  // no list
-  CHECK(text.ends_with("\nPrimary: n1 (seen from n2 at now)\n"));
+  CHECK(text.find("\nPrimary: n1 (seen from n2 at now)\n") != std::string::npos);
   CHECK(text.find('\x1b') == std::string::npos);
-  CHECK(print_status(cluster, true).find("\x1b[1;32mPrimary\x1b[0m") != std::string::npos);
+  CHECK(print_status(cluster, {0, true}).find("\x1b[1;32mPrimary\x1b[0m") != std::string::npos);
   // Answers of other nodes are untrusted.
   for (
       const char* hostile :
@@ -206,7 +208,7 @@ TEST_CASE("--status: a table, and each problem in words") {
        R"({"sites":[{"site":1,"nodes":[{"reachable":true,"state":[],"votes":{"counted":"x","of":1e300},)"
        R"("stateSeconds":1e308,"timeline":-1e300,"replication":[]}]}],"claimants":[1,"a"]})"}) {
     CAPTURE(hostile);
-    CHECK_FALSE(print_status(Json::parse(hostile), true).empty());
+    CHECK_FALSE(print_status(Json::parse(hostile), {80, true}).empty());
   }
 }
 

@@ -211,23 +211,23 @@ TEST_CASE("--history: in order of time, with what is missing") {
                         {"agoSeconds", 101.5},
                         {"seconds", 4.5},
                         {"next", "n2"}}}}}}}};
-  const std::string text = print_changes(cluster, false);
+  const std::string text = print_changes(cluster, {});
   CAPTURE(text);
   const auto position = [&](const char* what) {
     const auto at = text.find(what);
     CHECK_MESSAGE(at != text.npos, what);
     return at;
   };
-  CHECK(position("no Primary") < position("| Down "));
+  CHECK(position("no primary") < position("| Down "));
   CHECK(position("| Down ") <
-        position("| Primary    | Standby | 58 min 23 s | reason; took over in 4.5 s"));
-  CHECK(text.find("until n2 was Primary") != text.npos);
-  CHECK(text.ends_with("\n\nn3: its changes are not known\n"));
+        position("| Primary    | was Standby for 58 min 23 s; took over in 4.5 s; reason"));
+  CHECK(text.find("until n2 became the primary") != text.npos);
+  CHECK(text.ends_with("\n\nThe history of n3 is missing, because it is unreachable.\n"));
   for (const Json& value : {Json(nullptr), Json(1e308), Json("x"), Json::array({1, nullptr})}) {
     cluster["sites"][0]["withoutPrimary"] = value;
     cluster["sites"][0]["nodes"][0]["history"] = value;
-    CHECK(print_changes(cluster, true).find("58 min") != std::string::npos);
-    CHECK_FALSE(print_changes(value, true).empty());
+    CHECK(print_changes(cluster, {0, true}).find("58 min") != std::string::npos);
+    CHECK_FALSE(print_changes(value, {80, true}).empty());
   }
 }
 

@@ -123,7 +123,8 @@ TEST_CASE("HAProxy reports how long it used a node after its last 200") {
   CHECK(lab.logs("n1", "stopped sending writes here", 10));
   CHECK(lab.logs("n2", "sends writes here", 10));
   const std::string history = lab.run_primgr("n2", "--history").output;
-  CHECK_MESSAGE(history.find("after the last 200") != std::string::npos, history);
+  CHECK_MESSAGE(history.find("after the last successful health check") != std::string::npos,
+                history);
   CHECK(lab.metric("n1", "primgr_load_balancer_problems") == 0);
 }
 

@@ -109,12 +109,12 @@ TEST_CASE("a drained standby takes no reads; the history outlives restarts and k
   Ran shown;
   const bool has_failover = eventually(20, [&] {
     shown = lab.run_primgr("n3", "--history");
-    return shown.output.find("until n2 was Primary") != std::string::npos;
+    return shown.output.find("until n2 became the primary") != std::string::npos;
   });
   CAPTURE(shown.output);
   CHECK(has_failover);
   CHECK(shown.status == 0);
-  CHECK(shown.output.find("| no Primary |") < shown.output.find("until n2 was Primary"));
+  CHECK(shown.output.find("| no primary |") < shown.output.find("until n2 became the primary"));
   CHECK(shown.output.find("| (end) ") != std::string::npos);
   CHECK(lab.run_primgr("n3", "--history --json").output.starts_with("{\"from\":\"n3\""));
   lab.run("primgr n3 stop");

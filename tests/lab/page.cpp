@@ -21,18 +21,18 @@ const std::string n1 = "[data-node=n1]", n2 = "[data-node=n2]", n3 = "[data-node
 
 void check_healthy_cluster(const Lab& lab, Browser& page) {
   page.open("http://" + lab.address("n2") + ":5999/");
-  page.shows("h1", "Primary: n1");
-  page.shows("#summary", "All 3 nodes are well.");
+  page.shows("h1", "Healthy");
+  page.shows("#summary", "n1 accepts writes, and a standby is ready for a manual failover.");
   page.shows("#seen", "Live, seen from n2 at ");
-  CHECK(page.title() == "n1 Primary - primgr");
-  CHECK(page.texts("h2") == std::vector<std::string>{"Site default"});
+  CHECK(page.title() == "Healthy, primary n1 - primgr");
+  CHECK(page.texts("main h2") == std::vector<std::string>{"Site default"});
   CHECK(page.texts("li h3") ==
         std::vector<std::string>{"n1\nPrimary", "n2\nStandby", "n3\nStandby"});
   CHECK(page.text("#stale").empty());
   page.shows(n1, "Votes: 3 of 3, 2 needed");
   page.shows(n1, "Attached standbys: n2, n3");
   page.shows(n1, "Role\nprimary");
-  page.shows(n2, "From\n" + lab.address("n1"));
+  page.shows(n2, "Upstream\n" + lab.address("n1"));
   page.shows(n2, "Replay lag\n0 B");
   page.shows(n2, "timeline 1");
   page.shows(".outlook", "If n1 fails: n2 and n3 can take over.");
@@ -57,8 +57,8 @@ void check_failover(const Lab& lab, Browser& page) {
   page.shows(n1 + " h3", "Down");
   page.shows(n1 + " .problem", "is not running");
   page.shows(n2 + " .problem", "it has no WAL receiver");
-  page.shows(n2, "(no primary)");  // its replay lag is that of what it received
-  page.shows("#summary", "To look at: n1, n2, n3 (3 of 3).");
+  page.shows(n2, " stale");
+  page.shows("#summary", "No node accepts writes.");
   page.shows("#told", "No primary");
   lab.run("primgr n1 stop");
   page.shows(n1 + " h3", "Unreachable");
@@ -69,14 +69,15 @@ void check_failover(const Lab& lab, Browser& page) {
 
   lab.run("promote n2");
   lab.run("follow n3");
-  page.shows("h1", "Primary: n2");
+  page.shows("h1", "Degraded");
+  page.shows("#overview tbody", "n1 old primary");
   page.shows(n2 + " h3", "Primary");
   page.shows(n2, "timeline 2");
   page.shows(n2, "Votes: 2 of 3, 2 needed");
   page.shows(n2 + " .problem", "a vote is missing: n1: connection refused");
   page.shows(n3, "Replay lag\n0 B");
-  page.shows("#summary", "To look at: n1, n2 (2 of 3).");
-  CHECK(page.title() == "n2 Primary - primgr");
+  page.shows("#summary", "n2 accepts writes, but one more failure could stop them.");
+  CHECK(page.title() == "Degraded, primary n2 - primgr");
   page.screenshot("page-after");
 }
 
@@ -102,8 +103,8 @@ void check_history(const Lab& lab, Browser& page) {
   ends_with(n1, "Primary Down");  // as it told before it ended
   ends_with(n2, " Primary handover");
   ends_with(n3, "Standby");
-  page.shows(".outages", "Without a Primary in the last day: at ");
-  page.shows(".outages", ", until n2 was Primary");
+  page.shows(".outages", "This site had no primary for ");
+  page.shows(".outages", ", until n2 became the primary");
   CHECK(page.text(n2 + " .strip text") != "");
 
   page.run("document.querySelector('" + n2 + " .strip').focus()");
@@ -125,7 +126,7 @@ void check_history(const Lab& lab, Browser& page) {
   page.run("document.activeElement.blur()");
   CHECK(page.text(n2 + " dl + p").empty());
   page.run("document.querySelector('" + n2 + " details:last-of-type').open = true");
-  page.shows(n2 + " details:last-of-type", "Changes of state: ");
+  page.shows(n2 + " details:last-of-type", "State changes: ");
   const auto rows = page.texts(n2 + " details:last-of-type tbody tr");
   REQUIRE(rows.size() >= 2);
   CHECK(rows[0].starts_with("Primary it has a quorum"));
@@ -134,9 +135,9 @@ void check_history(const Lab& lab, Browser& page) {
   // The same in a terminal.
   const std::string text = lab.run_primgr("n3", "--history").output;
   CAPTURE(text);
-  CHECK(text.find("| no Primary |") < text.find("until n2 was Primary"));
+  CHECK(text.find("| no primary |") < text.find("until n2 became the primary"));
   CHECK(text.find("; took over in ") != text.npos);
-  CHECK(text.find("n1: its changes are not known") != text.npos);
+  CHECK(text.find("The history of n1 is missing") != text.npos);
 }
 
 // The primgr that serves the page ends, starts, and hangs.
@@ -144,18 +145,18 @@ void check_own_node(const Lab& lab, Browser& page) {
   lab.run("primgr n2 stop");
   page.shows("#stale", "Not live: last answer ");
   page.shows("#stale", " s ago (no connection to primgr)");
-  page.shows("#seen", "Was seen from n2 at ");
-  CHECK(page.title() == "Not live: n2 Primary - primgr");
+  page.shows("#seen", "Last seen from n2 at ");
+  CHECK(page.title() == "Not live: Degraded, primary n2 - primgr");
   page.screenshot("page-not-live");
   lab.run("primgr n2 start");
   page.shows("#seen", "Live, seen from n2 at ");
-  page.shows("h1", "Primary: n2");
+  page.shows("#summary", "n2 accepts writes");
   CHECK(page.text("#stale").empty());
   lab.run("primgr n2 pause");
   page.shows("#stale", "(no answer ");
   lab.run("primgr n2 resume");
   page.shows("#seen", "Live, seen from n2 at ");
-  page.shows("h1", "Primary: n2");
+  page.shows("#summary", "n2 accepts writes");
 }
 
 }  // namespace
@@ -178,7 +179,7 @@ TEST_CASE("the page in a browser, before, during and after a failover") {
   const std::string name = "<img src=x onerror=alert(1)>";
   lab.sql("n2", "UPDATE repmgr.nodes SET node_name = '" + name + "' WHERE node_name = 'n1'");
   page.shows("li h3", name + "\nUnreachable");
-  page.shows("#summary", "To look at: " + name + ", n2 (2 of 3).");
+  page.shows("#overview tbody th", name);
   CHECK_FALSE(page.has_dialog());
   CHECK(page.run("return document.images.length") == 0);
   CHECK(page.console_messages() == "");
@@ -254,6 +255,24 @@ Json busy_day() {
   return history;
 }
 
+// The verdict and the nodes come first. A warning stands above its command, and is no less legible.
+void check_order_and_warning(Browser& page) {
+  page.shows("#steps .risk", "Warning: ");
+  page.shows("#steps .command code", "primgr --repair stop");
+  double above = -1;
+  for (const std::string part : {"h1", "#overview", "#steps .risk", "#steps .command", "main"}) {
+    const double top =
+        page.run("return document.querySelector('" + part + "').offsetTop").get<double>();
+    CHECK_MESSAGE(top > above, part);
+    above = top;
+  }
+  const auto font_size = [&](const std::string& part) {
+    return page.run("return parseFloat(getComputedStyle(document.querySelector('" + part +
+                    "')).fontSize)");
+  };
+  CHECK(font_size("#steps .risk") >= font_size("body"));
+}
+
 }  // namespace
 
 TEST_CASE("the page with two primaries, and with hostile answers of peers") {
@@ -267,9 +286,11 @@ TEST_CASE("the page with two primaries, and with hostile answers of peers") {
   const Served served(world, {}, [&](const Node& peer, const std::string&, Time, const auto& done) {
     Json told = {{"state", peer.id == 1 || peer.id == 3 ? "Primary" : "Standby"}};
     told["problems"] = Json::array();
+    told["repair"] = Json::object();
     if (peer.id == 1) told["problems"] = {"n3 also reports the state Primary"};
     if (peer.id == 1) told["history"] = busy_day();
     if (peer.id == 4) told["problems"] = {"replay is paused", "repmgr.nodes is blocked (locked)"};
+    if (peer.id == 5) told["problems"] = {"run `primgr --setup` or `<b>this</b>`"};
     if (are_hostile && peer.id >= 3) told = hostile[static_cast<std::size_t>(peer.id) - 3];
     told["name"] = peer.name;
     done({200, told.dump(), "", {}});
@@ -277,20 +298,25 @@ TEST_CASE("the page with two primaries, and with hostile answers of peers") {
 
   Browser page;
   page.open("http://127.0.0.1:" + std::to_string(served.port) + "/");
-  page.shows("h1", "Two primaries: n1, n3");
-  CHECK(page.title() == "Two primaries: n1, n3 - primgr");
-  page.shows("#summary", "Writes may go to each of them.");
+  page.shows("h1", "Split brain");
+  CHECK(page.title() == "Split brain - primgr");
+  page.shows("#summary", "n1 and n3 accept writes at the same time");
   page.shows("[data-node=n1] .problem", "n3 also reports the state Primary");
   page.shows("[data-node=n4] .problem", "repmgr.nodes is blocked (locked)");
   page.shows("[data-node=n4] .problem", "replay is paused");
-  CHECK(page.texts("h2") == std::vector<std::string>{"Site default", "Site east"});
+  CHECK(page.texts("main h2") == std::vector<std::string>{"Site default", "Site east"});
   CHECK(strip_of(page, "[data-node=n1]") ==
         "Standby Unknown Primary Down Off Standby Unknown Primary handover handover");
+  check_order_and_warning(page);
+  // A quoted command is shown as code, and is still only text.
+  CHECK(page.text("[data-node=n5] .problem") == "run primgr --setup or <b>this</b>");
+  CHECK(page.texts("[data-node=n5] .problem code") ==
+        std::vector<std::string>{"primgr --setup", "<b>this</b>"});
   page.screenshot("page-two-primaries");
 
   are_hostile = true;
   page.shows("[data-node=n3] .problem", markup);
-  page.shows("h1", "8 primaries: n1, n4, n7");
+  page.shows("#summary", "8 nodes accept writes");
   CHECK(page.text("[data-node=n1] h3") == "n1\nPrimary");
   CHECK(page.text("[data-node=n2] h3") == "n2\nStandby");
   CHECK(page.texts("li").size() == nodes.size());

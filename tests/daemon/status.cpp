@@ -1,0 +1,165 @@
+// What --status and --history print.
+
+#include "daemon/cli/status.hpp"
+
+#include <doctest/doctest.h>
+
+#include <nlohmann/json.hpp>
+
+#include "base/text.hpp"
+
+using namespace primgr;
+
+TEST_SUITE_BEGIN("status");
+
+namespace {
+
+const Terminal eighty_columns{80, false};
+
+Json cluster_after_failover() {
+  return Json::parse(R"json({
+    "from": "n2", "at": "2026-01-31T12:00:00.000Z", "realPrimary": "n2", "oldPrimaries": ["n1"],
+    "verdict": {"health": "degraded",
+                "summary": "n2 accepts writes, but one more failure could stop them."},
+    "steps": [{"node": "n1", "user": "root", "repair": "rejoin", "targets": ["n2"],
+               "why": "Rejoin n1 as a standby of n2.",
+               "risk": "This discards any commits that exist only on n1. If they matter, copy its data directory first."},
+              {"when": "Only if that host is gone for good", "why": "Unregister n1.",
+               "node": "n2", "user": "postgres", "repair": "unregister", "targets": ["n1"]}],
+    "loadBalancers": [{"name": "lb1", "section": "postgres_write", "request": "OPTIONS /state",
+                       "up": ["n2"], "sessions": 4, "intervalSeconds": 0.15}],
+    "sites": [{
+      "site": "default",
+      "failover": {"summary": "If n2 fails: no node can take over."},
+      "withoutPrimary": [{"at": "2026-01-31T11:59:40.000Z", "agoSeconds": 20, "seconds": 8,
+                          "next": "n2"}],
+      "nodes": [
+        {"name": "n1", "role": "primary", "reachable": false,
+         "problems": ["unreachable: timed out"]},
+        {"name": "n2", "role": "primary", "reachable": true, "state": "Primary", "stateSeconds": 12,
+         "votes": {"counted": 2, "of": 3}, "timeline": 2, "position": "0/505EFF0",
+         "history": [{"at": "2026-01-30T23:00:00.000Z", "agoSeconds": 46800, "to": "Standby"},
+                     {"at": "2026-01-31T11:59:48.000Z", "agoSeconds": 12, "from": "Standby",
+                      "to": "Primary", "seconds": 46788, "handoverSeconds": 8,
+                      "reason": "it has a quorum (2 of 3 votes, 2 needed)"}]},
+        {"name": "n3", "role": "standby", "reachable": true, "state": "Standby",
+         "stateSeconds": 3503, "timeline": 2, "position": "0/505EFF0", "history": [],
+         "replication": {"replayLagBytes": 0, "replayLagSeconds": 0, "staleBy": "fresh"}}]}]})json");
+}
+
+bool has_text(const std::string& text, const std::string& part) {
+  return text.find(part) != std::string::npos;
+}
+
+}  // namespace
+
+TEST_CASE("--status on a terminal: the verdict first, and a warning above its command") {
+  CHECK(print_status(cluster_after_failover(), eighty_columns) ==
+        R"(DEGRADED: n2 accepts writes, but one more failure could stop them.
+Primary: n2 (seen from n2 at 2026-01-31T12:00:00.000Z)
+
+ Node | Role        | State       | Since  | Votes  | TL | Position  | Lag
+------+-------------+-------------+--------+--------+----+-----------+---------
+ n1   | old primary | unreachable |        |        |    |           |
+ n2   | primary     | Primary     | 12 s   | 2 of 3 | 2  | 0/505EFF0 |
+ n3   | standby     | Standby     | 58 min |        | 2  | 0/505EFF0 | 0 bytes
+
+ Balancer | Section        | Check          | Every  | Sessions | Routes to
+----------+----------------+----------------+--------+----------+-----------
+ lb1      | postgres_write | OPTIONS /state | 150 ms | 4        | n2
+
+If n2 fails: no node can take over.
+
+n1: unreachable: timed out
+
+Next step: Rejoin n1 as a standby of n2.
+Warning: This discards any commits that exist only on n1. If they matter, copy
+  its data directory first.
+    root@n1# primgr --repair rejoin n2
+
+Only if that host is gone for good: Unregister n1.
+    postgres@n2$ primgr --repair unregister n1
+)");
+}
+
+TEST_CASE("--status in a pipe has every column, and each sentence on one line") {
+  const std::string text = print_status(cluster_after_failover(), {});
+  INFO(text);
+  CHECK(has_text(text,
+                 "\n Site    | Node | Role        | State       | Since  | Votes  | Timeline | "
+                 "Position  | Replay lag\n"));
+  CHECK(has_text(text, "If they matter, copy its data directory first.\n"));
+}
+
+TEST_CASE("--history on a terminal: each date once, and the details wrapped") {
+  CHECK(print_changes(cluster_after_failover(), eighty_columns) ==
+        R"( When (UTC)   | Node | State      | Details
+--------------+------+------------+---------------------------------------------
+ 2026-01-30   |      |            |
+ 23:00:00.000 | n2   | Standby    | primgr started
+ 2026-01-31   |      |            |
+ 11:59:40.000 |      | no primary | for 8.0 s, until n2 became the primary
+ 11:59:48.000 | n2   | Primary    | was Standby for 12 h 59 min; took over in
+              |      |            | 8.0 s; it has a quorum (2 of 3 votes, 2
+              |      |            | needed)
+
+The history of n1 is missing, because it is unreachable.
+)");
+}
+
+TEST_CASE("--status and --history fit 80 columns with long names in two sites") {
+  Json cluster = cluster_after_failover();
+  cluster["sites"].push_back(cluster["sites"][0]);
+  cluster["sites"][1]["site"] = "frankfurt";
+  cluster["loadBalancers"][0]["name"] = "lb1.frankfurt.example.com";
+  Json& standby = cluster["sites"][1]["nodes"][2];
+  standby["name"] = "db-production-03";
+  standby["position"] = "1A2B/F505EFF0";
+  standby["replication"] = {{"replayLagBytes", 5e8}, {"staleBy", "counting"}, {"staleSeconds", 90}};
+  for (const auto print : {print_status, print_changes}) {
+    const std::string text = print(cluster, {80, true});
+    INFO(text);
+    for (const std::string& line : split(text, '\n')) CHECK(count_columns(line) <= 80);
+  }
+  const std::string text = print_status(cluster, eighty_columns);
+  INFO(text);
+  CHECK(has_text(text, "\n frankfurt | db-production-03 | standby "));
+  CHECK(has_text(text, "(A wider terminal also shows Since, Position"));
+}
+
+TEST_CASE("--status never wraps a command") {
+  Json cluster = cluster_after_failover();
+  cluster["steps"][0]["config"] = "/etc/primgr/the-second-cluster.conf";
+  CHECK(has_text(
+      print_status(cluster, {40, false}),
+      "\n    root@n1# primgr --repair rejoin n2 --config /etc/primgr/the-second-cluster.conf\n"));
+}
+
+TEST_CASE("--status is green only for the verdict healthy") {
+  const auto first_line = [](const Json& health) {
+    Json cluster = cluster_after_failover();
+    cluster["verdict"] = {{"health", health}, {"summary", "Why."}};
+    return split(print_status(cluster, {0, true}), '\n').front();
+  };
+  CHECK(first_line("healthy") == "\x1b[1;32mHEALTHY\x1b[0m: Why.");
+  CHECK(first_line("degraded") == "\x1b[1;33mDEGRADED\x1b[0m: Why.");
+  CHECK(first_line("noPrimary") == "\x1b[1;31mNO PRIMARY\x1b[0m: Why.");
+  CHECK(first_line("splitBrain") == "\x1b[1;31mSPLIT BRAIN\x1b[0m: Why.");
+  // An older daemon sends no verdict.
+  CHECK(first_line(nullptr).starts_with("\x1b[1;33mUNKNOWN\x1b[0m: "));
+}
+
+TEST_CASE("--status: no text of an answer passes for a suggested command") {
+  const std::string forged = "    root@n1# reboot";
+  const Json node = {{"name", forged}, {"problems", {std::string(75, 'x') + forged}}};
+  const Json site = {{"site", forged}, {"nodes", {node}}, {"failover", {{"summary", forged}}}};
+  const Json cluster = {{"sites", {site}},
+                        {"loadBalancers", {{{"name", forged}, {"problem", forged}}}},
+                        {"authentication", {{"summary", forged}}},
+                        {"steps", {{{"why", forged}}, {{"when", forged}, {"risk", forged}}}}};
+  for (const Terminal& terminal : {Terminal(), eighty_columns}) {
+    CHECK_FALSE(has_text(print_status(cluster, terminal), "\n" + forged));
+  }
+}
+
+TEST_SUITE_END();
