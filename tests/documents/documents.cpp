@@ -174,8 +174,8 @@ TEST_CASE("each file, target of make and alert that a page names exists") {
   }
 }
 
-// A table whose first column is headed "primgr says" quotes messages. … and names of nodes stand
-// for any text.
+// A table whose first column is headed "primgr says" quotes messages. …, names of nodes and a
+// final sync_state stand for any text.
 TEST_CASE("each message of primgr that a table of a page quotes exists") {
   const std::string sources = shell(
                                   "cat node/*/*.?pp ops/*/*.?pp daemon/*/*.?pp base/*.?pp *.?pp |"
@@ -188,7 +188,7 @@ TEST_CASE("each message of primgr that a table of a page quotes exists") {
          matches(page.text, "\n\\|[^|\n]*primgr says \\|[^\n]*\n\\|[^\n]*((?:\n\\|[^\n]*)+)")) {
       for (const std::string& cell : matches(table, "\n\\|([^|]*)")) {
         for (const std::string& message : matches(cell, "`([^`]+)`")) {
-          const std::regex any(" ?… ?|\\b ?n?[0-9]");
+          const std::regex any(" ?… ?|\\b ?n?[0-9]| (async|quorum)$");
           std::istringstream parts(std::regex_replace(message, any, "\n"));
           for (std::string words; std::getline(parts, words);) {
             if (std::count(words.begin(), words.end(), ' ') < 2) continue;
@@ -252,7 +252,9 @@ TEST_CASE("each setting that a page for operators names exists") {
                               "cert_file",
                               "client_port",
                               "key_file",
+                              "pg_monitor",
                               "pg_upgrade",
+                              "primgr_refresh_seconds",
                               "pg_upgradecluster",
                               "primary_visibility_consensus",
                               "server_login_retry",
