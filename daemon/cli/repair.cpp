@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <iostream>
 #include <memory>
 
@@ -31,8 +32,7 @@ using Outcome = Repair_Report::Outcome;
 // Asks daemons for /cluster.
 class Cluster_Source {
  public:
-  explicit Cluster_Source(const Config& config)
-      : config_(config), log_(Log_Level::error, Log_Format::text), tls_(config.tls, log_) {}
+  explicit Cluster_Source(const Config& config) : config_(config), user_(asking_user(config)) {}
 
   // Null: the daemon of this host does not answer.
   Json ask_own() const { return ask(own_daemon_url(config_), true); }
@@ -49,14 +49,26 @@ class Cluster_Source {
   }
 
  private:
+  // Root does not open TLS files that another user has named in the configuration.
+  static ops::User asking_user(const Config& config) {
+    const bool is_chosen_by_file = geteuid() == 0 && !config.file.empty();
+    return ops::user_with_id(is_chosen_by_file
+                                 ? ops::control_of(std::filesystem::absolute(config.file)).owner
+                                 : geteuid());
+  }
+
   Json ask(const Url& url, bool own) const {
-    Json cluster = parse_json(ask_daemon(tls_, url, own, "/cluster", 6s).body, 9);
+    const auto request = [&] {
+      const Stderr_Log log(Log_Level::error, Log_Format::text);
+      const Tls tls(config_.tls, log);
+      return ops::Strings{ask_daemon(tls, url, own, "/cluster", 6s).body};
+    };
+    Json cluster = parse_json(ops::call_as(user_, request, 30s).at(0), 9);
     return list_at(cluster, "sites").empty() ? Json() : cluster;
   }
 
   Config config_;
-  Stderr_Log log_;
-  Tls tls_;
+  ops::User user_;
 };
 
 // This host and its cluster at one moment. Advice and plans refer to it.
