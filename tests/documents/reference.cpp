@@ -253,6 +253,13 @@ struct Situations {
       documents[name] = standby.dump();
     }
     call();  // n3 is to follow n1
+    Json replaced = Json::parse(documents["n3"]);
+    replaced["state"] = "Down";
+    replaced["history"] = {{{"from", "Primary"}, {"to", "Down"}, {"agoSeconds", 40}}};
+    documents["n3"] = replaced.dump();
+    documents["n2"] = as("n2", "Primary");
+    call();  // n3 is an old primary
+    documents["n2"] = as("n2", "Standby");
     world.states["n3"] = {200, R"({"state":"Primary"})", ""};
     world.look(make_facts(make_site(3)));
     world.pass(1s);

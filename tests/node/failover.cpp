@@ -281,6 +281,7 @@ struct Guarded : Site {
       nodes[i].connect_timeout = 2;
       nodes[i].user_timeout = 3;
       documents[i]["repmgr"] = {{"running", true}, {"automatic", true}};
+      documents[i]["repair"] = Json::object();
       documents[i]["standbys"] = Json::array();
       if (i > 0) documents[i]["replication"] = {{"streaming", true}};
     }
@@ -410,7 +411,7 @@ TEST_CASE("what a failover or the way back needs is named, with the command") {
       {"findsRewind", false, "finds no pg_rewind"},
       {"unit", "postgresql@15-main", "no service_start_command"},
       {"paused", true, "is paused"},
-      {"running", false, "does not run"}};
+      {"running", false, "is not running"}};
   for (const auto& [key, value, found] : lacks) {
     Guarded site;
     site.set(key, value);
@@ -421,7 +422,7 @@ TEST_CASE("what a failover or the way back needs is named, with the command") {
   }
   Guarded site;
   site.documents[2]["rewindable"] = false;
-  CHECK(site.problems().find("wal_log_hints is off on n3: ") != std::string::npos);
+  CHECK(site.problems().find("wal_log_hints is off on n3. ") != std::string::npos);
 
   site = Guarded();
   site.set("visibilityConsensus", true);
