@@ -131,8 +131,7 @@ Procedure write_replication_settings(const Host& host, const Upstream& upstream)
 
 void add_repmgrd_restart_if_in_use(const Repair_Context& context, Repair_Plan& plan) {
   const Host& host = context.host;
-  const bool is_in_use = context.advice.other->notes.repmgrd_runs == true &&
-                         host.repmgr.conf.value("failover") == "automatic";
+  const bool is_in_use = context.advice.other->notes.repmgrd_runs == true;
   if (is_in_use && host.repmgrd.unit.enabled && geteuid() == 0) add_repmgrd_restart(host, plan);
 }
 

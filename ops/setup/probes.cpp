@@ -18,13 +18,15 @@ constexpr const char* registrations_sql = R"(
 SELECT node.node_id, node.conninfo,
   CASE WHEN registered > coalesce(changed, '-infinity')
     THEN (extract(epoch FROM now() - registered) * 1000)::bigint END,
-  started < registered
+  started < registered AND started > coalesce(stopped, '-infinity')
 FROM repmgr.nodes AS node, LATERAL (
   SELECT
     max(event_timestamp) FILTER (WHERE node_id = node.upstream_node_id
       AND event IN ('primary_register', 'standby_register', 'primgr_conninfo')) AS registered,
     max(event_timestamp) FILTER (WHERE node_id = node.node_id AND event = 'repmgrd_start')
       AS started,
+    max(event_timestamp) FILTER (WHERE node_id = node.node_id AND event = 'repmgrd_shutdown')
+      AS stopped,
     max(event_timestamp) FILTER (WHERE node_id = node.upstream_node_id AND event = 'standby_promote'
       OR node_id = node.node_id AND event IN
         ('repmgrd_shutdown', 'repmgrd_failover_follow', 'standby_follow', 'node_rejoin')) AS changed
