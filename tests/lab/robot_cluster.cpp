@@ -164,8 +164,8 @@ std::string Scene_Cluster::find_illness() {
 std::string Scene_Cluster::find_illness_of(const std::string& node,
                                            const std::string& primary) const {
   if (lab_.conf(node, "kind") == "witness") {
-    const bool names_primary =
-        primgr::text_at(primgr::parse_json(lab_.ask(node, "/primary").body), "Primary") == primary;
+    // Repeated requests for /primary would be reported as a misconfigured load balancer.
+    const bool names_primary = primgr::text_at(lab_.node_document(node), "primary") == primary;
     return names_primary ? "" : node + " does not name " + primary + " as the primary";
   }
   if (lab_.ask(node, "/replica?lag=16MB&delay=10s&name=robot").status != 200) {
