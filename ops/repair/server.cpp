@@ -10,7 +10,6 @@
 #include <thread>
 
 #include "base/text.hpp"
-#include "ops/host/shell_words.hpp"
 #include "ops/repair/data_files.hpp"
 #include "ops/repair/logs.hpp"
 
@@ -122,15 +121,17 @@ void start_server(const Host& host, const User& user, const Strings& command) {
       log.empty() ? last_lines(started.output) : log);
 }
 
-// The first file or directory near the top of the data directory that another user owns.
-std::string find_foreign_file(const std::string& data, uid_t owner) {
-  const auto is_foreign = [&](const std::string& path) {
-    struct stat status {};
-    return stat(path.c_str(), &status) == 0 && status.st_uid != owner;
-  };
+// The real path and the owner of the first file or directory near the top of the data directory
+// that another user owns. Empty if there is none.
+Strings find_foreign_file(const std::string& data, uid_t owner) {
   for (const char* name :
        {"", "/PG_VERSION", "/base", "/global", "/global/pg_control", "/pg_wal"}) {
-    if (is_foreign(data + name)) return data + name;
+    std::error_code error;
+    const std::string path = std::filesystem::canonical(data + name, error);
+    struct stat status {};
+    if (!error && stat(path.c_str(), &status) == 0 && status.st_uid != owner) {
+      return {path, std::to_string(status.st_uid)};
+    }
   }
   return {};
 }
@@ -216,15 +217,17 @@ void check_data_ownership(const Host& host, Repair_Plan& plan) {
     throw Repair_Error(host.repmgr.conf_path + " has no data_directory.");
   }
   const Strings foreign = call_as(postgres.owner, [&] {
-    return Strings{find_foreign_file(postgres.data_directory, postgres.owner.uid)};
+    return find_foreign_file(postgres.data_directory, postgres.owner.uid);
   });
   const std::string& owner = postgres.owner.name;
-  // Root does not do this itself, because the server's owner chooses the path in repmgr.conf.
-  if (!foreign.at(0).empty()) {
-    throw Repair_Error(foreign.at(0) + " does not belong to " + owner +
-                       ", so PostgreSQL cannot use it. If that is the right directory, run \"" +
-                       quote_command({"chown", "-R", "-H", owner + ":", postgres.data_directory}) +
-                       "\" as root.");
+  // The server's owner chooses this path, and may replace any part of it with a link. So root does
+  // not change its owner, and no command is suggested that would.
+  if (!foreign.empty()) {
+    const User other = user_with_id(whole_number<uid_t>(foreign.at(1)).value_or(0));
+    throw Repair_Error(foreign.at(0) + " belongs to " + other.name +
+                       ", so PostgreSQL, which runs as " + owner +
+                       ", cannot use it. If these really are the server's files, make " + owner +
+                       " their owner.");
   }
   plan.checks.push_back(postgres.data_directory + " belongs to " + owner);
 }
