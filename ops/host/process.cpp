@@ -272,4 +272,10 @@ std::optional<Process_Info> inspect_process(int pid) {
   return Process_Info{*uid, line.substr(open + 1, close - open - 1), boottime() - started};
 }
 
+std::optional<Process_Info> inspect_process_of(const User& user, int pid, std::string_view name) {
+  const auto process = inspect_process(pid);
+  const bool matches = process && process->uid == user.uid && process->name.starts_with(name);
+  return matches ? process : std::nullopt;
+}
+
 }  // namespace primgr::ops

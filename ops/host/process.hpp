@@ -7,7 +7,9 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/time.hpp"
@@ -74,5 +76,9 @@ struct Process_Info {
 
 // None: it has ended, or this user cannot see it.
 std::optional<Process_Info> inspect_process(int pid);
+
+// The same for a process ID that `user` has chosen, in a file or in the database. None also if the
+// process is another user's, or if its name does not begin with `name`.
+std::optional<Process_Info> inspect_process_of(const User& user, int pid, std::string_view name);
 
 }  // namespace primgr::ops

@@ -191,10 +191,7 @@ std::string server_program(const Host& host, const std::string& name) {
 
 int find_postmaster(const Host& host) {
   const int pid = whole_number(read_pid_file(host).front()).value_or(0);
-  const auto process = pid > 1 ? inspect_process(pid) : std::nullopt;
-  const bool is_server =
-      process && process->uid == host.postgres.owner.uid && process->name.starts_with("post");
-  return is_server ? pid : 0;
+  return pid > 1 && inspect_process_of(host.postgres.owner, pid, "post") ? pid : 0;
 }
 
 Login local_login(const Host& host) {

@@ -150,6 +150,15 @@ TEST_CASE("root changes for a user only what that user could change, and keeps o
   CHECK(fs::exists(roots));
 }
 
+// Root controls the unit of such a process, so a user must not be able to name another user's.
+TEST_CASE("a process ID that a user has chosen counts only for a process of that user") {
+  const ops::User self = ops::user_with_id(geteuid());
+  const std::string name = ops::inspect_process(getpid()).value_or(ops::Process_Info()).name;
+  CHECK(ops::inspect_process_of(self, getpid(), name));
+  CHECK_FALSE(ops::inspect_process_of(self, getpid(), "repmgrd"));
+  CHECK_FALSE(ops::inspect_process_of(ops::user_with_id(geteuid() + 1), getpid(), name));
+}
+
 TEST_CASE("a repmgr.conf whose includes add up to too many lines is refused") {
   const State_Folder directory;
   std::string part, main = "node_name=n1\n";
