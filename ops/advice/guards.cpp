@@ -92,8 +92,7 @@ Verdict find_unattended_repair(const Cluster_View& view, const Told_Node& self) 
   const std::string why = why_not_attach(view, self, primary, Repair::rejoin);
   if (!why.empty()) return refuse(why);
   // A standby that was promoted by hand never had a quorum; somebody may have wanted that.
-  const bool is_old_primary = self.row.type == "primary" || self.reigned().has_value();
-  if (!is_old_primary || (!self.writes() && self.server != Server::stopped)) {
+  if (!self.was_primary() || (!self.writes() && self.server != Server::stopped)) {
     return refuse(self.row.name + " is not an old primary");
   }
   if (self.writes() && !view.standbys_that_would_replace(self).empty()) {

@@ -40,8 +40,7 @@ Subject writers_without_quorum(const Cluster_View& view) {
 
 bool is_old_primary(const Cluster_View& view, const Told_Node& node) {
   const bool is_replaced = view.last && view.last != &node && !node.is_primary();
-  const bool was_primary = node.row.type == "primary" || node.reigned().has_value();
-  return is_replaced && was_primary && !node.is_standby();
+  return is_replaced && node.was_primary() && !node.is_standby();
 }
 
 std::string describe_split_brain(const Cluster_View& view) {

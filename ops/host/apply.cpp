@@ -78,12 +78,11 @@ void perform(const User& /*root*/, const Install_Program& install) {
 }
 
 void perform(const User& user, const Make_Link& link) {
-  call_as(user, [&] {
+  do_as(user, [&] {
     const std::string temporary = link.path + ".primgr-new";
     std::filesystem::remove(temporary);
     std::filesystem::create_symlink(link.target, temporary);
     std::filesystem::rename(temporary, link.path);
-    return Strings();
   });
 }
 

@@ -203,6 +203,14 @@ Strings call_as(const User& user, const std::function<Strings()>& function, Time
   return result.values;
 }
 
+void do_as(const User& user, const std::function<void()>& function, Time limit) {
+  const auto call = [&] {
+    function();
+    return Strings();
+  };
+  call_as(user, call, limit);
+}
+
 Program_Result run_program(const User& user, const Strings& arguments,
                            const Environment& environment, Time limit) {
   const std::string program = find_program(arguments.at(0), user.is_root());

@@ -45,6 +45,9 @@ std::vector<Call_Result> call_all(const std::vector<Call>& calls, Time limit = i
 Strings call_as(const User& user, const std::function<Strings()>& function,
                 Time limit = inspection_limit);
 
+// The same for a function without a result.
+void do_as(const User& user, const std::function<void()>& function, Time limit = inspection_limit);
+
 struct Program_Result {
   std::string error;   // how it failed: "exit status 1"; empty: it exited with status 0
   std::string output;  // the end of standard output and standard error

@@ -22,11 +22,7 @@ namespace {
 constexpr Time tree_limit = 6h;
 
 void do_as_owner(const Host& host, const std::function<void()>& work) {
-  const auto call = [&] {
-    work();
-    return Strings();
-  };
-  call_as(host.postgres.owner, call, tree_limit);
+  do_as(host.postgres.owner, work, tree_limit);
 }
 
 // 20261225T215153

@@ -53,13 +53,18 @@ void terminate_sessions(const Host& host, const std::string& sessions, Repair_Pl
   plan.result = "The sessions are terminated";
 }
 
+// The names of the recovery targets that are set, one in each row.
+Rows find_recovery_targets(const Host& host) {
+  return run_query({local_login(host),
+                    "SELECT name FROM pg_settings WHERE setting <> ''"
+                    " AND name ~ '^recovery_target(_lsn|_name|_time|_xid)?$'"});
+}
+
 }  // namespace
 
 void plan_resume_replay(const Repair_Context& context, Repair_Plan& plan) {
   const Host& host = context.host;
-  const Rows targets = run_query({local_login(host),
-                                  "SELECT name FROM pg_settings WHERE setting <> ''"
-                                  " AND name ~ '^recovery_target(_lsn|_name|_time|_xid)?$'"});
+  const Rows targets = find_recovery_targets(host);
   if (!targets.empty()) {
     throw Repair_Error(targets.front().at(0) + " is set, so resuming would promote the standby.");
   }
@@ -84,10 +89,7 @@ void plan_raise_limits(const Repair_Context& context, Repair_Plan& plan) {
 
 void plan_clear_recovery_target(const Repair_Context& context, Repair_Plan& plan) {
   Settings cleared;
-  for (const Strings& row :
-       run_query({local_login(context.host),
-                  "SELECT name FROM pg_settings WHERE setting <> ''"
-                  " AND name ~ '^recovery_target(_lsn|_name|_time|_xid)?$'"})) {
+  for (const Strings& row : find_recovery_targets(context.host)) {
     cleared.emplace_back(row.at(0), "");
   }
   set_and_restart(context.host, "Remove the recovery target", cleared, plan);

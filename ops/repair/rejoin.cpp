@@ -17,18 +17,14 @@ namespace {
 constexpr Time file_work_limit = 1h;
 
 void with_work_directory(const Host& host, const std::function<void(const Work_Directory&)>& work) {
-  const auto call = [&] {
-    work(Work_Directory(host.postgres.data_directory));
-    return Strings();
-  };
-  call_as(host.postgres.owner, call, file_work_limit);
+  const auto call = [&] { work(Work_Directory(host.postgres.data_directory)); };
+  do_as(host.postgres.owner, call, file_work_limit);
 }
 
 // pg_rewind finds the point of divergence in the timeline histories. It reports success, and leaves
 // a corrupt standby, if this server wrote on a timeline that the upstream has too.
 bool may_have_diverged_unnoticed(const Told_Node& self, int timeline, const Upstream& upstream) {
-  const bool was_primary = self.reigned().has_value() || self.row.type == "primary";
-  return timeline == upstream.timeline || (timeline < upstream.timeline && !was_primary);
+  return timeline == upstream.timeline || (timeline < upstream.timeline && !self.was_primary());
 }
 
 // Falls back to a clone unless a rewind can work.

@@ -56,12 +56,11 @@ std::vector<int> children_of(int pid) {
 
 // Sent as the owner, who chose the process ID by writing postmaster.pid.
 void signal_server(const Host& host, int pid, int signal) {
-  call_as(host.postgres.owner, [&] {
+  do_as(host.postgres.owner, [&] {
     if (signal == SIGKILL) {
       for (const int child : children_of(pid)) kill(child, signal);
     }
     kill(pid, signal);
-    return Strings();
   });
 }
 
@@ -270,10 +269,7 @@ void add_stop(const Host& host, Repair_Plan& plan) {
   if (stale.at(0).empty()) return;
   const auto remove = [&host] {
     if (find_postmaster(host) != 0) throw Repair_Error("PostgreSQL has been started meanwhile.");
-    call_as(host.postgres.owner, [&] {
-      std::filesystem::remove(pid_file_of(host));
-      return Strings();
-    });
+    do_as(host.postgres.owner, [&] { std::filesystem::remove(pid_file_of(host)); });
   };
   plan.steps.emplace_back(Procedure{"Remove postmaster.pid, which names an unrelated process",
                                     postgres.owner,

@@ -95,6 +95,8 @@ struct Told_Node : Report {
   bool wrote() const;
   // Seconds since it was Primary, if it has taken no role since.
   std::optional<double> reigned() const;
+  // It is registered as the primary, or its last role was that of a primary with a quorum.
+  bool was_primary() const { return row.type == "primary" || reigned().has_value(); }
 };
 
 // The one list of the fields of /node. doc/http.md describes each.
