@@ -113,7 +113,7 @@ std::vector<Descriptor> lock_out_repairs(const ops::Host& host) {
   std::vector<Descriptor> locks;
   // The owner chooses this path, and opening a device could have an effect.
   locks.emplace_back(
-      open(host.postgres.data_directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+      open(host.repmgr.conf.data_directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (geteuid() == 0) {
     const std::string path =
         "/run/primgr-repair-" + std::to_string(host.agent.config.listen.port) + ".lock";
@@ -157,7 +157,7 @@ class Repair_Command {
     }
     const std::vector<Descriptor> locks =
         options_.dry_run ? std::vector<Descriptor>()
-                         : lock_out_repairs(ops::inspect_host(options_.config_file));
+                         : lock_out_repairs(ops::inspect_configuration(options_.config_file));
     take_snapshot();
     if (options_.unattended) return run_unattended();
     if (options_.repair.empty()) return offer_repair();
@@ -299,7 +299,7 @@ class Repair_Command {
   }
 
   // Waits until the daemon of this host reports the change, so that the next --status is up to
-  // date. Throws Repair_Error if it goes on to advise the same.
+  // date. Throws Repair_Error if the daemon still suggests this repair.
   void await_effect(const Advice& advice) const {
     const auto is_resolved = [&] {
       const std::vector<Told_Node> nodes = ops::read_cluster_nodes(source_.ask_own());

@@ -151,6 +151,10 @@ struct Host {
 // std::runtime_error for other failures.
 Host inspect_host(const std::string& config_file);
 
+// The first part of inspect_host(): only primgr.conf, repmgr.conf and the server's owner. It does
+// not wait for the server. Throws Input_Error.
+Host inspect_configuration(const std::string& config_file);
+
 // Reads a primgr.conf as the user who controls it. Throws Input_Error.
 Config inspect_config(const std::string& config_file);
 

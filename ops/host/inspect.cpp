@@ -27,11 +27,7 @@ User controller_of(const std::string& path) {
 
 // Whether primgr.service belongs to another cluster than that of `host`.
 bool default_unit_serves_other_cluster(const Host& host) try {
-  Host other;
-  other.agent.config_path = default_config;
-  other.agent.config = inspect_config("");
-  inspect_repmgr_conf(other);
-  return other.repmgr.conf_path != host.repmgr.conf_path;
+  return inspect_configuration("").repmgr.conf_path != host.repmgr.conf_path;
 } catch (const std::runtime_error&) {
   return false;  // it has no cluster
 }
@@ -132,16 +128,21 @@ void inspect_agent(Host& host) {
   host.repmgr.is_readable_by_daemon = daemon_can_read(host);
 }
 
-Host inspect_host(const std::string& config_file) {
+Host inspect_configuration(const std::string& config_file) {
   Host host;
-  host.has_systemd = has_systemd();
-  host.systemctl = find_program("systemctl", true);
-  host.has_sudo = !find_program("sudo", true).empty() && !find_program("visudo", true).empty();
-  host.has_dpkg = !find_program("dpkg", true).empty();
   host.agent.config_path = config_path_of(config_file);
   host.agent.config = inspect_config(config_file);
   host.agent.config_editor = controller_of(host.agent.config_path);
   inspect_repmgr_conf(host);
+  return host;
+}
+
+Host inspect_host(const std::string& config_file) {
+  Host host = inspect_configuration(config_file);
+  host.has_systemd = has_systemd();
+  host.systemctl = find_program("systemctl", true);
+  host.has_sudo = !find_program("sudo", true).empty() && !find_program("visudo", true).empty();
+  host.has_dpkg = !find_program("dpkg", true).empty();
   inspect_postgres(host);
   inspect_repmgr_programs(host);
   inspect_agent(host);
