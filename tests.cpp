@@ -227,7 +227,7 @@ TEST_CASE("what a peer's reply to /primary names") {
   CHECK(named(200, R"({"Primary":"n1"})") == "n1");
   CHECK(named(503, R"({"Primary":"n1"})") == "-");
   CHECK(named(503, R"({"State":"Down"})") == "-");
-  CHECK(why == "not voting, because its PostgreSQL is down");
+  CHECK(why == "its PostgreSQL is down");
   CHECK(named(0, "") == "-");
   CHECK(why == "silence");
   for (const char* body : {"", "n1", "[]", "null", "{", R"({"Primary":42})", R"({"Primary":null})",

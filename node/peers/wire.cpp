@@ -355,7 +355,7 @@ Ballot http_node_reports_primary(const Http_Reply& reply, Reason& why) {
           : newer                     ? Reason(Cause::newer_timeline, std::to_string(newer))
           : parse_state(state) == State::down
               ? Reason(Cause::no_database)
-              : Reason("not voting, and its state is " + (state.empty() ? "not reported" : state));
+              : Reason("its state is " + (state.empty() ? "not reported" : state));
   } else {
     why = Reason("HTTP status " + std::to_string(reply.status));
   }

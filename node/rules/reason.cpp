@@ -27,7 +27,7 @@ constexpr Words words[] = {
     {Cause::no_http, "noHttp", "no valid HTTP reply",
      "check that primgr listens on that port, and set tls_cert on all nodes or on none"},
     {Cause::another_node, "anotherNode", "another node answers at its address: ", ""},
-    {Cause::no_database, "noDatabase", "not voting, because its PostgreSQL is down",
+    {Cause::no_database, "noDatabase", "its PostgreSQL is down",
      "check that PostgreSQL is running there and accepts primgr's login"},
     {Cause::newer_timeline, "newerTimeline", "has voted for a Primary on the newer timeline ", ""},
     {Cause::lost_wal, "lostWal",

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/text.hpp"
 #include "node/rules/voting.hpp"
 
 namespace primgr {
@@ -20,18 +21,13 @@ auto shortened(auto all, std::size_t most, int kept, const auto& matters) {
 
 // Votes that are missing, and other nodes that claim to be Primary.
 void add_primary_problems(const Report& report, std::vector<std::string>& problems) {
-  const std::size_t missing = report.voters.size() - count_votes(report.voters).counted;
-  if (missing > 0) {
-    std::string text =
-        missing == 1 ? "a vote is missing" : std::to_string(missing) + " votes are missing";
-    const char* separator = ": ";
-    for (const Voter& voter : report.voters) {
-      if (voter.counts) continue;
-      text += std::exchange(separator, ", ") + voter.name + ": " +
-              (voter.names.empty() ? std::string(voter.why) : "votes for " + voter.names);
-    }
-    problems.push_back(text + describe_checks({report.voters}));
+  std::vector<std::string> missing;
+  for (const Voter& voter : report.voters) {
+    if (voter.counts) continue;
+    missing.push_back(voter.name + (voter.names.empty() ? " is not voting (" + voter.why + ")"
+                                                        : " votes for " + voter.names));
   }
+  if (!missing.empty()) problems.push_back(joined(missing) + describe_checks({report.voters}));
   for (const std::string& name : report.claimants) {
     if (!names_equal(name, report.name))
       problems.push_back(name + " also reports the state Primary");

@@ -52,7 +52,7 @@ Advices synchronous_standby_is_missing(const Cluster_View& view) {
              .with_value(next != standbys.end() ? next->name : returning->row.name)},
         if_clients_cannot_wait, alone);
   }
-  // A slower repair has to come afterwards, because nobody can write in the meantime.
+  // A slower repair has to come afterwards, because it would prolong the write downtime.
   return returning ? or_else(detached_node(view), if_clients_cannot_wait, alone) : alone;
 }
 

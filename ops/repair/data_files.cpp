@@ -192,7 +192,7 @@ std::string find_unusable_area(const Data_Areas& areas) {
     const std::string name = area.directory;
     if (!area.directory.is_absolute()) return name + " is not an absolute path";
     if (fs::is_symlink(area.directory) && !fs::exists(area.directory)) {
-      return name + " is a link to a directory that does not exist. Is its disk mounted";
+      return name + " is a link to a directory that does not exist. Check that its disk is mounted";
     }
     if (!is_writable(nearest_existing(area.directory))) {
       return "the directory " + name +

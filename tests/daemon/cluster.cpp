@@ -183,7 +183,7 @@ TEST_CASE("--status: a table, and each problem in words") {
     {"site":"default","nodes":[
       {"name":"n1","role":"primary","reachable":true,"state":"Primary","stateSeconds":61,
        "reason":"a majority votes for it (why)","votes":{"counted":2,"of":3},"timeline":2,
-       "position":"0/3","problems":["a vote is missing: n3: refused","a second one"]},
+       "position":"0/3","problems":["n3 is not voting (refused)","a second one"]},
       {"name":"n2","role":"standby","reachable":true,"state":"Standby","stateSeconds":1,
        "replication":{"streaming":true,"replayLagBytes":20480,"replayLagSeconds":1.5},
        "problems":[1,null,"replay is paused"]},
@@ -194,7 +194,7 @@ TEST_CASE("--status: a table, and each problem in words") {
   CHECK(text.find(" default | n1         | primary | Primary     | 61 s  | 2 of 3 | 2        | 0/3 "
                   "     |\n") != std::string::npos);
   CHECK(text.find("20 kB, 1.5 s\n") != std::string::npos);
-  CHECK(text.find("\nn1: a vote is missing: n3: refused\nn1: a second one\n") != std::string::npos);
+  CHECK(text.find("\nn1: n3 is not voting (refused)\nn1: a second one\n") != std::string::npos);
   CHECK(text.find("\nn2: replay is paused\n") != std::string::npos);
   CHECK(text.find("\nn\\x1b[31m3: unreachable: refused\n") != std::string::npos);
   CHECK(text.find("no receiver") == std::string::npos);  // no list

@@ -304,7 +304,7 @@ TEST_CASE("--status and /cluster, also while the local database is down") {
   check_metrics_with_promtool(lab);
 
   lab.run("primgr n3 stop");
-  const std::string two = n2.shows("n1: a vote is missing: n3: ");
+  const std::string two = n2.shows("n1: n3 is not voting (");
   CHECK(two.find("n3: unreachable: connection refused") != std::string::npos);
   CHECK(two.ends_with("\n0"));
 

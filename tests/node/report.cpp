@@ -14,11 +14,11 @@ TEST_CASE("each problem of a node is listed, and a healthy node has none") {
   CHECK(problems().at(0).starts_with("it has no quorum (1 of 3 votes, 2 needed: "));
   world.names("n2", "n1");
   world.pass(1s);
-  CHECK(problems() == Problems{"a vote is missing: n3: connection refused. n3: check that primgr "
+  CHECK(problems() == Problems{"n3 is not voting (connection refused). n3: check that primgr "
                                "is running there, and on that port"});
   world.names("n3", "n2");
   world.pass(1s);
-  CHECK(problems() == Problems{"a vote is missing: n3: votes for n2"});
+  CHECK(problems() == Problems{"n3 votes for n2"});
   world.names("n3", "n1");
   world.pass(1s);
   CHECK(problems().empty());

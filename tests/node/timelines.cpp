@@ -499,7 +499,7 @@ TEST_CASE("what is no system identifier or timeline is none, and no crash") {
     CHECK(report.system == (odd == "7" ? 7 : 0));
     Reason why;
     CHECK(http_node_reports_primary({503, dump(body), "", {}}, why).names.empty());
-    CHECK(why == "not voting, and its state is Unknown");
+    CHECK(why == "its state is Unknown");
   }
   nodes.turn(4);
   CHECK(nodes.state("n1") == State::primary);

@@ -94,7 +94,7 @@ TEST_CASE("a ballot is read as it was written") {
   CHECK(terms.lease == Time::max());
 
   CHECK(read(nobody, true, true).names.empty());
-  CHECK(why == "not voting, because its PostgreSQL is down");
+  CHECK(why == "its PostgreSQL is down");
   nobody.newer_timeline = 5;
   CHECK(read(nobody).names.empty());
   CHECK(why == "has voted for a Primary on the newer timeline 5");
