@@ -43,10 +43,10 @@ UNITS   = repmgr_node $(FOLDERS:=/all)
 STD      = -std=c++20 -pthread -ffile-prefix-map=$(CURDIR)=. -DPRIMGR_VERSION='"$(VERSION)"'
 WARNINGS = -Wall -Wextra -Wpedantic -Wshadow -Wconversion $(if $(filter-out 0,$(WERROR)),-Werror)
 INCLUDES = -I. -I$(TOP) $(LIBRARY_INCLUDES) $(CPPFLAGS)
-# Code that no health check runs is optimized for size, unless CXXFLAGS was given.
-SMALL     = $(addprefix daemon/,cli/% config/% state/% hook/% run/%) $(addprefix ops/,advice/% host/% repair/% setup/%)
-FLAGS_obj = $(WARNINGS) -ffunction-sections -fdata-sections $(CXXFLAGS) \
-            $(and $(filter file,$(origin CXXFLAGS)),$(filter $(SMALL),$<),-Os)
+# daemon/ and ops/ use little processor time. Unless CXXFLAGS was given, they are optimized for size in the static binary,
+# and otherwise for the time that compiling takes.
+LIGHT     = $(and $(filter file,$(origin CXXFLAGS)),$(filter daemon/% ops/%,$<),$(if $(STATIC),-Os,-Og))
+FLAGS_obj = $(WARNINGS) -ffunction-sections -fdata-sections $(CXXFLAGS) $(LIGHT)
 
 # A source file embeds deploy/NAME, web/NAME or ./NAME as a string literal with #include "NAME.inc".
 EMBEDDED := $(addprefix $(TOP)/,$(sort $(shell sed -n 's/^.include "\(.*\.inc\)"$$/\1/p' /dev/null $(wildcard $(FOLDERS:=/*.?pp)))))
