@@ -220,10 +220,9 @@ void check_data_ownership(const Host& host, Repair_Plan& plan) {
   // not change its owner, and no command is suggested that would.
   if (!foreign.empty()) {
     const User other = user_with_id(whole_number<uid_t>(foreign.at(1)).value_or(0));
-    throw Repair_Error(foreign.at(0) + " belongs to " + other.name +
-                       ", so PostgreSQL, which runs as " + owner +
-                       ", cannot use it. If these really are the server's files, make " + owner +
-                       " their owner.");
+    throw Repair_Error(
+        foreign.at(0) + " belongs to " + other.name + ", so PostgreSQL, which runs as " + owner +
+        ", cannot use it. If these really are the server's files, make " + owner + " their owner.");
   }
   plan.checks.push_back(postgres.data_directory + " belongs to " + owner);
 }

@@ -224,8 +224,7 @@ TEST_CASE("a vote stays valid until it expires, also when the voter's database g
   CHECK(world.node.get_state() == State::primary);
   world.pass(1970ms);
   CHECK(world.node.get_state() == State::unknown);
-  CHECK(votes_of(world.node).find("n2: its PostgreSQL is down") !=
-        std::string::npos);
+  CHECK(votes_of(world.node).find("n2: its PostgreSQL is down") != std::string::npos);
 }
 
 TEST_CASE("one question of a kind to a peer is under way at most") {
