@@ -9,6 +9,17 @@ namespace primgr {
 
 namespace {
 
+// Why the node is Down when the last answer of its database has expired. A server that refuses
+// primgr is alive, and must not be reported as hanging.
+Reason describe_expired_answer(const Reason& blocked) {
+  if (blocked.empty() || blocked.cause() == Cause::silent) {
+    return {"the database has not responded for longer than cache_ttl" +
+                (blocked.empty() ? "" : ": " + blocked),
+            Cause::silent};
+  }
+  return {"the database has refused primgr for longer than cache_ttl: " + blocked, blocked.cause()};
+}
+
 // The decision at that time, with the problem of the primary's row in repmgr.nodes added to the
 // reason, if it matters.
 Decision decision_at(const Core& core, Now now) {
@@ -16,11 +27,8 @@ Decision decision_at(const Core& core, Now now) {
   const State state = core.state_at(now);
   if (core.looks.first_over && state != decision.state) {
     decision = {state, Time::max(),
-                state == State::down
-                    ? Reason("the database has not responded for longer than cache_ttl" +
-                                 (core.facts.blocked.empty() ? "" : ": " + core.facts.blocked),
-                             Cause::silent)
-                    : "it has no quorum: the leases have expired"};
+                state == State::down ? describe_expired_answer(core.facts.blocked)
+                                     : "it has no quorum: the leases have expired"};
   }
   const std::vector<Node>& nodes = core.facts.nodes;
   const bool concerned = state == State::standby || (state == State::unknown && core.candidate());
