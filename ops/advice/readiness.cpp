@@ -61,6 +61,8 @@ Node_Pointers find_nodes_lacking(const Prerequisite& prerequisite,
   if (prerequisite.only_for_repmgrd && !is_automatic) return {};
   Node_Pointers found;
   for (const Told_Node& node : nodes) {
+    // During split brain, all but one of the primaries have to stop, whatever they lack.
+    if (node.is_primary() && !has_primary) continue;
     if (prerequisite.is_missing(node)) found.push_back(&node);
   }
   return found;
@@ -125,7 +127,7 @@ std::vector<std::string> describe_lacks(const std::vector<Told_Node>& nodes, boo
     std::string text = Advice(prerequisite.repair, all, "").fill(prerequisite.problem);
     text.pop_back();  // the full stop
     const Step step = make_step({prerequisite.repair, *found.front(), prerequisite.problem});
-    if (!step.command.empty()) text += ": as " + step.user + " there, " + step.command;
+    if (!step.command.empty()) text += ". Run there as " + step.user + ": " + step.command;
     texts.push_back(text);
   }
   return texts;

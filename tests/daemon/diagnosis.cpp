@@ -296,6 +296,18 @@ TEST_CASE("a promoted node gets the votes of the others before any of them is de
   }
 }
 
+TEST_CASE("during split brain, no primary is told to register again") {
+  Nodes nodes;
+  nodes.promoted(2);
+  nodes.writes(2, "Primary", 2);
+  REQUIRE_FALSE(nodes.told().at(0).row.active);
+  CHECK(describe_lacks(nodes.told(), false) == std::vector<std::string>());
+  // The only primary with a quorum is told to.
+  CHECK(describe_lacks(nodes.told(), true) ==
+        std::vector<std::string>{"repmgr.nodes has n1 as inactive, so repmgrd does not count it. "
+                                 "Run there as root: primgr --repair register"});
+}
+
 TEST_CASE("what keeps a node from serving, or a failover from working") {
   Nodes nodes;
   const auto changed = [&](int id, const char* key, const Json& value) {
