@@ -120,8 +120,8 @@ std::string Table::print(const Terminal& terminal) const {
   const std::string text =
       print_with_widths(narrow, narrowed_widths(narrow, terminal.width), terminal);
   if (omitted.empty()) return text;
-  return text +
-         terminal.paragraph(" ", "(A wider terminal also shows " + joined(omitted) + ".)", 2);
+  return text + terminal.paragraph(
+                    " ", "(Columns that need a wider terminal: " + joined(omitted) + ")", 2);
 }
 
 }  // namespace primgr

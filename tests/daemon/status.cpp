@@ -124,7 +124,7 @@ TEST_CASE("--status and --history fit 80 columns with long names in two sites") 
   const std::string text = print_status(cluster, eighty_columns);
   INFO(text);
   CHECK(has_text(text, "\n frankfurt | db-production-03 | standby "));
-  CHECK(has_text(text, "(A wider terminal also shows Since, Position"));
+  CHECK(has_text(text, "(Columns that need a wider terminal: Since, Position"));
 }
 
 TEST_CASE("--status never wraps a command") {
