@@ -320,7 +320,7 @@ TEST_CASE("the forecast has a time after a crash, and one if the host is lost") 
   site.nodes[0].user_timeout = 0;
   CHECK_FALSE(site.promotion().after_lost_host);
   CHECK(site.outlook().summary.find("a quarter of an hour") != std::string::npos);
-  CHECK(site.problems().find("no tcp_user_timeout on n1 and n2: ") != std::string::npos);
+  CHECK(site.problems().find("no tcp_user_timeout on n1 and n2. ") != std::string::npos);
   // An older version does not tell them.
   for (Node& node : site.nodes) node.connect_timeout = node.user_timeout = std::nullopt;
   CHECK(site.problems() == "");
@@ -418,7 +418,7 @@ TEST_CASE("what a failover or the way back needs is named, with the command") {
     CAPTURE(site.problems());
     CHECK(count(site.problems(), "\n") == 0);
     CHECK(site.problems().find(found) != std::string::npos);
-    CHECK(site.problems().find(" on n1, n2 and n3: as ") != std::string::npos);
+    CHECK(site.problems().find(" on n1, n2 and n3. Run there as ") != std::string::npos);
   }
   Guarded site;
   site.documents[2]["rewindable"] = false;
