@@ -46,12 +46,12 @@ key_of() {
 }
 
 # set_in FILE NODE LINE…: what was asked for with --set, --repmgr-set or --postgres-set goes into FILE, in place of what
-# is there for the same keys. A key that a template has twice is a mistake there.
+# is there for the same keys. Of several LINEs for a key, the last counts. A key that a template has twice is a mistake there.
 set_in() {
   local file=$1 name=$2 line KEY lines=()
   local -A asked=() seen=()
   shift 2
-  for line in "$@"; do key_of "$line"; asked[$KEY]=1; done
+  for line in "$@"; do key_of "$line"; asked[$KEY]=$line; done
   mapfile -t lines <"$file"
   {
     for line in "${lines[@]}"; do
@@ -60,7 +60,12 @@ set_in() {
       seen[$KEY]=1
       [[ -n ${asked[$KEY]:-} ]] || say "$line"
     done
-    set_lines "$name" "$@"
+    for line in "$@"; do
+      key_of "$line"
+      [[ $line == "${asked[$KEY]}" ]] || continue
+      asked[$KEY]=''
+      set_lines "$name" "$line"
+    done
   } >"$file"
 }
 

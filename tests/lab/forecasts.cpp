@@ -240,6 +240,14 @@ TEST_CASE(
     return said["candidates"].size() == 2 && said["losses"] == 0 &&
            text_at(said, "summary").find("child_nodes_disconnect_command") != std::string::npos;
   }));
+  // repmgrd runs the command only for a child node that it has seen attached, as it does at its
+  // start.
+  lab.run("on n1 root ': >/var/log/postgresql/repmgrd.log'");
+  lab.run("repmgrd n1 restart");
+  REQUIRE(eventually(60, [&] {
+    return lab.attempt("on n1 root 'grep -q \"n3.*is attached\" /var/log/postgresql/repmgrd.log'")
+               .status == 0;
+  }));
   lab.run("stop n3");
   CHECK(lab.answers("n1", 503, "/state", 60));
 }
