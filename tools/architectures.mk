@@ -41,6 +41,11 @@ else
 $(error ARCH=$(ARCH): what can be built here is $(KNOWN))
 endif
 
+# The code for POWER is a quarter larger than that for x86. With -O2, the static binary would exceed 10 MB.
+ifeq ($(ARCH)-$(origin CXXFLAGS),ppc64el-file)
+CXXFLAGS += -Os
+endif
+
 .PHONY: $(CROSS)
 $(CROSS):
 	@$(MAKE) ARCH=$@ all
