@@ -74,7 +74,7 @@ void check_failover(const Lab& lab, Browser& page) {
   page.shows(n2 + " h3", "Primary");
   page.shows(n2, "timeline 2");
   page.shows(n2, "Votes: 2 of 3, 2 needed");
-  page.shows(n2 + " .problem", "n1 is not voting (connection refused)");
+  page.shows(n2 + " .problem", "n1 is not voting (connection refused at ");
   page.shows(n3, "Replay lag\n0 B");
   page.shows("#summary", "n2 accepts writes, but one more failure could stop them.");
   CHECK(page.title() == "Degraded, primary n2 - primgr");
