@@ -51,25 +51,31 @@ bool stood_still(const Front& front) {
   return start.find("Server start/first_checks is DOWN") < start.find("postgres_read/n3 is DOWN");
 }
 
-// Starts HAProxy under clients of both ports, again and again, until some have reads.
-void check_starts(Fake_Cluster& cluster, const std::string& reader) {
-  const Clients writers(writes, 20), readers(reads, 10);
+// Starts HAProxy under clients of both ports, again and again, until some have reads. A start at
+// which it stood still is repeated. Each start has its own clients, because a client may count its
+// session only after HAProxy has stopped. No client may reach the node `unusable`.
+void check_starts(Fake_Cluster& cluster, const std::string& reader, int unusable) {
+  const std::string name = "n" + std::to_string(unusable);
   Front front;
-  std::size_t excused = 0;
-  for (std::uint64_t i = 0; i < rounds(4); ++i) {
-    const std::size_t before = readers.on(reader), on_n3 = readers.on("n3");
+  std::uint64_t repeated = 0;
+  for (std::uint64_t checked = 0; checked < rounds(4);) {
+    const Clients writers(writes, 20), readers(reads, 10);
     front.start();
-    CHECK(eventually(20, [&] { return readers.on(reader) >= before + 20; }));
+    CHECK(eventually(20, [&] { return readers.on(reader) >= 20; }));
     front.stop();
-    if (stood_still(front)) excused += readers.on("n3") - on_n3;
+    INFO("writers: " << writers.seen());
+    INFO("readers: " << readers.seen());
+    INFO(front.log());
+    if (stood_still(front)) {
+      REQUIRE(++repeated < 5 * rounds(4));
+      continue;
+    }
+    ++checked;
+    CHECK(writers.on("n2") == 0);
+    CHECK(writers.on(name) == 0);
+    CHECK(readers.on(name) == 0);
   }
-  INFO("writers: " << writers.seen());
-  INFO("readers: " << readers.seen());
-  INFO(front.log());
-  CHECK(writers.on("n2") == 0);
-  CHECK(writers.on("n3") == 0);
-  CHECK(readers.on("n3") == excused);
-  if (excused == 0) CHECK(cluster[3].connections() == 0);
+  if (repeated == 0) CHECK(cluster[unusable].connections() == 0);
 }
 
 }  // namespace
@@ -80,23 +86,19 @@ TEST_CASE("haproxy.cfg: a start sends nobody to a server that was not checked") 
   if (!lab_possible("the start of HAProxy")) return;
   Fake_Cluster cluster;
   SUBCASE("with a Primary") {
-    check_starts(cluster, "n2");
+    check_starts(cluster, "n2", 3);
     CHECK(cluster[1].connections() > 0);
   }
   // With three servers and two found down, the third is the only one, checked or not.
   SUBCASE("without") {
     cluster[1].standby();
-    check_starts(cluster, "n1");
+    check_starts(cluster, "n1", 3);
   }
   SUBCASE("the Primary comes last") {
     cluster[1].unknown();
     cluster[3].primary();
-    const Clients writers(writes, 10), readers(reads, 10);
-    const Checked_Front front;
-    CHECK(eventually(20, [&] { return writers.on("n3") > 0 && readers.on("n2") > 0; }));
-    INFO(writers.seen() << readers.seen());
-    CHECK(writers.on("n2") == 0);
-    CHECK(cluster[1].connections() == 0);
+    check_starts(cluster, "n2", 1);
+    CHECK(cluster[3].connections() > 0);
   }
 }
 
