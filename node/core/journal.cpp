@@ -11,13 +11,14 @@ namespace {
 
 // Why the node is Down when the last answer of its database has expired. A server that refuses
 // primgr is alive, and must not be reported as hanging.
-Reason describe_expired_answer(const Reason& blocked) {
-  if (blocked.empty() || blocked.cause() == Cause::silent) {
-    return {"the database has not responded for longer than cache_ttl" +
-                (blocked.empty() ? "" : ": " + blocked),
-            Cause::silent};
+Reason describe_expired_answer(const Facts& facts) {
+  if (!facts.refusal.empty()) {
+    return {"the database has refused primgr for longer than cache_ttl: " + facts.refusal,
+            facts.refusal.cause()};
   }
-  return {"the database has refused primgr for longer than cache_ttl: " + blocked, blocked.cause()};
+  return {"the database has not responded for longer than cache_ttl" +
+              (facts.blocked.empty() ? "" : ": " + facts.blocked),
+          Cause::silent};
 }
 
 // The decision at that time, with the problem of the primary's row in repmgr.nodes added to the
@@ -27,7 +28,7 @@ Decision decision_at(const Core& core, Now now) {
   const State state = core.state_at(now);
   if (core.looks.first_over && state != decision.state) {
     decision = {state, Time::max(),
-                state == State::down ? describe_expired_answer(core.facts.blocked)
+                state == State::down ? describe_expired_answer(core.facts)
                                      : "it has no quorum: the leases have expired"};
   }
   const std::vector<Node>& nodes = core.facts.nodes;

@@ -524,6 +524,7 @@ bool Database::fail(Exchange& exchange, const Reason& problem) {
     due_[exchange.statement] = exchange.asked_at + statements[exchange.statement].failing;
   } else if (is_survey || last_answer_stands) {
     facts_.blocked = problem;
+    if (!is_survey) facts_.refusal = problem;
     const bool read_replication = facts_.replication.asked_at >= exchange.asked_at;
     if (is_survey && !read_replication) {
       Result none{nullptr, exchange.asked_at, problem};

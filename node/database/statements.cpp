@@ -111,6 +111,7 @@ const Database::Statement Database::statements[] = {
        Facts& facts = database.facts_;
        facts.asked_at = result.asked_at;
        facts.reachable = true;
+       facts.refusal.clear();
        facts.in_recovery = answer == "t";
        facts.superuser = superuser && superuser == std::string_view("on");
      }},

@@ -219,6 +219,8 @@ struct Facts {
   Reason problem;  // why it was not reachable, or why repmgr.nodes could not be read
   Replication replication;
   Server_Notes notes = {};
+  // Why the server has refused a later query than that of asked_at; empty: it has refused none.
+  Reason refusal = {};
 };
 
 // ---- voters -------------------------------------------------------------------------------------

@@ -197,8 +197,8 @@ class Encoder {
   }
   void facts(const Facts& facts) {
     const auto& [asked_at, reachable, gone, in_recovery, superuser, system, nodes_known, rows,
-                 nodes_read_at, blocked, nodes_pending, primary_rows, problem, replication, notes] =
-        facts;
+                 nodes_read_at, blocked, nodes_pending, primary_rows, problem, replication, notes,
+                 refusal] = facts;
     flag(reachable);
     if (!reachable) return;
     flag(in_recovery), flag(nodes_known), flag(nodes_pending);

@@ -661,7 +661,8 @@ TEST_CASE("a primary that refuses every database is what it was while its proces
     CHECK(facts.reachable);
     CHECK_FALSE(facts.in_recovery);
     CHECK(facts.asked_at == asked_at);  // so it ends after cache_ttl
-    CHECK(facts.blocked.find("no entry") != std::string::npos);
+    CHECK(facts.refusal.find("no entry") != std::string::npos);
+    CHECK(facts.blocked == facts.refusal);
   }
   SUBCASE("a server that was restarted is another one") {
     faked.server.restart();
@@ -675,7 +676,9 @@ TEST_CASE("a primary that refuses every database is what it was while its proces
   SUBCASE("a standby, which may have been promoted") {
     faked.server.refuse = nullptr;
     faked.answers["EXECUTE primgr_pulse"] = pg_table(1, {{"t"}});
-    CHECK(faked.look().in_recovery);
+    const Facts answered = faked.look();
+    CHECK(answered.in_recovery);
+    CHECK(answered.refusal == "");
     refuse_with(faked, "53300");
   }
   const Facts down = faked.look();

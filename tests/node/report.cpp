@@ -126,22 +126,25 @@ TEST_CASE("a standby says that repmgr.nodes names no primary") {
 
 // --status suggests a restart of a server that hangs.
 TEST_CASE("a server that refuses primgr for longer than cache_ttl is not reported as hanging") {
-  const auto report_after = [](const primgr::Reason& blocked) {
+  const auto report_after = [](const primgr::Reason& refusal, const primgr::Reason& blocked) {
     World world;
     Facts facts = make_facts(make_site(3));
+    facts.refusal = refusal;
     facts.blocked = blocked;
     world.look(facts);
     world.now += 21s;
     return world.node.get_report();
   };
-  const primgr::Report refused = report_after({"too many clients", primgr::Cause::connections});
+  const primgr::Reason full = {"too many clients", primgr::Cause::connections};
+  const primgr::Report refused = report_after(full, full);
   CHECK(refused.decision.state == State::down);
   CHECK(refused.server == primgr::Server::refuses);
   CHECK(refused.decision.reason.cause() == primgr::Cause::connections);
   CHECK(refused.decision.reason ==
         "the database has refused primgr for longer than cache_ttl: too many clients");
-  CHECK(report_after({}).server == primgr::Server::silent);
-  CHECK(report_after({"no answer", primgr::Cause::silent}).server == primgr::Server::silent);
+  CHECK(report_after({}, {}).server == primgr::Server::silent);
+  // A lock on repmgr.nodes is no refusal.
+  CHECK(report_after({}, {"a lock", primgr::Cause::locked}).server == primgr::Server::silent);
 }
 
 TEST_CASE("an old list of nodes is a problem") {
