@@ -82,7 +82,7 @@ void read_postmaster(Postgres& postgres) {
   const Strings lines = data_file_lines(postgres, "postmaster.pid");
   if (lines.size() <= socket_directory) return;
   const int pid = whole_number(lines.front()).value_or(0);
-  if (!inspect_process_of(postgres.owner, pid, "post")) return;
+  if (!is_postmaster(postgres.owner, pid)) return;
   postgres.pid = pid;
   if (!lines[socket_directory].starts_with('/')) return;
   constexpr const char* usual = "/var/run/postgresql";

@@ -280,10 +280,15 @@ std::optional<Process_Info> inspect_process(int pid) {
   return Process_Info{*uid, line.substr(open + 1, close - open - 1), boottime() - started};
 }
 
-std::optional<Process_Info> inspect_process_of(const User& user, int pid, std::string_view name) {
+std::optional<Process_Info> inspect_process_of(const User& user, int pid, const Strings& names) {
   const auto process = inspect_process(pid);
-  const bool matches = process && process->uid == user.uid && process->name.starts_with(name);
+  const bool matches =
+      process && process->uid == user.uid && std::ranges::count(names, process->name) > 0;
   return matches ? process : std::nullopt;
+}
+
+bool is_postmaster(const User& owner, int pid) {
+  return inspect_process_of(owner, pid, {"postgres", "postmaster"}).has_value();
 }
 
 }  // namespace primgr::ops

@@ -190,7 +190,7 @@ std::string server_program(const Host& host, const std::string& name) {
 
 int find_postmaster(const Host& host) {
   const int pid = whole_number(read_pid_file(host).front()).value_or(0);
-  return pid > 1 && inspect_process_of(host.postgres.owner, pid, "post") ? pid : 0;
+  return pid > 1 && is_postmaster(host.postgres.owner, pid) ? pid : 0;
 }
 
 Login local_login(const Host& host) {

@@ -154,9 +154,9 @@ TEST_CASE("root changes for a user only what that user could change, and keeps o
 TEST_CASE("a process ID that a user has chosen counts only for a process of that user") {
   const ops::User self = ops::user_with_id(geteuid());
   const std::string name = ops::inspect_process(getpid()).value_or(ops::Process_Info()).name;
-  CHECK(ops::inspect_process_of(self, getpid(), name));
-  CHECK_FALSE(ops::inspect_process_of(self, getpid(), "repmgrd"));
-  CHECK_FALSE(ops::inspect_process_of(ops::user_with_id(geteuid() + 1), getpid(), name));
+  CHECK(ops::inspect_process_of(self, getpid(), {"repmgrd", name}));
+  CHECK_FALSE(ops::inspect_process_of(self, getpid(), {name.substr(0, name.size() - 1)}));
+  CHECK_FALSE(ops::inspect_process_of(ops::user_with_id(geteuid() + 1), getpid(), {name}));
 }
 
 TEST_CASE("a repmgr.conf whose includes add up to too many lines is refused") {
