@@ -18,10 +18,7 @@ struct Prerequisite {
 };
 
 constexpr Prerequisite prerequisites[] = {
-    // An old primary's row is inactive too, but it has to rejoin and must not register.
-    {[](const Told_Node& n) {
-       return !n.row.active && !n.nodes.empty() && n.is_up() && (n.is_primary() || !n.writes());
-     },
+    {[](const Told_Node& n) { return !n.row.active && !n.nodes.empty() && n.is_up(); },
      Repair::register_node, "repmgr.nodes has {node} as inactive, so repmgrd does not count it.",
      false},
     {[](const Told_Node& n) { return n.repmgrd_runs() == false || n.repmgrd_hangs(); },
@@ -61,8 +58,10 @@ Node_Pointers find_nodes_lacking(const Prerequisite& prerequisite,
   if (prerequisite.only_for_repmgrd && !is_automatic) return {};
   Node_Pointers found;
   for (const Told_Node& node : nodes) {
-    // During split brain, all but one of the primaries have to stop, whatever they lack.
-    if (node.is_primary() && !has_primary) continue;
+    // An old primary has to stop or to rejoin, and so have all but one during split brain. Its row
+    // is inactive, but it must not register.
+    const bool must_step_down = node.writes() && !(has_primary && node.is_primary());
+    if (must_step_down && prerequisite.repair == Repair::register_node) continue;
     if (prerequisite.is_missing(node)) found.push_back(&node);
   }
   return found;
