@@ -73,9 +73,11 @@ const Told_Node* Cluster_View::best_standby() const {
     const auto [timeline, position] = wal_end(node);
     const bool has_most =
         timeline == furthest.first && position + negligible_wal >= furthest.second;
+    // While a primary writes, the standbys overtake each other, and the choice must not change
+    // between --status and --repair. A switchover waits until the standby has caught up.
+    const Lsn lead = primary && has_most ? 0 : position;
     return std::tuple(has_most && !is_delayed(*node), node->row.priority > 0,
-                      last && node->row.site == last->row.site, timeline, position,
-                      node->row.priority);
+                      last && node->row.site == last->row.site, timeline, lead, node->row.priority);
   });
 }
 

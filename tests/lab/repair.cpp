@@ -176,9 +176,6 @@ TEST_CASE("repair: a rejoin that asks on a terminal and needs no daemon; then a 
 
   hosts.must("n1", "root", "systemctl start primgr");
   REQUIRE(lab.answers("n1", 202));
-  // Otherwise the standby that is ahead at the moment is chosen, which can change between --status
-  // and --repair.
-  lab.sql("n2", "UPDATE repmgr.nodes SET priority = 0 WHERE node_name = 'n3'");
   lab.run("cut n2 hub");
   cluster.repair("n1", "switchover");
   CHECK(lab.sql("n2", "SELECT pg_is_in_recovery()") == "t");
