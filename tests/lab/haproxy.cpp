@@ -54,7 +54,8 @@ bool stood_still(const Front& front) {
 // Starts HAProxy under clients of both ports, again and again, until some have reads. A start at
 // which it stood still is repeated. Each start has its own clients, because a client may count its
 // session only after HAProxy has stopped. No client may reach the node `unusable`.
-void check_starts(Fake_Cluster& cluster, const std::string& reader, int unusable) {
+void check_starts(Fake_Cluster& cluster, bool has_primary, const std::string& reader,
+                  int unusable) {
   const std::string name = "n" + std::to_string(unusable);
   Front front;
   std::uint64_t repeated = 0;
@@ -66,13 +67,18 @@ void check_starts(Fake_Cluster& cluster, const std::string& reader, int unusable
     INFO("writers: " << writers.seen());
     INFO("readers: " << readers.seen());
     INFO(front.log());
-    if (stood_still(front)) {
+    // After a stall, an unchecked server takes writes if it is the only one that is up. That is
+    // among the exceptions in doc/guarantees.md.
+    const bool stalled = stood_still(front);
+    if (has_primary || !stalled) {
+      CHECK(writers.on("n2") == 0);
+      CHECK(writers.on(name) == 0);
+    }
+    if (stalled) {
       REQUIRE(++repeated < 5 * rounds(4));
       continue;
     }
     ++checked;
-    CHECK(writers.on("n2") == 0);
-    CHECK(writers.on(name) == 0);
     CHECK(readers.on(name) == 0);
   }
   if (repeated == 0) CHECK(cluster[unusable].connections() == 0);
@@ -86,18 +92,18 @@ TEST_CASE("haproxy.cfg: a start sends nobody to a server that was not checked") 
   if (!lab_possible("the start of HAProxy")) return;
   Fake_Cluster cluster;
   SUBCASE("with a Primary") {
-    check_starts(cluster, "n2", 3);
+    check_starts(cluster, true, "n2", 3);
     CHECK(cluster[1].connections() > 0);
   }
   // With three servers and two found down, the third is the only one, checked or not.
   SUBCASE("without") {
     cluster[1].standby();
-    check_starts(cluster, "n1", 3);
+    check_starts(cluster, false, "n1", 3);
   }
   SUBCASE("the Primary comes last") {
     cluster[1].unknown();
     cluster[3].primary();
-    check_starts(cluster, "n2", 1);
+    check_starts(cluster, true, "n2", 1);
     CHECK(cluster[3].connections() > 0);
   }
 }
