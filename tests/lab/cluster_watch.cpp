@@ -34,6 +34,30 @@ std::vector<Violation> find_violations(const std::vector<Sample>& samples, doubl
   return found;
 }
 
+bool was_refused(const std::vector<Sample>& samples, std::size_t node, double from, double to) {
+  // HAProxy may have asked between two of these samples, so a moment later counts too.
+  constexpr double blind = 2.0, moment = 0.1, slowest_answer = 1.0;
+  bool refused = false;
+  auto s = std::ranges::lower_bound(samples, from - blind, {}, &Sample::received);
+  for (; s != samples.end() && s->received <= to + moment + slowest_answer; ++s) {
+    if (s->node != node || s->sent > to + moment) continue;
+    if (s->status != 503 && s->status != 509) return false;
+    refused = true;
+  }
+  return refused;
+}
+
+double longest_majority(const std::vector<Majority>& majorities, const std::string& name,
+                        double from, double to) {
+  double longest = 0;
+  for (std::size_t i = 0; i < majorities.size(); ++i) {
+    if (majorities[i].name != name) continue;
+    const double end = i + 1 < majorities.size() ? std::min(majorities[i + 1].since, to) : to;
+    longest = std::max(longest, end - std::max(majorities[i].since, from));
+  }
+  return longest;
+}
+
 Cluster_Watch::Cluster_Watch(const Lab& lab) {
   for (const std::string& name : lab.nodes()) {
     nodes_.push_back(std::make_unique<Node>());
@@ -108,9 +132,12 @@ void Cluster_Watch::note(std::size_t index, bool reachable, bool in_recovery,
   for (const auto& each : nodes_) {
     if (!each->view.names.empty()) ++count[each->view.names];
   }
+  std::string named;
   for (const auto& [name, n] : count) {
-    if (n < primgr::votes_needed(nodes_.size()) || majority_.name == name) continue;
-    majority_ = {name, seconds_now()};
+    if (n >= primgr::votes_needed(nodes_.size())) named = name;
+  }
+  if (majorities_.empty() || majorities_.back().name != named) {
+    majorities_.push_back({named, seconds_now()});
   }
 }
 
@@ -147,9 +174,9 @@ Connection Cluster_Watch::connect(std::size_t node, const std::string& database)
                          " user=postgres connect_timeout=2 dbname=" + database);
 }
 
-Cluster_Watch::Majority Cluster_Watch::majority() const {
+std::vector<Majority> Cluster_Watch::majorities() const {
   const std::lock_guard lock(mutex_);
-  return majority_;
+  return majorities_;
 }
 
 std::optional<double> Cluster_Watch::writable_after(std::size_t node, double time) const {

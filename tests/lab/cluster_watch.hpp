@@ -28,6 +28,21 @@ struct Violation {
 };
 std::vector<Violation> find_violations(const std::vector<Sample>& samples, double lease);
 
+// Whether HAProxy must have had the node down for the whole time from `from` to `to`: it answered
+// nothing but 503 and 509 then, and for so long before that HAProxy has seen its checks fail.
+// `samples`: in the order in which they were received.
+bool was_refused(const std::vector<Sample>& samples, std::size_t node, double from, double to);
+
+// From `since` until the next Majority, a majority of the databases had `name` as the only active
+// primary. Empty: they agreed on no node.
+struct Majority {
+  std::string name;
+  double since = 0;
+};
+// The longest time from `from` to `to` for which a majority named that node without interruption.
+double longest_majority(const std::vector<Majority>& majorities, const std::string& name,
+                        double from, double to);
+
 // A node when it was last seen. status 0: primgr did not answer.
 struct Node_View {
   int status = 0;
@@ -61,12 +76,7 @@ class Cluster_Watch {
   bool all_name(const std::string& name) const;
   Connection connect(std::size_t node, const std::string& database) const;
 
-  // The node that a majority of databases came to name last, and when.
-  struct Majority {
-    std::string name;
-    double since = 0;
-  };
-  Majority majority() const;
+  std::vector<Majority> majorities() const;
   // When a database was first seen to accept writes after `time`, after it was in recovery or
   // unreachable.
   std::optional<double> writable_after(std::size_t node, double time) const;
@@ -98,10 +108,10 @@ class Cluster_Watch {
   void note(std::size_t index, bool reachable, bool in_recovery, const std::string& names,
             const std::string& members);
 
-  mutable std::mutex mutex_;  // guards views, samples and the majority; never held during a request
+  mutable std::mutex mutex_;  // guards views, samples and majorities; never held during a request
   std::vector<std::unique_ptr<Node>> nodes_;
   std::vector<Sample> samples_, read_samples_;
-  Majority majority_;
+  std::vector<Majority> majorities_;
   std::atomic<bool> ending_{false};
   std::vector<std::thread> threads_;
 };

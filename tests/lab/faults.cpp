@@ -119,22 +119,29 @@ class Campaign {
     MESSAGE("reads: ", reads.size(), ", answered by a server that primgr refused: ", misread);
     const bool read_on = report_reads(reads);
     report_times();
-    const bool never = violations == 0 && overlaps == 0 && stale == 0 && misrouted == 0 &&
-                       misread == 0 && writers_->sent_to_standbys() == 0 && read_on;
-    if (!never && trouble_.empty()) repair_.keep_logs(folder());
-    CHECK(violations == 0);
-    CHECK(overlaps == 0);
-    CHECK(stale == 0);
-    CHECK(misrouted == 0);
-    CHECK(writers_->sent_to_standbys() == 0);
-    CHECK(misread == 0);
-    CHECK(read_on);
-    CHECK(false_alarms_ == 0);
-    CHECK(percentile(crashed_, 0.95) <= crashed_p95);
-    CHECK(percentile(isolated_, 1) <= timing_.lease - timing_.check_delay + isolated_beyond_lease);
-    CHECK(percentile(hung_, 1) <= hung_max);
-    CHECK(percentile(taken_over_, 0.95) <= taken_over_p95);
-    CHECK(static_cast<double>(haproxy_.rounds()) > seconds_now() - begun_);  // it was watched
+    const double isolated_max = timing_.lease - timing_.check_delay + isolated_beyond_lease;
+    const std::vector<std::pair<std::string, bool>> guarantees = {
+        {"never two primaries", violations == 0},
+        {"never two servers up for writes", overlaps == 0},
+        {"no row on an old primary", stale == 0},
+        {"no row on a server that primgr refused", misrouted == 0},
+        {"no row sent to a standby", writers_->sent_to_standbys() == 0},
+        {"no read from a server that primgr refused", misread == 0},
+        {"reads continue", read_on},
+        {"no false alarm", false_alarms_ == 0},
+        {"a crashed primary is reported in time", percentile(crashed_, 0.95) <= crashed_p95},
+        {"an isolated primary steps down in time", percentile(isolated_, 1) <= isolated_max},
+        {"a hung server is reported in time", percentile(hung_, 1) <= hung_max},
+        {"a new primary answers 200 in time", percentile(taken_over_, 0.95) <= taken_over_p95},
+        {"HAProxy was watched", static_cast<double>(haproxy_.rounds()) > seconds_now() - begun_},
+    };
+    bool all_held = true;
+    for (const auto& guarantee : guarantees) {
+      CHECK_MESSAGE(guarantee.second, guarantee.first);
+      all_held = all_held && guarantee.second;
+    }
+    // converge() has kept the logs of a cluster that did not come back.
+    if (!all_held && trouble_.empty()) repair_.keep_logs(folder());
     CHECK(trouble_ == "");
   }
 
@@ -209,10 +216,8 @@ class Campaign {
     }
     converge(fault.kind);
     if (getenv("FAULT_TRACE")) {
-      const auto majority = watch_.majority();
-      MESSAGE(fault.kind, ": ", name(p), " -> ", name(watch_.leader()),
-              ", named by a majority: ", majority.name, " ", majority.since - start,
-              " s after, repaired in ", seconds_now() - start, " s");
+      MESSAGE(fault.kind, ": ", name(p), " -> ", name(watch_.leader()), ", repaired in ",
+              seconds_now() - start, " s; ", describe_majorities(start));
     }
     if (trouble_.empty() && fault.measured) note_takeover(kind.key, fault, p, start);
     if (watch_.leader() != p) rejoined_ = p;
@@ -358,14 +363,19 @@ class Campaign {
   // took writes by itself to the first row through HAProxy.
   void note_takeover(const std::string& key, const Fault& fault, std::size_t old, double start) {
     const std::size_t successor = watch_.leader();
-    const auto majority = watch_.majority();
-    if (successor == old || majority.name != name(successor) || majority.since <= start) return;
+    if (successor == old) return;
     const auto first = watch_.first_200_after(successor, start);
     if (!first) return;
     const bool handed_back = timing_.hands_back && fault.could_hand_back;
     const double free =
         watch_.last_200_before(old, *first) + (handed_back ? timing_.check_delay : timing_.lease);
-    taken_over_.push_back(std::max(0.0, *first - std::max(majority.since, free)));
+    const double waited =
+        longest_majority(watch_.majorities(), name(successor), std::max(start, free), *first);
+    taken_over_.push_back(waited);
+    if (waited > taken_over_p95) {
+      MESSAGE(name(successor), " waited ", waited, " s for its first 200; ", during(*first), "; ",
+              describe_majorities(start));
+    }
     const auto writable = watch_.writable_after(successor, start);
     if (!writable) return;
     std::optional<double> row;
@@ -375,6 +385,18 @@ class Campaign {
     });
     to_200_[key].push_back(*first - *writable);
     if (row) to_row_[key].push_back(*row - *writable);
+  }
+
+  std::string describe_majorities(double start) const {
+    std::ostringstream text;
+    text << "a majority of databases named" << std::fixed << std::setprecision(2);
+    const char* separator = " ";
+    for (const auto& [named, since] : watch_.majorities()) {
+      if (since < start) continue;
+      text << std::exchange(separator, ", ") << (named.empty() ? "no node" : named) << " after "
+           << since - start << " s";
+    }
+    return *separator == ',' ? text.str() : "the majority of databases did not change";
   }
 
   // The kind of the fault that was being dealt with then.
@@ -401,25 +423,33 @@ class Campaign {
         rows.begin(), rows.end(), [&](const Row& row) { return !there.contains(row.number); }));
   }
 
-  // Rows, or reads, that a server took whose node had answered nothing but 509 and 503 for so long
-  // that HAProxy has seen two failed checks.
-  template <typename Row_Or_Read>
-  std::size_t count_misrouted(const std::vector<Row_Or_Read>& rows,
-                              const std::vector<Sample>& samples) const {
-    const double blind = 2.0;
-    std::size_t misrouted = 0;
-    for (const Row_Or_Read& row : rows) {
-      bool refused = false, other = false;
-      auto s = std::lower_bound(samples.begin(), samples.end(), row.sent - blind,
-                                [](const Sample& a, double time) { return a.received < time; });
-      // A moment later counts too: HAProxy may have asked between two of these samples.
-      for (; s != samples.end() && s->received <= row.sent + 1.1; ++s) {
-        if (watch_.address(s->node) != row.server || s->sent > row.sent + 0.1) continue;
-        (s->status == 509 || s->status == 503 ? refused : other) = true;
-      }
-      misrouted += refused && !other;
+  // Whether the server with that address was used although HAProxy must have had it down from
+  // `from` to `to`. If so, it is printed.
+  bool is_misrouted(const std::string& what, const std::string& server, double from, double to,
+                    const std::vector<Sample>& samples) const {
+    for (std::size_t node = 0; node < watch_.size(); ++node) {
+      if (watch_.address(node) != server || !was_refused(samples, node, from, to)) continue;
+      MESSAGE(name(node), " took ", what, " although its primgr refused; ", during(from));
+      return true;
     }
-    return misrouted;
+    return false;
+  }
+
+  // A row is sent on a session that is open already, and that HAProxy should have closed.
+  std::size_t count_misrouted(const std::vector<Row>& rows,
+                              const std::vector<Sample>& samples) const {
+    return static_cast<std::size_t>(std::ranges::count_if(rows, [&](const Row& row) {
+      return is_misrouted("a row", row.server, row.sent, row.sent, samples);
+    }));
+  }
+
+  // A read begins with its connection, which HAProxy redispatches if the first server fails. So the
+  // server that answered may have been chosen at any time until the answer.
+  std::size_t count_misrouted(const std::vector<Read>& reads,
+                              const std::vector<Sample>& samples) const {
+    return static_cast<std::size_t>(std::ranges::count_if(reads, [&](const Read& read) {
+      return is_misrouted("a read", read.server, read.sent, read.answered, samples);
+    }));
   }
 
   // ---- what is printed -------------------------------------------------------------------------

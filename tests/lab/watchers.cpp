@@ -57,6 +57,33 @@ TEST_CASE("two primaries are two nodes that answer 200 in turns within a lease")
   CHECK(find_violations({a, b, at(1.005, 0, 200)}, 3).empty());
 }
 
+TEST_CASE("a server counts as refused only if HAProxy could not have chosen it at any time") {
+  // Node 0 is refused until it becomes usable at 10 s. Node 1 is usable all the time.
+  std::vector<Sample> samples;
+  for (int tick = 0; tick < 150; ++tick) {
+    const double time = tick / 10.0;
+    samples.push_back({time, time + 0.01, 0, time < 10 ? 503 : 200});
+    samples.push_back({time, time + 0.02, 1, 200});
+  }
+  CHECK(was_refused(samples, 0, 9.5, 9.5));
+  CHECK(was_refused(samples, 0, 9, 9.5));
+  CHECK_FALSE(was_refused(samples, 0, 9.5, 10.5));  // redispatched when it had become usable
+  CHECK_FALSE(was_refused(samples, 0, 11, 11));
+  CHECK_FALSE(was_refused(samples, 1, 9.5, 9.5));
+  CHECK_FALSE(was_refused(samples, 2, 9.5, 9.5));  // its primgr never answered
+}
+
+TEST_CASE("a new primary waits for primgr only while a majority of databases names it") {
+  const std::vector<Majority> majorities = {{"n1", 0}, {"n2", 10}, {"", 11}, {"n2", 40}};
+  CHECK(longest_majority(majorities, "n2", 13, 40.25) == 0.25);
+  // The first majority was there for a second, and that counts too.
+  CHECK(longest_majority(majorities, "n2", 5, 40.25) == 1);
+  CHECK(longest_majority(majorities, "n2", 13, 75) == 35);
+  // The node answered 200 before the watch had seen the majority.
+  CHECK(longest_majority(majorities, "n2", 13, 39.75) == 0);
+  CHECK(longest_majority(majorities, "n3", 0, 75) == 0);
+}
+
 TEST_CASE("a campaign that cannot go on says whose doing it is") {
   const auto node = [](const std::string& name, int status, const std::string& names) {
     return Node_Facts{name, status, true, status != 200, true, names};
