@@ -88,8 +88,8 @@ void read_repmgrd_process(Host& host) {
   const Rows rows = run_query(
       {database->superuser, "SELECT repmgr.get_repmgrd_pid() WHERE repmgr.repmgrd_is_running()"});
   const int pid = rows.empty() ? 0 : whole_number(rows[0].at(0)).value_or(0);
-  const auto process = inspect_process_of(host.postgres.owner, pid, {"repmgrd"});
-  if (!process) return;
+  const auto process = inspect_process_of(host.postgres.owner, pid);
+  if (!process || process->name != "repmgrd") return;
   Repmgrd& repmgrd = host.repmgrd;
   repmgrd.pid = pid;
   repmgrd.age = process->age;

@@ -280,15 +280,16 @@ std::optional<Process_Info> inspect_process(int pid) {
   return Process_Info{*uid, line.substr(open + 1, close - open - 1), boottime() - started};
 }
 
-std::optional<Process_Info> inspect_process_of(const User& user, int pid, const Strings& names) {
+std::optional<Process_Info> inspect_process_of(const User& user, int pid) {
   const auto process = inspect_process(pid);
-  const bool matches =
-      process && process->uid == user.uid && std::ranges::count(names, process->name) > 0;
-  return matches ? process : std::nullopt;
+  return process && process->uid == user.uid ? process : std::nullopt;
 }
 
+// The program is postgres or postmaster, or postgres.bin behind a wrapper. The test is generous,
+// because a running server must not be taken for a stopped one.
 bool is_postmaster(const User& owner, int pid) {
-  return inspect_process_of(owner, pid, {"postgres", "postmaster"}).has_value();
+  const auto process = inspect_process_of(owner, pid);
+  return process && process->name.starts_with("post");
 }
 
 }  // namespace primgr::ops

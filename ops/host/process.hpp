@@ -81,8 +81,8 @@ struct Process_Info {
 std::optional<Process_Info> inspect_process(int pid);
 
 // The same for a process ID that `user` has chosen, in a file or in the database. None also if the
-// process is another user's, or if it has none of these names.
-std::optional<Process_Info> inspect_process_of(const User& user, int pid, const Strings& names);
+// process is another user's.
+std::optional<Process_Info> inspect_process_of(const User& user, int pid);
 
 // Whether the process ID in a postmaster.pid of `owner` is that of a PostgreSQL server.
 bool is_postmaster(const User& owner, int pid);

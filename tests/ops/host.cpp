@@ -1,12 +1,14 @@
 // Edits of files, actions, and the rules of pg_hba.conf.
 
 #include <doctest/doctest.h>
+#include <pthread.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <filesystem>
 #include <fstream>
 #include <random>
+#include <thread>
 
 #include "base/file.hpp"
 #include "daemon/cli/state_access.hpp"
@@ -153,10 +155,24 @@ TEST_CASE("root changes for a user only what that user could change, and keeps o
 // Root controls the unit of such a process, so a user must not be able to name another user's.
 TEST_CASE("a process ID that a user has chosen counts only for a process of that user") {
   const ops::User self = ops::user_with_id(geteuid());
-  const std::string name = ops::inspect_process(getpid()).value_or(ops::Process_Info()).name;
-  CHECK(ops::inspect_process_of(self, getpid(), {"repmgrd", name}));
-  CHECK_FALSE(ops::inspect_process_of(self, getpid(), {name.substr(0, name.size() - 1)}));
-  CHECK_FALSE(ops::inspect_process_of(ops::user_with_id(geteuid() + 1), getpid(), {name}));
+  CHECK(ops::inspect_process_of(self, getpid()));
+  CHECK_FALSE(ops::inspect_process_of(ops::user_with_id(geteuid() + 1), getpid()));
+}
+
+TEST_CASE("a postmaster is recognized under each of its names") {
+  const auto is_postmaster = [](const char* name) {
+    bool result = false;
+    // A thread has an ID and a name of its own.
+    std::thread([&] {
+      pthread_setname_np(pthread_self(), name);
+      result = ops::is_postmaster(ops::user_with_id(geteuid()), gettid());
+    }).join();
+    return result;
+  };
+  CHECK(is_postmaster("postgres"));
+  CHECK(is_postmaster("postmaster"));
+  CHECK(is_postmaster("postgres.bin"));
+  CHECK_FALSE(is_postmaster("pgbouncer"));
 }
 
 TEST_CASE("a repmgr.conf whose includes add up to too many lines is refused") {
