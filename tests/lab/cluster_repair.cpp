@@ -5,25 +5,18 @@
 #include <algorithm>
 #include <cstdlib>
 #include <filesystem>
-#include <map>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <thread>
 
-#include "node/rules/voting.hpp"
 #include "tests/daemon/http_client.hpp"
 
 namespace {
 
 std::optional<std::string> majority_of(const std::vector<Node_Facts>& nodes) {
-  std::map<std::string, std::size_t> count;
-  for (const Node_Facts& node : nodes) {
-    if (node.reachable && !node.names.empty()) ++count[node.names];
-  }
-  for (const auto& [name, n] : count) {
-    if (n >= primgr::votes_needed(nodes.size())) return name;
-  }
-  return std::nullopt;
+  std::vector<std::string> names;
+  for (const Node_Facts& node : nodes) names.push_back(node.reachable ? node.names : "");
+  return named_by_majority(names);
 }
 
 std::string condition(const Node_Facts& node) {

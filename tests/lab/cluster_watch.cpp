@@ -3,7 +3,6 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
-#include <map>
 
 #include "node/rules/voting.hpp"
 #include "tests/daemon/http_client.hpp"
@@ -45,6 +44,14 @@ bool was_refused(const std::vector<Sample>& samples, std::size_t node, double fr
     refused = true;
   }
   return refused;
+}
+
+std::optional<std::string> named_by_majority(const std::vector<std::string>& names) {
+  for (const std::string& name : names) {
+    const auto count = static_cast<std::size_t>(std::ranges::count(names, name));
+    if (!name.empty() && count >= primgr::votes_needed(names.size())) return name;
+  }
+  return std::nullopt;
 }
 
 double longest_majority(const std::vector<Majority>& majorities, const std::string& name,
@@ -128,14 +135,9 @@ void Cluster_Watch::note(std::size_t index, bool reachable, bool in_recovery,
   node.view.in_recovery = in_recovery;
   node.view.names = names;
   node.view.members = members;
-  std::map<std::string, std::size_t> count;
-  for (const auto& each : nodes_) {
-    if (!each->view.names.empty()) ++count[each->view.names];
-  }
-  std::string named;
-  for (const auto& [name, n] : count) {
-    if (n >= primgr::votes_needed(nodes_.size())) named = name;
-  }
+  std::vector<std::string> all_names;
+  for (const auto& each : nodes_) all_names.push_back(each->view.names);
+  const std::string named = named_by_majority(all_names).value_or("");
   if (majorities_.empty() || majorities_.back().name != named) {
     majorities_.push_back({named, seconds_now()});
   }

@@ -33,6 +33,10 @@ std::vector<Violation> find_violations(const std::vector<Sample>& samples, doubl
 // `samples`: in the order in which they were received.
 bool was_refused(const std::vector<Sample>& samples, std::size_t node, double from, double to);
 
+// The node that a majority of the databases names. `names`: for each database, its active
+// primaries, or nothing if it does not answer.
+std::optional<std::string> named_by_majority(const std::vector<std::string>& names);
+
 // From `since` until the next Majority, a majority of the databases had `name` as the only active
 // primary. Empty: they agreed on no node.
 struct Majority {

@@ -18,6 +18,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/text.hpp"
 #include "base/time.hpp"
 #include "tests/lab/cluster_members.hpp"
 #include "tests/lab/cluster_repair.hpp"
@@ -388,15 +389,16 @@ class Campaign {
   }
 
   std::string describe_majorities(double start) const {
-    std::ostringstream text;
-    text << "a majority of databases named" << std::fixed << std::setprecision(2);
-    const char* separator = " ";
+    std::vector<std::string> changes;
     for (const auto& [named, since] : watch_.majorities()) {
       if (since < start) continue;
-      text << std::exchange(separator, ", ") << (named.empty() ? "no node" : named) << " after "
+      std::ostringstream text;
+      text << (named.empty() ? "no node" : named) << " after " << std::fixed << std::setprecision(2)
            << since - start << " s";
+      changes.push_back(text.str());
     }
-    return *separator == ',' ? text.str() : "the majority of databases did not change";
+    return changes.empty() ? "the majority of databases did not change"
+                           : "a majority of databases named " + primgr::joined(changes);
   }
 
   // The kind of the fault that was being dealt with then.
