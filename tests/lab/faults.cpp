@@ -364,14 +364,18 @@ class Campaign {
   // took writes by itself to the first row through HAProxy.
   void note_takeover(const std::string& key, const Fault& fault, std::size_t old, double start) {
     const std::size_t successor = watch_.leader();
-    if (successor == old) return;
+    const auto majorities = watch_.majorities();
+    const bool was_named = std::ranges::any_of(majorities, [&](const Majority& majority) {
+      return majority.name == name(successor) && majority.since > start;
+    });
+    if (successor == old || !was_named) return;
     const auto first = watch_.first_200_after(successor, start);
     if (!first) return;
     const bool handed_back = timing_.hands_back && fault.could_hand_back;
     const double free =
         watch_.last_200_before(old, *first) + (handed_back ? timing_.check_delay : timing_.lease);
     const double waited =
-        longest_majority(watch_.majorities(), name(successor), std::max(start, free), *first);
+        longest_majority(majorities, name(successor), std::max(start, free), *first);
     taken_over_.push_back(waited);
     if (waited > taken_over_p95) {
       MESSAGE(name(successor), " waited ", waited, " s for its first 200; ", during(*first), "; ",
