@@ -143,7 +143,14 @@ TEST_CASE("the commands of the guides and of Troubleshooting work as they stand"
   };
   // Makes `standby` the primary, and starts the old primary again.
   const auto fail_over = [&](const std::string& primary, const std::string& standby) {
+    // n3 could not follow if it had received more WAL than `standby`.
+    lab.run("cut " + primary + " n3");
+    const std::string written = lab.sql(primary, "SELECT pg_current_wal_flush_lsn()");
+    REQUIRE(eventually(20, [&] {
+      return lab.sql(standby, "SELECT pg_last_wal_receive_lsn() >= '" + written + "'") == "t";
+    }));
     lab.run("kill " + primary);
+    lab.run("heal");
     hosts.must(standby, "postgres", "repmgr standby promote");
     hosts.must("n3", "postgres", "repmgr standby follow");
     REQUIRE(lab.answers(standby, 200));
