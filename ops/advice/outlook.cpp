@@ -24,6 +24,16 @@ std::string listed(const std::vector<std::string>& names) {
   return joined(first) + " and " + names.back();
 }
 
+std::string print_standby_names(std::vector<std::string> names) {
+  for (std::string& name : names) {
+    const bool is_keyword =
+        strcasecmp(name.c_str(), "any") == 0 || strcasecmp(name.c_str(), "first") == 0;
+    if (is_word(name, "_") && !is_keyword && !whole_number(name.substr(0, 1))) continue;
+    name = '"' + joined(split(name, '"'), "\"\"") + '"';
+  }
+  return joined(names);
+}
+
 namespace {
 
 // synchronous_standby_names of a server.
@@ -92,9 +102,9 @@ void find_waits(const std::vector<Told_Node>& nodes, const Node& primary, Promot
     if (is_lost && !commits_wait(*now)) needed.push_back(member.row.name);
   }
   if (all.size() <= 2) all.clear();
-  promotion.anybody = joined(all);
-  for (std::string& name : all) name = is_word(name, "_") ? name : "\"" + name + "\"";
-  const std::string cure = ": on each node, set synchronous_standby_names to '" + joined(all) + "'";
+  promotion.anybody = print_standby_names(all);
+  const std::string cure =
+      ": on each node, set synchronous_standby_names to '" + promotion.anybody + "'";
   if (!needed.empty()) {
     problems.push_back("if " + joined(needed, " or ") + " is lost, commits will hang on " +
                        primary.name + cure);

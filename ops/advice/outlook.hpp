@@ -58,6 +58,10 @@ bool commits_wait(const Told_Node& primary);
 // Whether synchronous_standby_names of that node has the standby.
 bool is_waited_for(const Told_Node& primary, const std::string& standby);
 
+// A value of synchronous_standby_names that lists these nodes, in quotes where PostgreSQL needs
+// them.
+std::string print_standby_names(std::vector<std::string> names);
+
 // "n2", "n2 and n3", "n2, n3 and n4".
 std::string listed(const std::vector<std::string>& names);
 

@@ -139,10 +139,13 @@ void plan_commit_without_standby(const Repair_Context& context, Repair_Plan& pla
 }
 
 void plan_wait_for_any_standby(const Repair_Context& context, Repair_Plan& plan) {
-  const std::string& names = context.view.promotion.anybody;
-  // An invalid value would keep the server from starting.
-  if (!is_word(names, "_-., \"")) throw Repair_Error("A node name has unusual characters.");
-  set_and_reload(context.host, "synchronous_standby_names", names, plan);
+  Strings names;
+  for (const Strings& row :
+       run_query({local_login(context.host),
+                  "SELECT node_name FROM repmgr.nodes WHERE type <> 'witness' ORDER BY node_id"})) {
+    names.push_back(row.at(0));
+  }
+  set_and_reload(context.host, "synchronous_standby_names", print_standby_names(names), plan);
 }
 
 void plan_drop_slots(const Repair_Context& context, Repair_Plan& plan) {

@@ -95,4 +95,9 @@ TEST_CASE("an inactive slot that retains much WAL has a repair") {
   CHECK(nodes.alternative() == "root@n1 primgr --repair drop-slots");
 }
 
+TEST_CASE("a node name that is no identifier is quoted in synchronous_standby_names") {
+  CHECK(print_standby_names({"n1", "pg-1", "db.example", "2nd", "Any", "a\"b"}) ==
+        R"(n1, "pg-1", "db.example", "2nd", "Any", "a""b")");
+}
+
 TEST_SUITE_END();
