@@ -18,6 +18,7 @@ std::vector<std::string> Advice::targets() const {
   const Repair_Definition* definition = find_repair(repair);
   if (!definition || definition->targets == Targets::none) return {};
   if (definition->targets == Targets::several) return lost;
+  if (definition->targets == Targets::slot) return {value};
   if (other == on) return {};
   return {other->row.name};
 }

@@ -26,7 +26,7 @@ struct Advice {
   // Replaces the warning of the repair; an empty text removes it.
   Advice with_warning(std::string_view text) &&;
 
-  // The node names that follow the command.
+  // The names that follow the command. That of a slot is `value`.
   std::vector<std::string> targets() const;
   // Replaces the placeholders. Names come from other hosts, so placeholders in them are kept.
   std::string fill(std::string_view text) const;

@@ -51,6 +51,7 @@ bool has_just_failed(const Advice& advice) {
   const Repair_Definition* repair = find_repair(advice.repair);
   if (!failed || !repair || failed->name != repair->name) return false;
   if (advice.targets().empty()) return true;
+  if (repair->targets == Targets::slot) return failed->target == advice.value;
   const Told_Node& target = *advice.other;
   const bool target_has_changed = (target.answered && target.time_in_state < failed->ago) ||
                                   target.notes.configured.value_or(1e9) < in_seconds(failed->ago);

@@ -47,6 +47,22 @@ std::string describe_next_step(const Cluster_View& view) {
   return "The next step is: " + step.prompt_and_command();
 }
 
+// The command of version 2.3.0 names no slot. It is accepted while it can mean only one.
+Verdict judge_slot_removal(const Cluster_View& view, const Told_Node& self,
+                           const std::string& slot) {
+  Advices due = find_repairs_for(view, self);
+  std::erase_if(due, [&](const Advice& advice) {
+    return advice.repair != Repair::drop_slots || (!slot.empty() && advice.value != slot);
+  });
+  if (due.empty()) {
+    return refuse(self.row.name + " has no such inactive slot that retains much WAL. " +
+                  describe_next_step(view));
+  }
+  if (due.front().value == due.back().value) return {due.front(), {}};
+  return refuse("several slots retain much WAL. Name one, as in: " +
+                make_step(due.front()).command);
+}
+
 bool is_repmgrd_paused(const Cluster_View& view) {
   return std::ranges::any_of(
       view.all, [](const Told_Node& node) { return node.notes.repmgrd_paused == true; });
@@ -56,6 +72,7 @@ bool is_repmgrd_paused(const Cluster_View& view) {
 
 Verdict judge_repair(const Cluster_View& view, const Told_Node& self, Repair repair,
                      const std::string& target) {
+  if (repair == Repair::drop_slots) return judge_slot_removal(view, self, target);
   const Told_Node* other = target.empty() ? nullptr : view.find(target);
   if (!target.empty() && !other) return refuse("the cluster has no node named " + target + ".");
   for (const Advice& advice : find_repairs_for(view, self)) {

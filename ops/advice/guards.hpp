@@ -16,8 +16,8 @@ struct Verdict {
   std::string refusal;  // why nothing is approved
 };
 
-// Judges a repair that an operator has typed on the host of `self`. `target`: the node that the
-// command names; empty: none.
+// Judges a repair that an operator has typed on the host of `self`. `target`: the node or the slot
+// that the command names; empty: none.
 //
 // A repair is approved if the diagnosis has it for this node. In addition, a node that does not
 // stream may always follow, rejoin or be cloned from a primary with a quorum, provided that this

@@ -61,9 +61,9 @@ constexpr Repair_Definition definitions[] = {
     {Repair::wait_for_any_standby, "wait-for-any-standby", Targets::none,
      "list all other nodes in synchronous_standby_names",
      "Each commit is then guaranteed to be on one standby only."},
-    {Repair::drop_slots, "drop-slots", Targets::none,
-     "drop inactive replication slots that retain much WAL",
-     "The standby or subscriber that uses such a slot has to be rebuilt."},
+    {Repair::drop_slots, "drop-slots", Targets::slot,
+     "drop SLOT, an inactive replication slot that retains much WAL",
+     "The standby, subscriber or backup tool that uses the slot {value} has to be rebuilt."},
 
     // The daemon there does not answer, so its version is unknown. The second command names a
     // mistake in its configuration.
@@ -84,6 +84,7 @@ bool accepts_count(Targets targets, std::size_t count) {
     case Targets::none:
       return count == 0;
     case Targets::optional:
+    case Targets::slot:
       return count <= 1;
     case Targets::one:
       return count == 1;

@@ -55,8 +55,8 @@ enum class Repair {
   forget_timeline,
 };
 
-// Which node names follow the command.
-enum class Targets { none, optional, one, several };
+// Which names follow the command: those of nodes, or optionally that of a replication slot.
+enum class Targets { none, optional, one, several, slot };
 
 struct Repair_Definition {
   Repair repair;

@@ -150,20 +150,18 @@ void plan_wait_for_any_standby(const Repair_Context& context, Repair_Plan& plan)
 
 void plan_drop_slots(const Repair_Context& context, Repair_Plan& plan) {
   const Host& host = context.host;
-  const Rows slots =
+  const std::string& slot = context.advice.value;
+  const Rows rows =
       run_query({local_login(host),
-                 "SELECT slot_name, slot_type, pg_size_pretty(retained) FROM pg_replication_slots,"
+                 "SELECT slot_type, pg_size_pretty(retained) FROM pg_replication_slots,"
                  " pg_wal_lsn_diff(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()"
                  " ELSE pg_current_wal_lsn() END, restart_lsn) AS retained"
-                 " WHERE NOT active AND retained >= $1::numeric ORDER BY slot_name",
-                 {std::to_string(Replication_Slot::much_wal)}});
-  if (slots.empty()) throw Repair_Error("No inactive replication slot retains much WAL.");
-  for (const Strings& slot : slots) {
-    add_sql(host,
-            "Drop the " + slot.at(1) + " slot " + slot.at(0) + ", which retains " + slot.at(2),
-            "SELECT pg_drop_replication_slot(" + quote_literal(slot.at(0)) + ")", plan);
-  }
-  plan.result = "The slots are dropped, and the next checkpoint removes their WAL";
+                 " WHERE slot_name::text = $1 AND NOT active AND retained >= $2::numeric",
+                 {slot, std::to_string(Replication_Slot::much_wal)}});
+  if (rows.empty()) throw Repair_Error(slot + " is no inactive slot that retains much WAL.");
+  add_sql(host, "Drop the " + rows[0].at(0) + " slot " + slot + ", which retains " + rows[0].at(1),
+          "SELECT pg_drop_replication_slot(" + quote_literal(slot) + ")", plan);
+  plan.result = "The slot " + slot + " is dropped, and the next checkpoint removes its WAL";
 }
 
 }  // namespace primgr::ops

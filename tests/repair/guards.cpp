@@ -75,6 +75,21 @@ TEST_CASE("a standby that does not stream may be cloned, unless its vote is need
       judged(nodes, "n3", Repair::clone, "n1").starts_with("n1 would lose its quorum without n3"));
 }
 
+TEST_CASE("drop-slots drops one slot, and needs its name if it could mean several") {
+  Nodes nodes;
+  const auto add_slot = [&](const char* name) {
+    nodes.at(1)["slotDetails"].push_back({{"name", name}, {"retainedBytes", 2e9}});
+  };
+  add_slot("abandoned");
+  CHECK(judged(nodes, "n1", Repair::drop_slots) == "approved");
+  CHECK(judged(nodes, "n1", Repair::drop_slots, "barman").starts_with("n1 has no such inactive"));
+  add_slot("barman");
+  CHECK(nodes.steps().at(2) == "root@n1 primgr --repair drop-slots barman");
+  CHECK(judged(nodes, "n1", Repair::drop_slots, "barman") == "approved");
+  CHECK(judged(nodes, "n1", Repair::drop_slots) ==
+        "several slots retain much WAL. Name one, as in: primgr --repair drop-slots abandoned");
+}
+
 TEST_CASE("unattended, an old primary rejoins a primary that has a quorum") {
   Nodes nodes = after_failover();
   CHECK(unattended(nodes, "n1") == "primgr --repair rejoin n2");

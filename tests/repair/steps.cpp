@@ -43,6 +43,7 @@ TEST_CASE("doc/repair.md lists every repair of --repair, with its argument") {
     std::string usage = repair.name;
     if (repair.targets == Targets::one) usage += " NODE";
     if (repair.targets == Targets::optional) usage += " [NODE]";
+    if (repair.targets == Targets::slot) usage += " [SLOT]";
     CAPTURE(usage);
     CHECK(page.find("\n| `" + usage + "` | ") != std::string::npos);
   }
@@ -92,7 +93,7 @@ TEST_CASE("an inactive slot that retains much WAL has a repair") {
   nodes.at(1)["slotDetails"] = {{{"name", "gone"}, {"active", false}, {"retainedBytes", 1e6}}};
   CHECK(nodes.next().empty());
   nodes.at(1)["slotDetails"][0]["retainedBytes"] = 2e9;
-  CHECK(nodes.alternative() == "root@n1 primgr --repair drop-slots");
+  CHECK(nodes.alternative() == "root@n1 primgr --repair drop-slots gone");
 }
 
 TEST_CASE("a node name that is no identifier is quoted in synchronous_standby_names") {
