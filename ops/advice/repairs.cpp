@@ -50,7 +50,7 @@ constexpr Repair_Definition definitions[] = {
      "set recovery_min_apply_delay to 0"},
     {Repair::cancel_queries, "cancel-queries", Targets::none,
      "terminate the sessions that block WAL replay",
-     "This terminates every session on {node} whose transaction is older than 10 s."},
+     "This terminates the sessions on {node} that block WAL replay."},
     {Repair::unlock_nodes, "unlock-nodes", Targets::none,
      "terminate the session that has locked repmgr.nodes",
      "That session's uncommitted work is lost."},

@@ -4,6 +4,7 @@
 
 #include "base/text.hpp"
 #include "ops/repair/planners.hpp"
+#include "ops/repair/replay_conflict.hpp"
 #include "ops/repair/server.hpp"
 
 namespace primgr::ops {
@@ -45,12 +46,21 @@ void set_and_restart(const Host& host, const std::string& description, const Set
   plan.result = "PostgreSQL is running with the new settings on " + host.name();
 }
 
-// `sessions`: a query for their process IDs.
-void terminate_sessions(const Host& host, const std::string& sessions, Repair_Plan& plan) {
-  add_sql(host, "Terminate the sessions",
-          "SELECT pg_terminate_backend(pid)\nFROM " + sessions + "\nAND pid <> pg_backend_pid()",
-          plan);
-  plan.result = "The sessions are terminated";
+// Once a conflict is resolved, replay may wait for other sessions at a later record.
+void terminate_blocking_sessions(const Host& host) {
+  const Login login = local_login(host);
+  const auto replayed = [&] { return run_query({login, "SELECT pg_last_wal_replay_lsn()"}); };
+  const auto is_unblocked = [&] {
+    const Rows blocked_at = replayed();
+    const Strings sessions = find_sessions_blocking_replay(host);
+    for (const std::string& pid : sessions) {
+      run_query({login, "SELECT pg_terminate_backend($1::int)", {pid}});
+    }
+    // The startup process sleeps for up to a second before it notices that a session has ended.
+    if (!sessions.empty()) holds_within(5s, [&] { return replayed() != blocked_at; });
+    return sessions.empty();
+  };
+  if (!holds_within(2min, is_unblocked)) throw Repair_Error("New sessions keep blocking replay.");
 }
 
 // The names of the recovery targets that are set, one in each row.
@@ -101,19 +111,24 @@ void plan_clear_apply_delay(const Repair_Context& context, Repair_Plan& plan) {
 }
 
 void plan_cancel_queries(const Repair_Context& context, Repair_Plan& plan) {
-  terminate_sessions(context.host,
-                     "pg_stat_activity WHERE backend_type = 'client backend'\n"
-                     "AND xact_start < now() - interval '10 s'",
-                     plan);
+  const Host& host = context.host;
+  const Strings sessions = find_sessions_blocking_replay(host);
+  if (sessions.empty()) throw Repair_Error("No session blocks WAL replay now.");
+  plan.checks.push_back("replay waits for the sessions with the process IDs " + joined(sessions));
+  plan.steps.emplace_back(Procedure{"Terminate the sessions for which replay waits",
+                                    host.postgres.owner,
+                                    [&host] { terminate_blocking_sessions(host); }});
+  plan.result = "No session blocks WAL replay on " + host.name();
 }
 
 void plan_unlock_nodes(const Repair_Context& context, Repair_Plan& plan) {
-  terminate_sessions(
-      context.host,
-      "pg_locks WHERE mode = 'AccessExclusiveLock'\n"
-      "AND relation = 'repmgr.nodes'::regclass\n"
-      "AND database = (SELECT oid FROM pg_database WHERE datname = current_database())",
-      plan);
+  add_sql(context.host, "Terminate the sessions",
+          "SELECT pg_terminate_backend(pid)\nFROM pg_locks WHERE mode = 'AccessExclusiveLock'\n"
+          "AND relation = 'repmgr.nodes'::regclass\n"
+          "AND database = (SELECT oid FROM pg_database WHERE datname = current_database())\n"
+          "AND pid <> pg_backend_pid()",
+          plan);
+  plan.result = "The sessions are terminated";
 }
 
 void plan_allow_writes(const Repair_Context& context, Repair_Plan& plan) {

@@ -3,74 +3,9 @@
 #include <doctest/doctest.h>
 
 #include <nlohmann/json.hpp>
-#include <regex>
 
 #include "base/text.hpp"
-#include "tests/lab/hosts.hpp"
-
-namespace {
-
-bool mentions(const Ran& ran, const std::string& text) {
-  return ran.output.find(text) != std::string::npos;
-}
-
-class Repair_Lab {
- public:
-  explicit Repair_Lab(const std::string& options) : lab(options), hosts(lab) {}
-
-  Ran status() const { return hosts.run("n2", "root", "primgr --status"); }
-
-  // Waits until --status suggests that repair on that host, and returns the command. Both are
-  // regular expressions.
-  Command suggested(const std::string& host, const std::string& repair) const {
-    const std::regex line("\n    ([a-z]+)@(" + host + ")[#$] (primgr --repair " + repair +
-                          ")(\n|$)");
-    std::string text;
-    std::smatch found;
-    const bool is_suggested = eventually(90, [&] {
-      text = status().output;
-      return std::regex_search(text, found, line);
-    });
-    REQUIRE_MESSAGE(is_suggested, "--status does not suggest ", repair, ":\n", text);
-    return {found[1], {found[2]}, found[3], ""};
-  }
-  // Runs the suggested repair, which succeeds only when the daemon no longer reports the problem.
-  void repair(const std::string& host, const std::string& name) const {
-    const Command command = suggested(host, name);
-    const Ran ran = hosts.run(command.hosts.front(), command.user, command.text);
-    REQUIRE_MESSAGE(ran.status == 0, ran.output);
-  }
-  void await_health() const {
-    const auto needs_nothing = [&] {
-      const primgr::Json cluster = primgr::parse_json(lab.ask("n2", "/cluster").body, 9);
-      return cluster.is_object() && primgr::list_at(cluster, "steps").empty();
-    };
-    REQUIRE_MESSAGE(eventually(60, needs_nothing), status().output);
-  }
-
-  void as_postgres(const std::string& host, const std::string& command) const {
-    hosts.must(host, "postgres", command);
-  }
-  void set_and_reload(const std::string& host, const std::string& setting) const {
-    lab.sql(host, "ALTER SYSTEM SET " + setting);
-    lab.sql(host, "SELECT pg_reload_conf()");
-  }
-  // Leaves a session in a transaction that has run that statement.
-  void hold(const std::string& host, const std::string& statement) const {
-    as_postgres(host, "setsid psql -Xd repmgr -c " +
-                          shell_word("BEGIN; " + statement + "; SELECT pg_sleep(300)") +
-                          " >/dev/null 2>&1 </dev/null &");
-    REQUIRE(eventually(30, [&] {
-      return lab.sql(host, "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep'") ==
-             "1";
-    }));
-  }
-
-  const Lab lab;
-  const Hosts hosts;
-};
-
-}  // namespace
+#include "tests/lab/repair_lab.hpp"
 
 TEST_SUITE_BEGIN("lab");
 
@@ -202,11 +137,27 @@ TEST_CASE("repair: settings and sessions that stop replay or writes") {
   lab.sql("n1", "CREATE TABLE busy AS SELECT 1 AS n");
   cluster.repair("n3", "clear-recovery-target");
 
+  // Replay waits for a buffer pin, then for a snapshot, then for a lock.
   cluster.set_and_reload("n3", "max_standby_streaming_delay = -1");
-  REQUIRE(eventually(30, [&] { return lab.sql("n3", "SELECT to_regclass('busy')") == "busy"; }));
-  cluster.hold("n3", "SELECT * FROM busy");
-  lab.sql("n1", "DROP TABLE busy");
+  lab.sql("n1",
+          "CREATE TABLE pinned WITH (autovacuum_enabled = off) AS SELECT generate_series(1, 9)");
+  lab.sql("n1", "DELETE FROM pinned WHERE generate_series = 9");
+  lab.sql("n1", "CREATE TABLE locked ()");
+  REQUIRE(
+      eventually(30, [&] { return lab.sql("n3", "SELECT to_regclass('locked')") == "locked"; }));
+  cluster.hold("n3", "SELECT 1", "bystander", "postgres");
+  cluster.hold("n3", "DECLARE c CURSOR FOR TABLE pinned; FETCH c", "pin");
+  lab.sql("n1", "VACUUM pinned");
   cluster.repair("n3", "cancel-queries");
+  cluster.hold("n3", "SELECT 1", "snapshot");
+  lab.sql("n1", "DELETE FROM busy");
+  lab.sql("n1", "VACUUM busy");
+  cluster.repair("n3", "cancel-queries");
+  cluster.hold("n3", "TABLE locked", "lock");
+  lab.sql("n1", "DROP TABLE locked");
+  cluster.repair("n3", "cancel-queries");
+  for (const char* name : {"pin", "snapshot", "lock"}) CHECK_FALSE(cluster.is_held("n3", name));
+  CHECK(cluster.is_held("n3", "bystander"));
 
   cluster.set_and_reload("n1", "synchronous_standby_names = 'gone'");
   cluster.repair("n1", "commit-without-standby");
@@ -250,11 +201,13 @@ TEST_CASE("repair: the configuration of primgr and repmgr, limits and slots") {
   cluster.repair("n2", "enable-failover");
 
   lab.sql("n1", "SELECT pg_create_physical_replication_slot('forgotten', true)");
+  lab.sql("n1", "SELECT pg_create_physical_replication_slot('backup', true)");
   lab.sql("n1",
           "DO $$ BEGIN FOR i IN 1..65 LOOP PERFORM pg_logical_emit_message(false, '', ''), "
           "pg_switch_wal(); END LOOP; END $$");
-  cluster.repair("n1", "drop-slots");
-  CHECK(lab.sql("n1", "SELECT count(*) FROM pg_replication_slots") == "0");
+  cluster.repair("n1", "drop-slots forgotten");
+  CHECK(lab.sql("n1", "SELECT slot_name FROM pg_replication_slots") == "backup");
+  lab.sql("n1", "SELECT pg_drop_replication_slot('backup')");
 
   cluster.hosts.must("n1", "postgres", "repmgr -f /etc/repmgr.conf service pause");
   lab.sql("n1", "ALTER SYSTEM SET max_prepared_transactions = 5");
