@@ -64,10 +64,42 @@ void signal_server(const Host& host, int pid, int signal) {
   });
 }
 
+// A server that had to be killed leaves the same traces as one that crashed. This empty file tells
+// them apart. It has the modification time of postmaster.opts, which every start rewrites, so it
+// applies to one run of the server, whoever starts the next.
+std::string stop_mark_of(const Host& host) {
+  return host.postgres.data_directory + "/primgr-stopped";
+}
+
+std::filesystem::file_time_type last_start_of(const Host& host) {
+  return std::filesystem::last_write_time(host.postgres.data_directory + "/postmaster.opts");
+}
+
+// A failure is ignored: a disk that hangs must not prevent the stop, and prevents a rewind anyway.
+void mark_stop(const Host& host) {
+  const auto mark = [&] {
+    std::ofstream(stop_mark_of(host)).close();
+    std::filesystem::last_write_time(stop_mark_of(host), last_start_of(host));
+    return Strings();
+  };
+  call_all({{host.postgres.owner, mark}}, 3s);
+}
+
+bool has_stop_mark(const Host& host) {
+  const auto compare = [&] {
+    const bool is_marked =
+        std::filesystem::exists(stop_mark_of(host)) &&
+        std::filesystem::last_write_time(stop_mark_of(host)) == last_start_of(host);
+    return is_marked ? Strings{"marked"} : Strings();
+  };
+  return !call_as(host.postgres.owner, compare).empty();
+}
+
 // A fast shutdown, then an immediate one, then SIGKILL. `patience`: for the fast shutdown.
 void stop_server(const Host& host, Time patience) {
   const int pid = find_postmaster(host);
   if (pid == 0) return;
+  mark_stop(host);
   // The unit is stopped first, so that systemd does not restart the server. Its own timeout may be
   // infinite, so this does not wait for it.
   if (geteuid() == 0 && host.postgres.unit.exists) {
@@ -110,6 +142,7 @@ std::string explain_failed_start(const Host& host) {
 void start_server(const Host& host, const User& user, const Strings& command) {
   // Crash recovery may take long, and a start command may give up before it has finished.
   constexpr Time longest_start = 1h;
+  do_as(host.postgres.owner, [&] { std::filesystem::remove(stop_mark_of(host)); });
   const Program_Result started = run_program(user, command, {}, longest_start);
   const bool has_settled = holds_within(
       longest_start, [&] { return find_postmaster(host) == 0 || accepts_connections(host); });
@@ -169,9 +202,13 @@ std::optional<Control_Data> read_control_data(const Host& host) {
 bool has_crashed(const Host& host) {
   const auto control = read_control_data(host);
   if (!control || control->shutdown == Control_Data::Shutdown::clean) return false;
+  if (has_stop_mark(host)) return false;
   // An immediate shutdown is not clean either, but it removes postmaster.pid and exits with 0.
   // Debian's unit also removes that file after a crash.
-  if (inspect_file(host.postgres.owner, pid_file_of(host)).exists) return true;
+  if (const Strings lines = read_pid_file(host); !lines.front().empty()) {
+    // systemd kills a server whose shutdown takes too long.
+    return lines.size() <= status_line || trimmed(lines[status_line]) != "stopping";
+  }
   if (!host.postgres.unit.exists) return false;
   const Program_Result shown = ask_system({"systemctl", "show", "--property=ExecMainStatus",
                                            "--value", host.postgres.unit.name + ".service"});
