@@ -126,6 +126,46 @@ LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
   FROM pg_stat_activity
 $$;
 
+-- On a standby that has been told to promote: what the promotion waits for, which is 'replay',
+-- 'restore_command' or 'queries'. Otherwise ''. primgr --repair runs the same block by itself.
+--
+-- The request is a file until the startup process notices it. After that, PostgreSQL shows it in one
+-- way only: pg_wal_replay_resume() fails. That function does nothing while replay is not paused, and
+-- it is called only while the startup process is busy and has no WAL receiver.
+CREATE OR REPLACE FUNCTION primgr.pending_promotion(OUT waits_for text)
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $promotion$
+DECLARE
+  startup record;
+  is_pending boolean;
+BEGIN
+  waits_for := '';
+  IF pg_is_in_recovery() THEN
+    SELECT wait_event_type AS type, coalesce(wait_event, '') AS event INTO startup
+    FROM pg_stat_activity WHERE backend_type = 'startup';
+    is_pending := EXISTS (
+      SELECT FROM unnest(ARRAY['promote', current_setting('promote_trigger_file', true)]) AS file
+      WHERE CASE WHEN file <> '' THEN (pg_stat_file(file, true)).size IS NOT NULL END);
+    IF NOT is_pending AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver)
+       AND startup.event !~ '^Recovery(WalStream|RetrieveRetryInterval|ApplyDelay|Pause)$'
+       AND NOT EXISTS (SELECT FROM pg_settings
+                       WHERE name ~ '^recovery_target(_lsn|_name|_time|_xid)?$' AND setting <> '') THEN
+      BEGIN
+        PERFORM pg_wal_replay_resume() WHERE NOT pg_is_wal_replay_paused();
+      EXCEPTION WHEN object_not_in_prerequisite_state THEN
+        is_pending := true;
+      END;
+    END IF;
+    waits_for := CASE
+      WHEN NOT is_pending THEN ''
+      WHEN startup.type IN ('Lock', 'BufferPin') OR startup.event ~ '^RecoveryConflict' THEN 'queries'
+      -- PostgreSQL 13 and 14 have no wait event for restore_command.
+      WHEN startup.event = 'RestoreCommand' OR (startup.event = ''
+        AND current_setting('restore_command') <> ''
+        AND pg_last_wal_replay_lsn() >= pg_last_wal_receive_lsn()) THEN 'restore_command'
+      ELSE 'replay' END;
+  END IF;
+END $promotion$;
+
 -- ---- What a superuser calls
 
 -- Both functions generate the key in the server, so it appears in no statement and in no log.
@@ -171,7 +211,7 @@ GRANT USAGE ON SCHEMA primgr TO primgr;
 GRANT SELECT ON primgr.cluster_keys, primgr.settings TO primgr;
 GRANT EXECUTE ON FUNCTION primgr.nodes, primgr.repmgrd_is_running, primgr.repmgrd_is_paused,
   primgr.get_repmgrd_pid, primgr.get_upstream_last_seen, primgr.stat_wal_receiver,
-  primgr.stat_replication, primgr.stat_activity TO primgr;
+  primgr.stat_replication, primgr.stat_activity, primgr.pending_promotion TO primgr;
 -- The names of the WAL files show the timeline of a standby that replays from an archive.
 GRANT EXECUTE ON FUNCTION pg_ls_waldir() TO primgr;
 COMMENT ON SCHEMA primgr IS 'primgr schema version 1';

@@ -184,6 +184,7 @@ class Database {
     system,
     standbys,
     notes,
+    promotion,
     nodes,
     oldest_wal,
     statement_end
@@ -191,6 +192,7 @@ class Database {
   static const Statement statements[statement_end];
   // The text of a statement, for the privileges that the role has.
   std::string sql_of(int statement) const;
+  bool can_read_promotion() const { return facts_.in_recovery && has_promotion_function_; }
   enum class Phase { idle, waiting, connecting, checking, asking };
   // Statements that are sent one after the other on one connection. Phase::waiting: waits for a
   // connection. Phase::checking: checks whether the connection is to the server itself.
@@ -237,9 +239,10 @@ class Database {
   const Resolve resolve_;
   const Logger log_;
   const std::function<void(Database_Keys)> use_keys_;
-  bool has_schema_ = false;  // the role may use the schema primgr (deploy/primgr.sql)
-  std::size_t user_ = 0;     // 0: that of conninfo; n: the nth of other_users
-  std::string let_in_;       // whom the server let in last, as logged
+  bool has_schema_ = false;              // the role may use the schema primgr (deploy/primgr.sql)
+  bool has_promotion_function_ = false;  // which the schema of version 2.3.0 lacks
+  std::size_t user_ = 0;                 // 0: that of conninfo; n: the nth of other_users
+  std::string let_in_;                   // whom the server let in last, as logged
   std::map<std::string, std::string> place_;  // see server_place(); empty: as in conninfo
   Connection_Pool pool_;
   Exchange pulse_, survey_;

@@ -117,12 +117,15 @@ const Database::Statement Database::statements[] = {
      }},
     // Asked in each survey, because --setup revokes the direct privileges while the daemon runs. A
     // schema that another role has created under that name is not used.
-    {"SELECT EXISTS (SELECT FROM pg_namespace AS n JOIN pg_roles AS r ON r.oid = n.nspowner"
+    {"SELECT bool_or(p.proname = 'nodes'), bool_or(p.proname = 'pending_promotion')"
+     " FROM pg_namespace AS n JOIN pg_roles AS r ON r.oid = n.nspowner"
      " JOIN pg_proc AS p ON p.pronamespace = n.oid"
-     " WHERE n.nspname = 'primgr' AND r.rolsuper AND p.proname = 'nodes'"
-     " AND has_schema_privilege(n.oid, 'USAGE') AND has_function_privilege(p.oid, 'EXECUTE'))",
+     " WHERE n.nspname = 'primgr' AND r.rolsuper AND p.proname IN ('nodes', 'pending_promotion')"
+     " AND has_schema_privilege(n.oid, 'USAGE') AND has_function_privilege(p.oid, 'EXECUTE')",
      [](Database& database, Result& result) {
-       if (result.problem.empty()) database.has_schema_ = result.text(0) == "t";
+       if (result.problem.empty()) {
+         result.read_row(0, database.has_schema_, database.has_promotion_function_);
+       }
      }},
     {"SELECT s.allow_older_nodes, left(k.key, 256)"
      " FROM primgr.settings AS s LEFT JOIN primgr.cluster_keys AS k ON true"
@@ -280,8 +283,22 @@ const Database::Statement Database::statements[] = {
        if (PQntuples(result.rows) > 0) {
          read.slots = slots.empty() ? std::vector<std::string>() : split(slots, ' ');
        }
-       read.oldest_wal = database.facts_.notes.oldest_wal;  // by the last statement
+       // These are read by later statements.
+       const Server_Notes& known = database.facts_.notes;
+       read.oldest_wal = known.oldest_wal;
+       if (database.can_read_promotion()) {
+         read.promotion_pending = known.promotion_pending;
+         read.promotion_waits_for = known.promotion_waits_for;
+       }
        database.facts_.notes = std::move(read);
+     },
+     notes_interval, denied_interval},
+    {"SELECT primgr.pending_promotion()",
+     [](Database& database, Result& result) {
+       Server_Notes& known = database.facts_.notes;
+       known.promotion_waits_for = result.text(0);
+       known.promotion_pending.reset();
+       if (result.problem.empty()) known.promotion_pending = !known.promotion_waits_for.empty();
      },
      notes_interval, denied_interval},
     // It is a table, so other sessions may lock it, and the statements above must not wait for it.

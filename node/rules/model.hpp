@@ -177,6 +177,10 @@ struct Server_Notes {
   std::optional<bool> synchronous_commit = {};
   // Its inactive and its logical slots; of many, those that retain the most WAL.
   std::vector<Replication_Slot> slot_details = {};
+  // A standby has been told to promote, and is still in recovery. It then waits for "replay",
+  // "restore_command" or "queries".
+  std::optional<bool> promotion_pending = {};
+  std::string promotion_waits_for = {};
 };
 
 constexpr const char* standby_limits[] = {"max_connections", "max_worker_processes",

@@ -40,6 +40,10 @@ void add_primary_problems(const Report& report, std::vector<std::string>& proble
 
 void add_standby_problems(const Report& report, std::vector<std::string>& problems) {
   if (!report.lag.problem.empty()) problems.push_back(report.lag.problem);
+  if (report.notes.promotion_pending == true) {
+    problems.push_back("its promotion is pending, and waits for " +
+                       report.notes.promotion_waits_for);
+  }
   if (report.replication.paused) problems.push_back("replay is paused");
   if (report.self && report.nodes_age && report.primary.empty()) {
     problems.push_back(report.decision.reason);

@@ -15,6 +15,7 @@ using Situation = Advices (*)(const Cluster_View&);
 constexpr Situation by_urgency[] = {
     situations::two_primaries,            // one of them must stop
     situations::primary_lost_wal,         // a standby has that WAL, and must be promoted
+    situations::promotion_is_pending,     // it would discard what another primary commits now
     situations::failover_under_way,       // it resolves by itself
     situations::wrong_identity,           // the node has no vote
     situations::primgr_is_down,           // nobody can know what its server does

@@ -13,6 +13,17 @@ namespace {
 constexpr std::string_view promote_instead =
     "Promote {node}. {other} must then not be started before it has rejoined.";
 
+Advice start_last_primary(const Cluster_View& view) {
+  for (const Told_Node* standby : view.standbys) {
+    if (standby->notes.promotion_pending.has_value()) continue;
+    return {Repair::start, *view.last, *standby,
+            "Start PostgreSQL on {node}, the last primary. {other} does not report whether it is "
+            "being promoted, so the repair checks that first."};
+  }
+  return {Repair::start, *view.last,
+          "Start PostgreSQL on {node}, the last primary. No commits are lost."};
+}
+
 // Starts the last primary if it is stopped, or else a server that may have more WAL than the rest.
 Advices start_a_server(const Cluster_View& view) {
   const Told_Node* last = view.last;
@@ -21,10 +32,7 @@ Advices start_a_server(const Cluster_View& view) {
   }
   if (last && last->server == Server::stopped) {
     if (last->conf.no_data) return {mount_last_primary(*last)};
-    if (last != view.lacks_wal) {
-      return {{Repair::start, *last,
-               "Start PostgreSQL on {node}, the last primary. No commits are lost."}};
-    }
+    if (last != view.lacks_wal) return {start_last_primary(view)};
   }
   for (const Told_Node& node : view.all) {
     if (last && node.row.type == "standby" && node.server == Server::silent) {
@@ -138,6 +146,32 @@ Advice mount_last_primary(const Told_Node& node) {
   return {Repair::by_hand, node,
           "The data directory of {node}, the last primary, is empty. If its disk is not mounted, "
           "mount it and start the server; no commits are lost then."};
+}
+
+// A request to promote cannot be withdrawn, but a restart forgets it.
+Advices promotion_is_pending(const Cluster_View& view) {
+  const auto found = std::ranges::find_if(view.standbys, &Told_Node::is_promoting);
+  if (found == view.standbys.end()) return {};
+  const Told_Node& node = **found;
+  const std::string& cause = node.notes.promotion_waits_for;
+  if (view.primary) {
+    return {
+        Advice(Repair::restart, node, *view.primary,
+               "Restart PostgreSQL on {node}, to cancel its promotion, which waits for {value}. "
+               "{other} is the primary, and its commits would be lost if {node} took over.")
+            .with_value(cause)};
+  }
+  Advices wait = {Advice(Repair::wait, node,
+                         "Wait: {node} is being promoted, and waits for {value}. Do not start the "
+                         "old primary: what it commits from now on would be lost.")
+                      .with_value(cause)};
+  if (cause == "queries") {
+    return or_else(
+        wait, if_clients_cannot_wait,
+        {{Repair::cancel_queries, node, "Long transactions on {node} block WAL replay."}});
+  }
+  return or_else(wait, "If the promotion cannot finish",
+                 {{Repair::restart, node, "Restart PostgreSQL on {node}, which cancels it."}});
 }
 
 Advices failover_under_way(const Cluster_View& view) {

@@ -31,6 +31,7 @@ Advice register_as_primary(const Told_Node& node);
 
 // ---- no_primary.cpp: no server accepts writes
 
+Advices promotion_is_pending(const Cluster_View& view);
 Advices failover_under_way(const Cluster_View& view);
 Advices no_writer(const Cluster_View& view);
 Advice mount_last_primary(const Told_Node& node);

@@ -19,6 +19,7 @@ SELECT r.rolcanlogin AND obj_description(n.oid, 'pg_namespace') = 'primgr schema
   AND has_schema_privilege(r.oid, n.oid, 'USAGE')
   AND has_function_privilege(r.oid, 'pg_ls_waldir()', 'EXECUTE')
   AND (SELECT bool_and(has_function_privilege(r.oid, p.oid, 'EXECUTE'))
+         AND bool_or(p.proname = 'pending_promotion')
        FROM pg_proc AS p WHERE p.pronamespace = n.oid AND p.prosecdef)
   AND (SELECT bool_and(has_table_privilege(r.oid, c.oid, 'SELECT'))
        FROM pg_class AS c WHERE c.relnamespace = n.oid AND c.relkind = 'r')

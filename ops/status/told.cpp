@@ -189,6 +189,7 @@ void fields(Fields& f, Told_Node& told) {
     r("replayLagBytes", lag.replay)("replayLagSeconds", lag.delay)("staleSeconds", lag.stale);
     r.shown("staleBy", to_string(lag.rule))("replayPaused", replication.paused);
     r("replayBlocked", notes.replay_blocked)("recoveryTarget", notes.recovery_target);
+    r("promotionPending", notes.promotion_pending)("promotionWaitsFor", notes.promotion_waits_for);
     r("applyDelaySeconds", replication.apply_delay).reason("problem", "cause", lag.problem);
   });
   f.known("standbys", replication.known, replication.standbys);

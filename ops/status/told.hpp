@@ -72,6 +72,7 @@ struct Told_Node : Report {
   bool is(State state) const { return answered && decision.state == state; }
   bool is_primary() const { return is(State::primary) || is_claimant; }
   bool is_standby() const { return is(State::standby); }
+  bool is_promoting() const { return is_standby() && notes.promotion_pending == true; }
   bool is_witness() const { return row.type == "witness"; }
   bool is_up() const { return answered && server == Server::up; }
   // It is up, and no standby. A witness is none either, but takes no writes of clients.

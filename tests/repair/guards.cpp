@@ -75,6 +75,24 @@ TEST_CASE("a standby that does not stream may be cloned, unless its vote is need
       judged(nodes, "n3", Repair::clone, "n1").starts_with("n1 would lose its quorum without n3"));
 }
 
+TEST_CASE("the old primary is not started while a promotion is pending") {
+  Nodes nodes;
+  nodes.no_repmgrd();
+  nodes.down(1, "stopped");
+  REQUIRE(judged(nodes, "n1", Repair::start) == "approved");
+  nodes.at(2)["replication"]["promotionPending"] = true;
+  nodes.at(2)["replication"]["promotionWaitsFor"] = "restore_command";
+  CHECK(nodes.next().starts_with("Wait: n2 is being promoted, and waits for restore_command."));
+  CHECK(nodes.alternative() == "root@n2 primgr --repair restart");
+  CHECK(judged(nodes, "n1", Repair::start).starts_with("n1 does not need this repair now."));
+}
+
+TEST_CASE("a promotion that is pending beside a primary is cancelled") {
+  Nodes nodes;
+  nodes.at(3)["replication"]["promotionPending"] = true;
+  CHECK(nodes.next() == "root@n3 primgr --repair restart");
+}
+
 TEST_CASE("drop-slots drops one slot, and needs its name if it could mean several") {
   Nodes nodes;
   const auto add_slot = [&](const char* name) {
