@@ -457,11 +457,12 @@ class Httplib_Client : public Http_Client {
 }  // namespace
 
 Http_Reply ask_daemon(const Tls& tls, const Url& url, bool own, const std::string& path,
-                      std::chrono::milliseconds limit) {
+                      std::chrono::milliseconds limit, const std::string& authentication) {
   const std::string& host = url.address.host;
   Watchdog watchdog;
   Watchdog::Call call(watchdog, path, limit);
-  Http_Reply reply = get(call, tls, {url.address, "", url.tls, own ? "" : host}, limit, 64 << 20);
+  Http_Reply reply =
+      get(call, tls, {url.address, "", url.tls, own ? "" : host}, limit, 64 << 20, authentication);
   const bool connected = reply.status != 0 || reply.something_answers;
   if (!connected && reply.error.cause() != Cause::timed_out &&
       make_resolver()(host, limit).empty()) {

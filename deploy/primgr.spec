@@ -71,7 +71,7 @@ fi
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload
 fi
-[ "$1" -gt 0 ] || rm -rf /run/primgr /var/lib/primgr
+[ "$1" -gt 0 ] || rm -rf /run/primgr /var/lib/primgr /var/lib/primgr-nodes*
 
 # Restarts each daemon that runs, if this program accepts its configuration: a reload begins with --check-config.
 %posttrans

@@ -5,20 +5,17 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <filesystem>
-#include <iostream>
 #include <memory>
 
 #include "base/file.hpp"
-#include "base/log.hpp"
 #include "base/text.hpp"
-#include "daemon/cli/commands.hpp"
+#include "daemon/cli/cluster_source.hpp"
+#include "daemon/cli/question.hpp"
 #include "daemon/cli/repair_report.hpp"
-#include "daemon/http/http.hpp"
-#include "daemon/http/tls.hpp"
 #include "ops/advice/diagnosis.hpp"
 #include "ops/advice/guards.hpp"
 #include "ops/advice/steps.hpp"
+#include "ops/repair/gather.hpp"
 #include "ops/repair/progress.hpp"
 #include "ops/repair/server.hpp"
 #include "ops/repair/snapshot.hpp"
@@ -29,78 +26,26 @@ namespace {
 
 using Outcome = Repair_Report::Outcome;
 
-// Asks daemons for /cluster.
-class Cluster_Source {
- public:
-  explicit Cluster_Source(const Config& config) : config_(config), user_(asking_user(config)) {}
-
-  // Null: the daemon of this host does not answer.
-  Json ask_own() const { return ask(own_daemon_url(config_), true); }
-
-  // The answer of the first of these nodes that gives one; null: none does.
-  Json ask_any(const std::vector<Node>& nodes) const {
-    for (const Node& node : nodes) {
-      const std::vector<Node_Host> hosts = hosts_of(node);
-      const Address listed{hosts.empty() ? node.name : hosts.front().name, config_.peers.port};
-      const Url url{!config_.tls.cert.empty(), config_.peers.of(node.name).value_or(listed)};
-      if (Json cluster = ask(url, false); !cluster.is_null()) return cluster;
-    }
-    return nullptr;
-  }
-
- private:
-  // Root does not open TLS files that another user has named in the configuration.
-  static ops::User asking_user(const Config& config) {
-    const bool is_chosen_by_file = geteuid() == 0 && !config.file.empty();
-    return ops::user_with_id(is_chosen_by_file
-                                 ? ops::control_of(std::filesystem::absolute(config.file)).owner
-                                 : geteuid());
-  }
-
-  Json ask(const Url& url, bool own) const {
-    const auto request = [&] {
-      const Stderr_Log log(Log_Level::error, Log_Format::text);
-      const Tls tls(config_.tls, log);
-      return ops::Strings{ask_daemon(tls, url, own, "/cluster", 6s).body};
-    };
-    Json cluster = parse_json(ops::call_as(user_, request, 30s).at(0), 9);
-    return list_at(cluster, "sites").empty() ? Json() : cluster;
-  }
-
-  Config config_;
-  ops::User user_;
-};
-
 // This host and its cluster at one moment. Advice and plans refer to it.
 struct Snapshot {
-  // `target`: a node that may answer if no other is known. Throws std::runtime_error.
-  Snapshot(const Options& options, const Cluster_Source& source, const std::string& target)
-      : host(ops::inspect_host(options.config_file)) {
-    Json cluster = source.ask_own();
-    has_daemon = !cluster.is_null();
-    if (!has_daemon) {
-      addresses = ops::find_addresses(host, "");
-      std::vector<Node> peers = addresses;
-      if (!target.empty() && !find_node(peers, target)) peers.push_back({0, target});
-      std::stable_partition(peers.begin(), peers.end(),
-                            [&](const Node& n) { return n.name == target; });
-      cluster = source.ask_any(peers);
-    }
-    if (cluster.is_null()) {
+  // Throws std::runtime_error.
+  explicit Snapshot(const Options& options) : host(ops::inspect_host(options.config_file)) {
+    const Cluster_Answer answer = ask_authenticated(host);
+    if (answer.cluster.is_null()) {
       throw std::runtime_error(
-          "--repair: primgr answers neither on this host nor on another node, so the state of the "
-          "cluster is unknown. Start primgr first");
+          "--repair: primgr does not run on this host, and no other node gives an answer that is "
+          "signed with the cluster key, so the state of the cluster is unknown. Start primgr "
+          "first");
     }
-    nodes = ops::read_cluster_nodes(cluster);
+    has_daemon = answer.is_own;
+    nodes = ops::read_cluster_nodes(answer.cluster);
     const std::size_t index = ops::locate_self(nodes, host, has_daemon);
     self = &nodes[index];
-    if (has_daemon) addresses = ops::find_addresses(host, self->state_directory);
     view = std::make_unique<Cluster_View>(nodes);
   }
 
   ops::Host host;
   bool has_daemon = false;
-  std::vector<Node> addresses;
   std::vector<Told_Node> nodes;
   const Told_Node* self = nullptr;
   std::unique_ptr<Cluster_View> view;
@@ -127,28 +72,22 @@ std::vector<Descriptor> lock_out_repairs(const ops::Host& host) {
   return locks;
 }
 
-bool is_interactive() {
-  return isatty(STDIN_FILENO) == 1 && isatty(STDERR_FILENO) == 1;
-}
-
-bool operator_agrees() {
-  std::cerr << "Continue? [y/N] " << std::flush;
-  std::string answer;
-  std::getline(std::cin, answer);
-  const std::string_view word = trimmed(answer);
-  return word == "y" || word == "Y" || word == "yes";
-}
-
 std::string target_of(const Advice& advice) {
   const std::vector<std::string> targets = advice.targets();
   return targets.empty() ? "" : targets.front();
 }
 
+std::string describe_failure(const ops::Repair_Error& error) {
+  if (!error.instead) return error.what();
+  return error.what() + std::string(" The repair ") + find_repair(*error.instead)->name +
+         " can be used instead.";
+}
+
 // One run of the command.
 class Repair_Command {
  public:
-  Repair_Command(const Options& options, const Config& config)
-      : options_(options), source_(config), report_(options.json, options.dry_run) {}
+  Repair_Command(const Options& options, Config config)
+      : options_(options), config_(std::move(config)), report_(options.json, options.dry_run) {}
 
   int run() {
     // The timer runs this every few seconds, and the host need not be inspected each time.
@@ -161,15 +100,14 @@ class Repair_Command {
     take_snapshot();
     if (options_.unattended) return run_unattended();
     if (options_.repair.empty()) return offer_repair();
-    const Verdict verdict = judge(find_repair(options_.repair)->repair, options_.repair_target);
+    invocation_.named = find_repair(options_.repair)->repair;
+    const Verdict verdict = judge(*invocation_.named, options_.repair_target);
     if (!verdict.approved) return refuse(verdict.refusal);
     return carry_out(*verdict.approved);
   }
 
  private:
-  void take_snapshot() {
-    now_ = std::make_unique<Snapshot>(options_, source_, options_.repair_target);
-  }
+  void take_snapshot() { now_ = std::make_unique<Snapshot>(options_); }
 
   int refuse(const std::string& why) {
     return report_.finish(Outcome::refused, "--repair: nothing was changed: " + why);
@@ -191,9 +129,8 @@ class Repair_Command {
     return judge_repair(*now_->view, *now_->self, repair, target);
   }
 
-  // Only the daemon of this host is believed here, because it authenticates the other nodes.
   std::string why_nothing_is_due() const {
-    const Json cluster = source_.ask_own();
+    const Json cluster = ask_unauthenticated(config_);
     const std::vector<Told_Node> nodes = ops::read_cluster_nodes(cluster);
     const Told_Node* self = find_told(nodes, text_at(cluster, "from"));
     if (!self) return "primgr is not running on this host";
@@ -207,6 +144,7 @@ class Repair_Command {
     if (ops::find_postmaster(now_->host) == 0 && !ops::has_crashed(now_->host)) {
       return stand_still("PostgreSQL was stopped on purpose");
     }
+    invocation_.named = verdict.approved->repair;
     return carry_out(*verdict.approved);
   }
 
@@ -227,46 +165,48 @@ class Repair_Command {
 
   // Runs the repair, and then its fallbacks for as long as they are needed and agreed to.
   int carry_out(Advice advice) {
-    const Failed_Repair requested{find_repair(advice.repair)->name, target_of(advice), ""};
+    requested_ = {find_repair(advice.repair)->name, target_of(advice), ""};
     while (true) {
       const std::string target = advice.other->row.name;
       try {
         return plan_and_run(advice);
       } catch (const ops::Repair_Error& error) {
         report_.show_error(error);
-        if (!error.instead || options_.unattended) return fail(requested, error);
-        report_.show_note(error.what() + std::string(" The repair ") +
-                          find_repair(*error.instead)->name + " can be used instead.\n");
+        if (!error.instead || options_.unattended) return fail(error);
+        report_.show_note(describe_failure(error));
         // The first attempt may have stopped the server, and the cluster may have changed.
         take_snapshot();
-        const Told_Node* upstream = now_->view->find(target);
-        const Cluster_View& view = *now_->view;
-        const bool is_only_writer = view.writers == Node_Pointers{upstream};
-        if (!upstream || (upstream != view.primary && !is_only_writer) ||
-            upstream == view.lacks_wal) {
-          return fail(requested, error);
-        }
-        advice =
-            Advice(*error.instead, *now_->self, *upstream, "Make {node} a standby of {other}.");
-        is_fallback_ = true;
+        const Verdict fallback = judge_fallback(*now_->view, *now_->self, *error.instead, target);
+        if (!fallback.approved) return fail(error);
+        advice = *fallback.approved;
+        fallback_cause_ = error.what();
       }
     }
   }
 
+  Evidence gather_evidence_for(const Advice& advice, const ops::Host& host) const {
+    if (!consults_servers(advice.repair)) return {};
+    return ops::gather_evidence(host, options_.repair_target);
+  }
+
   int plan_and_run(const Advice& advice) {
-    const ops::Repair_Plan plan =
-        ops::plan_repair({now_->host, *now_->view, advice, now_->addresses});
-    report_.show_plan(advice, plan);
-    // Naming a repair without a terminal is consent; a bare --repair only makes an offer.
-    const bool is_named = !options_.repair.empty() || options_.unattended;
-    if (options_.dry_run || (!is_named && !options_.yes && !is_interactive())) {
-      return report_.finish(Outcome::planned,
-                            "Nothing was changed. To run this: " + make_step(advice).command);
+    const Evidence evidence = gather_evidence_for(advice, now_->host);
+    if (options_.unattended) {
+      const std::string doubt = find_doubt(evidence, advice.repair, advice.other->row.name);
+      if (!doubt.empty()) return stand_still(doubt);
     }
-    if (!options_.yes && !options_.unattended && is_interactive() &&
-        (plan.needs_consent() || !is_named)) {
-      if (!operator_agrees()) return report_.finish(Outcome::declined, "--repair: declined");
-      if (!is_still_right(advice)) return refuse("the cluster has changed. See primgr --status.");
+    const ops::Repair_Plan plan = ops::plan_repair({now_->host, *now_->view, advice, evidence});
+    report_.show_plan(advice, plan);
+    const Consent consent = judge_consent(invocation_, plan.loss, plan.deserves_question());
+    if (options_.dry_run || consent == Consent::missing) return end_without_consent(advice, plan);
+    if (consent == Consent::ask) {
+      const bool is_plan_visible = !options_.json && isatty(STDOUT_FILENO) == 1;
+      if (!operator_agrees(is_plan_visible ? ops::Strings() : plan.warnings)) {
+        return report_.finish(Outcome::declined, "--repair: declined");
+      }
+      if (!is_still_right(advice, plan)) {
+        return refuse("the cluster has changed. See primgr --status.");
+      }
     }
 
     const Time begin = boottime();
@@ -274,7 +214,7 @@ class Repair_Command {
       const ops::Repair_Step& step = plan.steps[i];
       report_.begin_step(step, i + 1, plan.steps.size());
       const auto* procedure = std::get_if<ops::Procedure>(&step);
-      const ops::Progress progress(is_interactive() ? 5s : 60s,
+      const ops::Progress progress(invocation_.is_interactive ? 5s : 60s,
                                    procedure ? procedure->progress : nullptr);
       ops::perform_step(step, now_->host);
     }
@@ -287,22 +227,38 @@ class Repair_Command {
     return report_.finish(Outcome::done, plan.result + " (" + describe_duration(duration) + ").");
   }
 
-  // The operator may have taken long to answer.
-  bool is_still_right(const Advice& advice) const {
-    const Snapshot later(options_, source_, options_.repair_target);
-    if (!is_fallback_) {
-      return judge_repair(*later.view, *later.self, advice.repair, target_of(advice))
-          .approved.has_value();
+  // Names the command that would run the plan. A bare --repair and a dry run only make an offer.
+  int end_without_consent(Advice advice, const ops::Repair_Plan& plan) {
+    advice.with_yes = judge_consent({advice.repair}, plan.loss, false) != Consent::given;
+    const std::string command = make_step(advice).command;
+    if (options_.dry_run || !invocation_.named) {
+      return report_.finish(Outcome::planned, "Nothing was changed. To run this: " + command);
     }
-    const Told_Node* upstream = later.view->find(advice.other->row.name);
-    return upstream && upstream->writes() && upstream->is_primary() == advice.other->is_primary();
+    Failed_Repair refusal = requested_;
+    refusal.cause = trimmed(fallback_cause_ + " " + joined(plan.warnings, " "));
+    refusal.needs_yes = true;
+    record_failed_repair(record_path(), refusal);
+    return report_.finish(Outcome::refused, "--repair " + refusal.name +
+                                                " was refused, because it needs consent: " +
+                                                refusal.cause + " To accept that, run: " + command);
+  }
+
+  // The operator may have taken long to answer, and has agreed only to the loss that was shown.
+  bool is_still_right(const Advice& advice, const ops::Repair_Plan& shown) const {
+    const Snapshot later(options_);
+    const auto judge_again = fallback_cause_.empty() ? judge_repair : judge_fallback;
+    const Verdict verdict = judge_again(*later.view, *later.self, advice.repair, target_of(advice));
+    if (!verdict.approved) return false;
+    const Evidence evidence = gather_evidence_for(advice, later.host);
+    return ops::plan_repair({later.host, *later.view, *verdict.approved, evidence}).loss <=
+           shown.loss;
   }
 
   // Waits until the daemon of this host reports the change, so that the next --status is up to
   // date. Throws Repair_Error if the daemon still suggests this repair.
   void await_effect(const Advice& advice) const {
     const auto is_resolved = [&] {
-      const std::vector<Told_Node> nodes = ops::read_cluster_nodes(source_.ask_own());
+      const std::vector<Told_Node> nodes = ops::read_cluster_nodes(ask_unauthenticated(config_));
       const Told_Node* self = find_told(nodes, now_->host.name());
       if (!self) return true;
       const Advices repairs = find_repairs_for(Cluster_View(nodes), *self);
@@ -320,22 +276,22 @@ class Repair_Command {
     return failed_repair_path(now_->host.name(), now_->host.agent.config.listen.port);
   }
 
-  int fail(Failed_Repair failure, const ops::Repair_Error& error) {
-    failure.cause = error.what();
+  int fail(const ops::Repair_Error& error) {
+    Failed_Repair failure = requested_;
+    failure.cause = describe_failure(error);
     failure.wal_diverged = error.wal_diverged;
-    if (error.instead) {
-      failure.cause +=
-          std::string(" The repair ") + find_repair(*error.instead)->name + " can be used instead.";
-    }
     if (!options_.dry_run) record_failed_repair(record_path(), failure);
     return report_.finish(Outcome::failed, "--repair " + failure.name + ": " + failure.cause);
   }
 
   const Options& options_;
-  Cluster_Source source_;
+  const Config config_;
   Repair_Report report_;
   std::unique_ptr<Snapshot> now_;
-  bool is_fallback_ = false;
+  // The terminal is looked at once: it may be lost while the repair runs.
+  Invocation invocation_{{}, options_.yes, options_.unattended, is_interactive(), can_ask()};
+  Failed_Repair requested_;     // the first repair of this run
+  std::string fallback_cause_;  // why the repair before this one could not be used; empty: none
 };
 
 }  // namespace

@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <fstream>
 #include <sstream>
 
@@ -21,24 +22,31 @@ ops::User state_controller(const std::string& directory) {
 
 }  // namespace
 
-bool listener_controls(int port, const std::string& directory) {
+std::vector<Listener> find_listeners(int port) {
   constexpr std::string_view listening = "0A";
-  const uid_t controller = state_controller(directory).uid;
-  bool has_listener = false;
+  std::vector<Listener> listeners;
   for (const char* table : {"/proc/net/tcp", "/proc/net/tcp6"}) {
     std::ifstream sockets(table);
     for (std::string line; std::getline(sockets, line);) {
       std::istringstream fields(line);
-      std::string number, local, remote, state, queues, timer, retransmits;
-      uid_t owner = 0;
-      fields >> number >> local >> remote >> state >> queues >> timer >> retransmits >> owner;
-      if (!fields || state != listening || whole_number(split(local, ':').back(), 16) != port)
-        continue;
-      if (owner != 0 && owner != controller) return false;
-      has_listener = true;
+      std::string number, local, remote, state, queues, timer, retransmits, timeout;
+      Listener listener;
+      fields >> number >> local >> remote >> state >> queues >> timer >> retransmits >>
+          listener.owner >> timeout >> listener.inode;
+      if (fields && state == listening && whole_number(split(local, ':').back(), 16) == port) {
+        listeners.push_back(listener);
+      }
     }
   }
-  return has_listener;
+  return listeners;
+}
+
+bool listener_controls(int port, const std::string& directory) {
+  const uid_t controller = state_controller(directory).uid;
+  const std::vector<Listener> listeners = find_listeners(port);
+  return !listeners.empty() && std::ranges::all_of(listeners, [&](const Listener& listener) {
+    return listener.owner == 0 || listener.owner == controller;
+  });
 }
 
 void become_controller_of(const std::string& directory) {

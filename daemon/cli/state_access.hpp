@@ -3,9 +3,22 @@
 
 #pragma once
 
+#include <sys/types.h>
+
 #include <string>
+#include <vector>
 
 namespace primgr {
+
+// A listening TCP socket of this host.
+struct Listener {
+  uid_t owner = 0;
+  ino_t inode = 0;
+
+  bool operator==(const Listener&) const = default;
+};
+
+std::vector<Listener> find_listeners(int port);
 
 // Whether every process that listens on the TCP port runs as root or as the user who controls the
 // directory. Only then may an answer from that port name the directory.

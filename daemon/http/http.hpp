@@ -109,8 +109,9 @@ std::unique_ptr<Http_Server> make_http_server(const Connection_Limits& limits, H
 // Sends a GET to a daemon. Blocks for `limit` at most. `own`: the daemon is on this host, and its
 // certificate need not be for the address that is used, so the host in the certificate is not
 // checked. Without tls_ca, the certificate of any other daemon must be signed by one of the
-// system's authorities. Throws Input_Error if TLS cannot be set up.
+// system's authorities. `authentication`: the value of authentication_header; empty: none. Throws
+// Input_Error if TLS cannot be set up.
 Http_Reply ask_daemon(const Tls& tls, const Url& url, bool own, const std::string& path,
-                      std::chrono::milliseconds limit);
+                      std::chrono::milliseconds limit, const std::string& authentication = "");
 
 }  // namespace primgr

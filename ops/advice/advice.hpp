@@ -40,6 +40,7 @@ struct Advice {
   std::string_view when;  // for an alternative: the condition under which it is right
   std::optional<std::string_view> warning;
   std::string value;
+  bool with_yes = false;                   // the command has --yes
   std::vector<std::string> lost;           // the arguments of Repair::declare_lost
   std::shared_ptr<const Told_Node> owned;  // `on`, if that node is not registered
 };

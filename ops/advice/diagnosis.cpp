@@ -59,23 +59,30 @@ bool has_just_failed(const Advice& advice) {
   return names_equal(failed->target, target.row.name) && !target_has_changed;
 }
 
-Advice report_failure(const Advice& advice) {
+Advices report_failure(const Advice& advice) {
   const Failed_Repair& failed = *advice.on->failed_repair;
-  Advice report = Advice(Repair::by_hand, *advice.on,
-                         "On {node}, the repair {value} When that is corrected, run primgr "
-                         "--repair there again.")
-                      .with_value(failed.name + " failed " + describe_duration(failed.ago) +
-                                  " ago: " + failed.cause);
+  const std::string event = describe_duration(failed.ago) + " ago: " + failed.cause;
+  Advice report = failed.needs_yes
+                      ? Advice(Repair::by_hand, *advice.on, "On {node}, the repair {value}")
+                            .with_value(failed.name + " was refused " + event)
+                      : Advice(Repair::by_hand, *advice.on,
+                               "On {node}, the repair {value} When that is corrected, run primgr "
+                               "--repair there again.")
+                            .with_value(failed.name + " failed " + event);
   report.when = advice.when;
-  return report;
+  if (!failed.needs_yes) return {report};
+  Advice insist = advice;
+  insist.with_yes = true;
+  return or_else({report}, "Only if that loss is acceptable", {insist});
 }
 
 }  // namespace
 
 Advices diagnose(const std::vector<Told_Node>& nodes) {
-  Advices advices = most_urgent(Cluster_View(nodes));
-  for (Advice& advice : advices) {
-    if (has_just_failed(advice)) advice = report_failure(advice);
+  Advices advices;
+  for (const Advice& advice : most_urgent(Cluster_View(nodes))) {
+    const Advices shown = has_just_failed(advice) ? report_failure(advice) : Advices{advice};
+    advices.insert(advices.end(), shown.begin(), shown.end());
   }
   return advices;
 }

@@ -86,7 +86,21 @@ Verdict judge_repair(const Cluster_View& view, const Told_Node& self, Repair rep
   return refuse(why + ". " + describe_next_step(view));
 }
 
+Verdict judge_fallback(const Cluster_View& view, const Told_Node& self, Repair repair,
+                       const std::string& target) {
+  const Told_Node* other = view.find(target);
+  const bool is_only_writer = view.writers == Node_Pointers{other};
+  if (!other || other == &self || (other != view.primary && !is_only_writer) ||
+      other == view.lacks_wal) {
+    return refuse(target + " is no longer the primary. " + describe_next_step(view));
+  }
+  return {Advice(repair, self, *other, "Make {node} a standby of {other}."), {}};
+}
+
 Verdict find_unattended_repair(const Cluster_View& view, const Told_Node& self) {
+  if (!self.authentication || !self.authentication->enforced) {
+    return refuse("the nodes do not authenticate each other");
+  }
   if (!view.primary || !view.primary->answered) return refuse("no single primary has a quorum");
   const Told_Node& primary = *view.primary;
   if (is_repmgrd_paused(view)) return refuse("repmgrd is paused");
@@ -109,8 +123,13 @@ Verdict find_unattended_repair(const Cluster_View& view, const Told_Node& self) 
   const std::string why = why_not_attach(view, self, primary, Repair::rejoin);
   if (!why.empty()) return refuse(why);
   // A standby that was promoted by hand never had a quorum; somebody may have wanted that.
-  if (!self.was_primary() || (!self.writes() && self.server != Server::stopped)) {
+  const std::optional<double> lost_quorum = self.reigned(), took_over = primary.took_over();
+  if (!lost_quorum || (!self.writes() && self.server != Server::stopped)) {
     return refuse(self.row.name + " is not an old primary");
+  }
+  if (!took_over || *took_over >= *lost_quorum) {
+    return refuse(primary.row.name + " is not known to have gained its quorum after " +
+                  self.row.name + " lost its own");
   }
   if (self.writes() && !view.standbys_that_would_replace(self).empty()) {
     return refuse("repmgrd would promote a standby that still follows " + self.row.name);

@@ -26,8 +26,25 @@ struct Verdict {
 Verdict judge_repair(const Cluster_View& view, const Told_Node& self, Repair repair,
                      const std::string& target);
 
+// Judges a more drastic repair towards `target`, after the named one has turned out not to work.
+// That may have stopped the server, so the diagnosis need not have it. The target must still be the
+// primary, or the only server that accepts writes.
+Verdict judge_fallback(const Cluster_View& view, const Told_Node& self, Repair repair,
+                       const std::string& target);
+
 // The repair that may run without an operator: an old primary rejoins, or a standby follows, and
-// only towards a primary with a quorum while repmgrd is not paused.
+// only towards a primary with a quorum while repmgrd is not paused. find_doubt() must agree.
+//
+// --auto-rejoin agrees to one loss: the commits that a failover has left behind. To have the only
+// quorum at this instant proves no failover. The primary must have succeeded this node:
+// 1. It has the same voters. Each site has a quorum of its own, so the primary of another site may
+//    have been serving clients beside this node all along, or may have returned from the past.
+// 2. Its history leaves this node's timeline. Otherwise it is an earlier primary that has returned,
+//    or was promoted from one, and lacks everything that this node has ever committed.
+// 3. It gained its first quorum after this node lost its last. Otherwise both have served clients
+//    at once, as after --lost during a network partition, and neither has replaced the other.
+// Only the daemons know the times of 3, so they must authenticate each other. The servers confirm 1
+// and 2.
 Verdict find_unattended_repair(const Cluster_View& view, const Told_Node& self);
 
 }  // namespace primgr

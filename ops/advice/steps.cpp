@@ -14,7 +14,11 @@ bool add_command(Step& step) {
   const Repair_Definition* repair = find_repair(step.repair);
   const bool has_prompt = is_plain_name(step.node) && is_word(step.user, "_-");
   step.command = repair && has_prompt ? build_command(*repair, step.targets, step.config) : "";
-  if (!step.command.empty()) return true;
+  if (!step.command.empty()) {
+    if (step.yes && repair->is_planned_on_host()) step.command += " --yes";
+    return true;
+  }
+  step.yes = false;
   step.node = step.user = step.repair = step.config = "";
   step.targets.clear();
   return false;
@@ -36,6 +40,7 @@ Json step_to_json(const Step& step) {
           {"when", or_null(step.when)},
           {"repair", or_null(step.repair)},
           {"targets", step.targets.empty() ? Json() : Json(step.targets)},
+          {"yes", step.command.empty() ? Json() : Json(step.yes)},
           {"config", or_null(step.config)}};
 }
 
@@ -73,6 +78,7 @@ Step make_step(const Advice& advice) {
   step.user = user_for(advice);
   step.repair = repair->name;
   step.targets = advice.targets();
+  step.yes = advice.with_yes;
   if (is_system_config(node.config_file)) {
     step.config = node.config_file;
   } else if (!node.config_file.empty()) {
@@ -113,6 +119,7 @@ std::vector<Step> read_steps(const Json& cluster) {
     step.user = text_at(json, "user");
     step.repair = text_at(json, "repair");
     step.config = text_at(json, "config");
+    step.yes = at(json, "yes") == true;
     for (const Json& target : list_at(json, "targets")) {
       step.targets.push_back(target.is_string() ? target.get<std::string>() : "");
     }

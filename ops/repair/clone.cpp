@@ -155,6 +155,7 @@ void plan_clone(const Repair_Context& context, Repair_Plan& plan) {
   const bool keeps_old_data = check_space(host, upstream, areas, plan);
   const std::string stamp = make_stamp();
   const std::string old_places = keeps_old_data ? describe_old_places(host, areas, stamp) : "";
+  plan.loss = keeps_old_data ? Loss::last_commits : Loss::all_data;
 
   add_pause_if_replaceable(context, plan);
   add_stop(host, plan);

@@ -1,11 +1,10 @@
 // The repairs of a running server's settings, sessions and replication slots.
 
-#include <sstream>
-
 #include "base/text.hpp"
 #include "ops/repair/planners.hpp"
 #include "ops/repair/replay_conflict.hpp"
 #include "ops/repair/server.hpp"
+#include "ops/repair/upstream.hpp"
 
 namespace primgr::ops {
 
@@ -84,15 +83,14 @@ void plan_resume_replay(const Repair_Context& context, Repair_Plan& plan) {
 }
 
 void plan_raise_limits(const Repair_Context& context, Repair_Plan& plan) {
-  const Login login = local_login(context.host);
-  std::istringstream of_primary(context.advice.other->notes.limits);
+  const auto limit_on = [](const Login& login, const char* name) {
+    return whole_number(run_query({login, "SELECT current_setting($1)", {name}}).at(0).at(0));
+  };
+  const Login own = local_login(context.host), primary = login_to(context, *context.advice.other);
   Settings raised;
   for (const char* name : standby_limits) {
-    int needed = 0;
-    const Rows own = run_query({login, "SELECT current_setting($1)", {name}});
-    if (of_primary >> needed && whole_number(own.at(0).at(0)) < needed) {
-      raised.emplace_back(name, std::to_string(needed));
-    }
+    const std::optional<int> needed = limit_on(primary, name);
+    if (limit_on(own, name) < needed) raised.emplace_back(name, std::to_string(*needed));
   }
   set_and_restart(context.host, "Raise the limits to those of the primary", raised, plan);
 }
@@ -149,7 +147,15 @@ void plan_allow_writes(const Repair_Context& context, Repair_Plan& plan) {
 }
 
 void plan_commit_without_standby(const Repair_Context& context, Repair_Plan& plan) {
-  plan.notes.push_back("synchronous_standby_names was '" + context.advice.value + "'.");
+  const Login login = local_login(context.host);
+  Told_Node self;
+  self.notes.synchronous = run_query({login, "SHOW synchronous_standby_names"}).at(0).at(0);
+  self.replication.known = true;
+  for (const Strings& row : run_query({login, "SELECT sync_state FROM pg_stat_replication"})) {
+    self.replication.standbys.emplace_back().sync = row.at(0);
+  }
+  if (!commits_wait(self)) throw Repair_Error("Enough synchronous standbys are streaming now.");
+  plan.notes.push_back("synchronous_standby_names was '" + self.notes.synchronous + "'.");
   set_and_reload(context.host, "synchronous_standby_names", "", plan);
 }
 

@@ -9,48 +9,33 @@ namespace primgr::ops {
 
 namespace {
 
-// Where the upstream's history leaves a timeline. None: it does not contain that timeline.
-std::optional<Lsn> find_fork(const std::string& history, int timeline) {
-  for (const std::string& line : split(history, '\n')) {
-    const Strings fields = split(line, '\t');
-    if (fields.size() >= 2 && whole_number(fields[0]) == timeline) return parse_lsn(fields[1]);
-  }
-  return std::nullopt;
-}
-
 // Falls back to a rewind if this standby has replayed WAL that the upstream does not have.
-void check_history(const Host& host, const Upstream& upstream, Repair_Plan& plan) {
-  const Rows local = run_query(
-      {local_login(host),
-       "SELECT pg_last_wal_replay_lsn(), greatest(timeline_id, min_recovery_end_timeline),"
-       " system_identifier FROM pg_control_checkpoint(), pg_control_recovery(), "
-       "pg_control_system()"});
-  const std::optional<Lsn> replayed = parse_lsn(local.at(0).at(0));
-  const int timeline = whole_number(local.at(0).at(1)).value_or(0);
-  if (local.at(0).at(2) != upstream.system_identifier) {
+void check_history(const Repair_Context& context, const Upstream& upstream, Repair_Plan& plan) {
+  const Host& host = context.host;
+  const Server_Evidence& self = context.evidence.self;
+  if (self.system_identifier != upstream.system_identifier) {
     throw Repair_Error(host.name() + " and " + upstream.name +
                        " have different system identifiers, so they are not one cluster.");
   }
-  if (timeline == upstream.timeline) return;
   const std::string diverged = host.name() + " has replayed WAL that " + upstream.name +
                                " does not have, so it cannot follow without a rewind.";
-  if (timeline > upstream.timeline) fall_back_to(Repair::rejoin, diverged);
-  const Query_Result history = run_queries({{upstream.login,
-                                             "SELECT pg_read_file('pg_wal/' || upper(lpad("
-                                             "to_hex($1::int), 8, '0')) || '.history')",
-                                             {std::to_string(upstream.timeline)}}})
-                                   .front();
-  if (history.rows.empty()) {
-    plan.unchecked.push_back("the timeline history of " + upstream.name + ": " + history.error);
+  if (has_own_timeline(context.evidence, upstream.name)) fall_back_to(Repair::rejoin, diverged);
+  if (self.timeline == upstream.timeline) return;
+  const auto& ancestors = context.evidence.find(upstream.name)->ancestors;
+  if (!ancestors) {
+    plan.unchecked.push_back("the timeline history of " + upstream.name +
+                             ", which repmgr's role cannot read");
     return;
   }
-  const std::optional<Lsn> fork = find_fork(history.rows.front().at(0), timeline);
+  const auto fork = std::ranges::find(*ancestors, self.timeline, &Timeline_End::timeline);
+  const Rows replayed = run_query({local_login(host), "SELECT pg_last_wal_replay_lsn()"});
   // The control file may lag behind a timeline switch that the standby has already replayed.
-  const Rows has_switched = run_query({local_login(host),
-                                       "SELECT 1 FROM repmgr.nodes WHERE node_id = $1::int"
-                                       " AND type = 'primary' AND active",
-                                       {upstream.id}});
-  if (has_switched.empty() && (!fork || replayed > fork)) fall_back_to(Repair::rejoin, diverged);
+  const Node* named = named_primary(self.rows);
+  const bool has_switched = named && names_equal(named->name, upstream.name);
+  if (!has_switched &&
+      (fork == ancestors->end() || parse_lsn(replayed.at(0).at(0)) > fork->position)) {
+    fall_back_to(Repair::rejoin, diverged);
+  }
   plan.checks.push_back("the timeline of " + upstream.name + " continues that of " + host.name());
 }
 
@@ -59,10 +44,10 @@ void check_history(const Host& host, const Upstream& upstream, Repair_Plan& plan
 void plan_follow(const Repair_Context& context, Repair_Plan& plan) {
   const Host& host = context.host;
   const Upstream upstream = connect_upstream(context, plan);
-  if (run_query({local_login(host), "SELECT pg_is_in_recovery()"}) != Rows{{"t"}}) {
+  if (context.evidence.self.role != Server_Evidence::Role::standby) {
     throw Repair_Error("The server of " + host.name() + " is not a standby.");
   }
-  check_history(host, upstream, plan);
+  check_history(context, upstream, plan);
   if (!upstream.lists_this_node) add_registration(host, upstream, plan);
   // Unlike `standby follow`, this needs no replication login to the standby itself, no row for the
   // new primary in the standby's own copy of repmgr.nodes, and no restart.

@@ -163,6 +163,7 @@ void plan_rejoin(const Repair_Context& context, Repair_Plan& plan) {
     add_stop(host, plan);
   } else {
     check_rewindable(context, *control, upstream, areas, plan);
+    plan.loss = Loss::last_commits;
     add_checkpoint_if_needed(upstream, plan);
     add_pause_if_replaceable(context, plan);
     add_clean_shutdown(host, *control, plan);

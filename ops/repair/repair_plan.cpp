@@ -82,6 +82,24 @@ Repair_Plan plan_repair(const Repair_Context& context) {
   Repair_Plan plan;
   if (const std::string risk = context.advice.risk(); !risk.empty()) plan.warnings = {risk};
   with_repair_errors([&] { entry->second(context, plan); }, "A precondition could not be tested: ");
+
+  const Advice& advice = context.advice;
+  const std::string& other = advice.other->row.name;
+  const std::string contradiction = find_contradiction(context.evidence, advice.repair, other);
+  if (!contradiction.empty()) {
+    throw Repair_Error(
+        "The PostgreSQL servers do not confirm what primgr reports: " + contradiction + ".");
+  }
+  for (std::string& text : describe_unconfirmed(context.evidence, advice.repair)) {
+    plan.unchecked.push_back(std::move(text));
+  }
+  if (plan.loss != Loss::none && has_own_timeline(context.evidence, other)) {
+    plan.loss = Loss::own_timeline;
+    plan.warnings.push_back(advice.fill(
+        "{other} has an older history than {node}: it has never been on timeline " +
+        std::to_string(context.evidence.self.timeline) +
+        " of {node}. All commits since the promotion that began this timeline are discarded."));
+  }
   return plan;
 }
 

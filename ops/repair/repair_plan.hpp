@@ -11,6 +11,8 @@
 #include "base/json.hpp"
 #include "ops/advice/advice.hpp"
 #include "ops/advice/cluster_view.hpp"
+#include "ops/advice/consent.hpp"
+#include "ops/advice/evidence.hpp"
 #include "ops/host/action.hpp"
 #include "ops/host/host.hpp"
 
@@ -44,21 +46,21 @@ struct Repair_Plan {
   Strings checks = {};     // the preconditions that hold
   Strings unchecked = {};  // those that could not be tested
   std::vector<Repair_Step> steps = {};
-  Strings warnings = {};      // what can be lost
-  bool stops_server = false;  // like a warning, this needs the operator's consent
-  std::string result = {};    // a sentence that is true once all steps are done
-  Strings notes = {};         // what remains for the operator to do afterwards
+  Strings warnings = {};  // what can be lost
+  Loss loss = Loss::none;
+  bool stops_server = false;
+  std::string result = {};  // a sentence that is true once all steps are done
+  Strings notes = {};       // what remains for the operator to do afterwards
 
-  bool needs_consent() const { return stops_server || !warnings.empty(); }
+  bool deserves_question() const { return stops_server || !warnings.empty(); }
 };
 
 // What a repair is planned from. All of it must outlive the plan.
 struct Repair_Context {
   const Host& host;
   const Cluster_View& view;
-  const Advice& advice;  // `on` is this node
-  // The other nodes' hosts as this host knows them; see snapshot.hpp.
-  const std::vector<Node>& addresses;
+  const Advice& advice;      // `on` is this node
+  const Evidence& evidence;  // empty unless consults_servers()
 };
 
 // Throws Repair_Error if a precondition does not hold.

@@ -1,4 +1,4 @@
-// PostgreSQL names the blocking sessions only for a conflict about a lock. For the other conflicts,
+// PostgreSQL shows the blocking sessions only for a conflict about a lock. For the other conflicts,
 // they follow from the WAL record that is to be replayed next (see standby.c in its source).
 
 #include "ops/repair/replay_conflict.hpp"
@@ -12,10 +12,14 @@ namespace primgr::ops {
 
 namespace {
 
+// pg_blocking_pids() does not know the startup process.
 constexpr const char* startup_wait_sql =
     "SELECT CASE WHEN wait_event_type IN ('Lock', 'BufferPin') THEN wait_event_type"
-    " ELSE wait_event END, array_to_string(pg_blocking_pids(pid), ' '), pg_last_wal_replay_lsn()"
-    " FROM pg_stat_activity WHERE backend_type = 'startup'"
+    " ELSE wait_event END,"
+    " (SELECT string_agg(DISTINCT held.pid::text, ' ')"
+    " FROM pg_locks AS wanted JOIN pg_locks AS held USING (database, relation)"
+    " WHERE wanted.pid = a.pid AND NOT wanted.granted AND held.granted AND held.pid <> a.pid),"
+    " pg_last_wal_replay_lsn() FROM pg_stat_activity AS a WHERE backend_type = 'startup'"
     " AND (wait_event_type IN ('Lock', 'BufferPin') OR wait_event ~ '^RecoveryConflict')";
 
 // The first WAL segment of a timeline also has the records from before the switch.

@@ -4,8 +4,6 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text.hpp"
-#include "daemon/state/state_directory.hpp"
-#include "node/peers/wire.hpp"
 
 namespace primgr::ops {
 
@@ -78,32 +76,6 @@ std::size_t locate_self(std::vector<Told_Node>& nodes, const Host& host, bool da
   }
   if (!daemon_answered && !self->answered) describe_from_host(*self, host);
   return static_cast<std::size_t>(self - nodes.begin());
-}
-
-std::vector<Node> find_addresses(const Host& host, const std::string& state_directory) {
-  std::vector<Node> nodes;
-  if (host.postgres.database) {
-    for (const Registered_Node& row : host.postgres.database->nodes) {
-      nodes.push_back(conninfo_host(row.conninfo));
-      nodes.back().name = row.name;
-    }
-  }
-  const Agent& agent = host.agent;
-  std::string directory = state_directory.empty() ? agent.config.state_directory : state_directory;
-  if (directory.empty()) {
-    directory = "/var/lib/primgr" + (agent.instance.empty() ? "" : "/" + agent.instance);
-  }
-  const User reader = agent.daemon_user.value_or(host.postgres.owner);
-  const File_State file = host.file(reader, directory + "/" + voters_file);
-  std::string ignored;
-  const auto stored =
-      parse_held(file.text.value_or(""), agent.config.node.consensus_cluster, ignored);
-  if (!stored) return nodes;
-  for (const auto& [id, address] : stored->addresses) {
-    if (find_node(nodes, address.name)) continue;
-    nodes.push_back({id, address.name, "", "", false, address.host, address.hostaddr});
-  }
-  return nodes;
 }
 
 }  // namespace primgr::ops

@@ -18,8 +18,4 @@ std::vector<Told_Node> read_cluster_nodes(const Json& cluster);
 // not answer, the state of its server is filled in from the host.
 std::size_t locate_self(std::vector<Told_Node>& nodes, const Host& host, bool daemon_answered);
 
-// The hosts of the nodes, only from sources on this host: repmgr.nodes if the server runs, else the
-// membership that the daemon has stored. `state_directory`: of the daemon; empty: as configured.
-std::vector<Node> find_addresses(const Host& host, const std::string& state_directory);
-
 }  // namespace primgr::ops

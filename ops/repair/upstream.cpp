@@ -1,9 +1,9 @@
 #include "ops/repair/upstream.hpp"
 
-#include <cstdlib>
 #include <filesystem>
 
 #include "base/text.hpp"
+#include "ops/host/saved_nodes.hpp"
 #include "ops/host/shell_words.hpp"
 
 namespace primgr::ops {
@@ -80,28 +80,15 @@ void add_sizes(const Upstream& upstream, Data_Areas& areas, Repair_Plan& plan) {
 
 }  // namespace
 
-Environment repmgr_environment(const Host& host) {
-  Environment environment = host.repmgrd.environment;
-  environment.erase("PATH");
-  for (const char* name : {"PGPASSWORD", "PGPASSFILE"}) {
-    if (const char* value = getenv(name)) environment[name] = value;
-  }
-  return environment;
-}
-
 Login login_to(const Repair_Context& context, const Told_Node& node) {
   const Host& host = context.host;
-  Login login{host.postgres.owner, conninfo_values(host.repmgr.conf.conninfo),
-              repmgr_environment(host)};
-  const Node* known = find_node(context.addresses, node.row.name);
-  const bool has_host = known && !known->host.empty();
-  login.conninfo["host"] = has_host ? known->host : node.row.name;
-  login.conninfo.erase("hostaddr");
-  if (has_host && !known->hostaddr.empty()) login.conninfo["hostaddr"] = known->hostaddr;
-  if (!node.row.reached_by.empty()) {
-    login.conninfo["port"] = std::to_string(conninfo_host(node.row.reached_by).port);
+  if (const Server_Evidence* server = context.evidence.find(node.row.name)) {
+    return login_at(host, server->node);
   }
-  return login;
+  throw Repair_Error("No server that " + host.name() + " can reach lists " + node.row.name +
+                     " in repmgr.nodes, so its address is not known. If that node is right, add "
+                     "it to " +
+                     saved_nodes_path(host.agent) + ".");
 }
 
 Upstream connect_upstream(const Repair_Context& context, Repair_Plan& plan) {

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "ops/repair/data_files.hpp"
+#include "ops/repair/gather.hpp"
 #include "ops/repair/repair_plan.hpp"
 
 namespace primgr::ops {
@@ -21,8 +22,7 @@ struct Upstream {
   bool lists_this_node = false;  // in repmgr.nodes, under its present name
 };
 
-// The login to repmgr's database on another node: with the user and the secrets of this node's own
-// conninfo, and at the host that this host knows for that node. No address comes from a peer.
+// login_at() the address that the evidence has for that node. Throws Repair_Error if it has none.
 Login login_to(const Repair_Context& context, const Told_Node& node);
 
 // Logs in to the node that the repair names, as repmgr and for replication, and verifies that it is
@@ -36,8 +36,5 @@ Data_Areas find_data_areas(const Host& host, const Upstream& upstream, Repair_Pl
 // For a program: the connection string without secrets, and the environment that has the password.
 std::string conninfo_argument(const Login& login);
 Environment environment_of(const Login& login);
-
-// The environment in which repmgr finds the password that repmgrd or the operator has.
-Environment repmgr_environment(const Host& host);
 
 }  // namespace primgr::ops

@@ -2,6 +2,7 @@
 
 #include "base/error.hpp"
 #include "base/text.hpp"
+#include "ops/host/saved_nodes.hpp"
 #include "ops/host/shell_words.hpp"
 #include "ops/setup/database_access.hpp"
 #include "ops/setup/primgr_unit.hpp"
@@ -247,6 +248,13 @@ void compare_event_command(const Inputs& inputs, Plan& plan) {
   }
 }
 
+void compare_saved_nodes(const Inputs& inputs, Plan& plan) {
+  plan.add(Action{
+      "Save the addresses of the nodes, for repairs while PostgreSQL is down",
+      {},
+      Write_File{saved_nodes_path(inputs.host.agent), print_saved_nodes(inputs.database().nodes)}});
+}
+
 }  // namespace
 
 Requirements primgr_requirements() {
@@ -278,6 +286,9 @@ Requirements primgr_requirements() {
       {"event-command", "repmgr notifies primgr of each event",
        "primgr would notice a promotion up to refresh_interval later", Severity::none,
        compare_event_command},
+      {"saved-nodes", "root has a copy of the nodes' addresses",
+       "a repair could not find the other nodes while PostgreSQL is down", Severity::none,
+       compare_saved_nodes},
       {"auto-rejoin", "the timer for automatic rejoin is installed, if it was requested",
        "an old primary would wait for an operator", Severity::none, compare_rejoin_timer},
   };

@@ -1,5 +1,6 @@
 // --setup --remove: takes primgr off this host. What repmgr needs stays.
 
+#include "ops/host/saved_nodes.hpp"
 #include "ops/host/shell_words.hpp"
 #include "ops/setup/primgr_unit.hpp"
 #include "ops/setup/rejoin_timer.hpp"
@@ -95,6 +96,9 @@ void note_what_stays(const Host& host, Plan& plan) {
 void plan_removal(const Host& host, Plan& plan) {
   plan.begin("auto-rejoin");
   plan_rejoin_timer_removal(host, plan);
+  plan.begin("saved-nodes");
+  plan.add(Action{
+      "Remove the saved addresses of the nodes", {}, Remove_Path{saved_nodes_path(host.agent)}});
   plan.begin("event-command");
   remove_event_command(host, plan);
   // repmgrd would run the program that is about to be removed.

@@ -29,8 +29,9 @@ std::optional<Failed_Repair> read_failed_repair(const std::string& path) {
   if (!failed_at) return std::nullopt;
   const Time ago = boottime() - from_seconds(*failed_at);
   if (ago > failed_repair_lifetime) return std::nullopt;
-  return Failed_Repair{text_at(record, "name"), text_at(record, "target"), text_at(record, "cause"),
-                       at(record, "walDiverged") == true, std::max(ago, Time::zero())};
+  return Failed_Repair{text_at(record, "name"),     text_at(record, "target"),
+                       text_at(record, "cause"),    at(record, "walDiverged") == true,
+                       std::max(ago, Time::zero()), at(record, "needsYes") == true};
 }
 
 void record_failed_repair(const std::string& path, const std::optional<Failed_Repair>& failure) {
@@ -50,6 +51,7 @@ void record_failed_repair(const std::string& path, const std::optional<Failed_Re
                                     {"target", failure->target},
                                     {"cause", failure->cause.substr(0, longest_cause)},
                                     {"walDiverged", failure->wal_diverged},
+                                    {"needsYes", failure->needs_yes},
                                     {"boottime", in_seconds(boottime() - failure->ago)}});
   fs::permissions(temporary, fs::perms{0644}, ignored);
   fs::rename(temporary, path, ignored);

@@ -17,6 +17,7 @@ struct Failed_Repair {
   // The target has lost WAL that this standby has replayed.
   bool wal_diverged = false;
   Time ago{};
+  bool needs_yes = false;  // it was refused, because it would lose what `cause` says
 };
 
 // After this time, the repair is suggested again.

@@ -60,6 +60,7 @@ void fields(Fields& f, Failover_Votes& votes) {
 void fields(Fields& f, Failed_Repair& failure) {
   f("name", failure.name)("target", failure.target)("cause", failure.cause);
   f("walDiverged", failure.wal_diverged)("agoSeconds", failure.ago);
+  f("needsYes", failure.needs_yes);
 }
 
 void fields(Fields& f, Replication_Slot& slot) {
@@ -263,6 +264,15 @@ std::optional<double> Told_Node::reigned() const {
     // Without votes it still is the one that was Primary.
     const bool went_on = change->from == State::unknown && change->to != State::standby;
     if (change->from && change->from != State::down && !went_on) return std::nullopt;
+  }
+  return std::nullopt;
+}
+
+std::optional<double> Told_Node::took_over() const {
+  std::optional<double> first;
+  for (auto change = history.rbegin(); change != history.rend() && change->ago >= 0s; ++change) {
+    if (change->to == State::primary) first = in_seconds(change->ago);
+    if (change->from == State::standby) return first;
   }
   return std::nullopt;
 }

@@ -96,6 +96,9 @@ struct Told_Node : Report {
   bool wrote() const;
   // Seconds since it was Primary, if it has taken no role since.
   std::optional<double> reigned() const;
+  // Seconds since it first had a quorum after its promotion. None: it has had none, or its history
+  // does not go back to the promotion.
+  std::optional<double> took_over() const;
   // It is registered as the primary, or its last role was that of a primary with a quorum.
   bool was_primary() const { return row.type == "primary" || reigned().has_value(); }
 };

@@ -476,16 +476,18 @@ TEST_CASE("doc/http.md has each field of each endpoint, with its type, and when 
     }
   });
   reference.check("/cluster", Json::parse(situations.ask("/cluster", {}, 0)));
-  // Only root can record a failed repair.
+  // Only root can record a failed repair, and only a real server can be promoted.
   Json after_failure = Json::parse(situations.ask("/node"));
   Told_Node told = read_told({}, after_failure);
   told.config_file = "/etc/primgr/other.conf";
   for (const char* target : {"", "n2"}) {
+    told.notes.promotion_pending = told.in_recovery = true;
+    told.notes.promotion_waits_for = "replay";
     told.failed_repair = Failed_Repair{"rejoin", target, "The login failed."};
     Json written;
     Fields writer(written);
     fields(writer, told);
-    after_failure["repair"] = written["repair"];
+    for (const char* key : {"repair", "replication"}) after_failure[key] = written[key];
     reference.check("/node", after_failure);
   }
   Json with_alternative = Json::parse(situations.ask("/cluster"));

@@ -45,7 +45,14 @@ class Rejoining_Cluster {
     await_standstill("n1", "repmgrd is paused");
     CHECK(lab_.sql("n1", "SELECT pg_is_in_recovery()") == "f");
 
+    // A server that hangs has to be killed, which must not look like a crash.
+    lab_.run("pause n1");
+    REQUIRE(lab_.answers("n1", 503));
+    REQUIRE(eventually(
+        60, [&] { return hosts_.run("n1", "root", "primgr --repair stop").status == 0; }));
     lab_.sql(primary, "SELECT repmgr.repmgrd_pause(false)");
+    await_standstill("n1", "stopped on purpose");
+    lab_.run("start n1");
     await_streaming("n1", primary);
     await_finished_repair("n1");
   }

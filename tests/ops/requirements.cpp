@@ -204,7 +204,8 @@ TEST_CASE("--remove leaves the program and the units to another cluster") {
   example.host.agent.other_units = {"primgr@b"};
   const std::string actions = example.print_removal().actions;
   CHECK(count(actions, "disable --now primgr\n") == 1);
-  CHECK(count(actions, "rm -r") == 0);
+  CHECK(count(actions, "rm -r") == 1);
+  CHECK(count(actions, "rm -r /var/lib/primgr-nodes\n") == 1);
 }
 
 TEST_CASE("--check-cluster reports each probe that fails as a problem") {

@@ -19,7 +19,10 @@ std::string judged(const Nodes& nodes, const std::string& host, Repair repair,
 
 // The command that would run unattended on that host, or the reason why none does.
 std::string unattended(const Nodes& nodes, const std::string& host) {
-  const std::vector<Told_Node> told = nodes.told();
+  std::vector<Told_Node> told = nodes.told();
+  for (Told_Node& node : told) {
+    if (!node.authentication) node.authentication = Authentication{.enforced = true};
+  }
   const Cluster_View view(told);
   const auto verdict = find_unattended_repair(view, *view.find(host));
   return verdict.approved ? make_step(*verdict.approved).command : verdict.refusal;
@@ -29,8 +32,10 @@ std::string unattended(const Nodes& nodes, const std::string& host) {
 Nodes after_failover() {
   Nodes nodes;
   nodes.down(1, "stopped");
+  nodes.at(1)["history"] = {{{"from", "Primary"}, {"to", "Down"}, {"agoSeconds", 110}}};
   nodes.promoted(2);
   nodes.writes(2, "Primary", 3);
+  nodes.at(2)["history"] = {{{"from", "Standby"}, {"to", "Primary"}, {"agoSeconds", 100}}};
   nodes.at(2)["votes"]["counted"] = 2;
   nodes.at(2)["votes"]["voters"][0]["counts"] = false;
   nodes.at(2)["standbys"] = {{{"name", "n3"}, {"lagBytes", 0}}};
@@ -125,6 +130,20 @@ TEST_CASE("unattended, an old primary rejoins a primary that has a quorum") {
   SUBCASE("but not without that quorum") {
     nodes.writes(2, "Unknown", 1);
     CHECK(unattended(nodes, "n1") == "no single primary has a quorum");
+  }
+  SUBCASE("but not if the reports could be forged") {
+    nodes.at(1)["authentication"] = {{"enforced", false}};
+    CHECK(unattended(nodes, "n1") == "the nodes do not authenticate each other");
+  }
+  SUBCASE("but not if both had a quorum at once, even if the primary has regained its own since") {
+    nodes.at(2)["history"] = {{{"from", "Standby"}, {"to", "Primary"}, {"agoSeconds", 900}},
+                              {{"from", "Primary"}, {"to", "Unknown"}, {"agoSeconds", 105}},
+                              {{"from", "Unknown"}, {"to", "Primary"}, {"agoSeconds", 100}}};
+    CHECK(unattended(nodes, "n1").starts_with("n2 is not known to have gained its quorum after"));
+  }
+  SUBCASE("but not if the primary does not remember its promotion") {
+    nodes.at(2)["history"] = {{{"to", "Primary"}, {"agoSeconds", 100}}};
+    CHECK(unattended(nodes, "n1").starts_with("n2 is not known to have gained its quorum after"));
   }
   SUBCASE("but not again after a failure") {
     nodes.at(1)["repair"]["failed"] = {{"name", "rejoin"}, {"target", "n2"}, {"agoSeconds", 5}};

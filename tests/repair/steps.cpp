@@ -60,6 +60,16 @@ TEST_CASE("a repair is not suggested after it has failed, nor to an older versio
   CHECK(nodes.next().ends_with("run primgr --status there."));
 }
 
+TEST_CASE("--yes is offered only after a repair was refused for a loss, which is then shown") {
+  Nodes nodes;
+  nodes.down(3, "stopped");
+  nodes.at(3)["repair"]["failed"] = {
+      {"name", "start"}, {"cause", "Commits are lost."}, {"needsYes", true}, {"agoSeconds", 5}};
+  CHECK(nodes.next() ==
+        "On n3, the repair start was refused 5.0 s ago: Commits are lost. Else: root@n3 primgr "
+        "--repair start --yes");
+}
+
 TEST_CASE("a promoted standby is not stopped in favour of a primary that does not start") {
   Nodes nodes;
   nodes.down(1, "stopped");

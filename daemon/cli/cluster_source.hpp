@@ -1,0 +1,27 @@
+// Where a repair gets the state of the cluster. Any local user can listen on primgr's port while
+// the daemon is stopped, so an answer counts only if its sender is known.
+
+#pragma once
+
+#include <nlohmann/json.hpp>
+
+#include "base/json.hpp"
+#include "ops/host/host.hpp"
+
+namespace primgr {
+
+struct Cluster_Answer {
+  Json cluster;         // the answer to /cluster; null: there is none
+  bool is_own = false;  // it is that of this host's daemon
+};
+
+// Asks the daemon of this host, if the listening socket belongs to root, the daemon's user or the
+// server's owner. Otherwise asks the known nodes, and accepts only an answer that is signed with
+// the cluster key.
+Cluster_Answer ask_authenticated(const ops::Host& host);
+
+// The answer of whoever listens on this host's port; null: there is none. It may justify doing
+// nothing, and no more.
+Json ask_unauthenticated(const Config& config);
+
+}  // namespace primgr

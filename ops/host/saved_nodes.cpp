@@ -1,0 +1,65 @@
+#include "ops/host/saved_nodes.hpp"
+
+#include <nlohmann/json.hpp>
+
+#include "base/json.hpp"
+#include "base/text.hpp"
+
+namespace primgr::ops {
+
+std::string saved_nodes_path(const Agent& agent) {
+  return "/var/lib/primgr-nodes" + (agent.instance.empty() ? "" : "@" + agent.instance);
+}
+
+Node with_address(const Registered_Node& row) {
+  Node node = conninfo_host(row.conninfo);
+  node.id = row.id;
+  node.name = row.name;
+  node.site = row.location;
+  node.type = row.type;
+  node.active = row.active;
+  return node;
+}
+
+std::string print_saved_nodes(const std::vector<Registered_Node>& rows) {
+  std::string text;
+  for (const Registered_Node& row : rows) {
+    const Node node = with_address(row);
+    text += dump({{"id", node.id},
+                  {"name", node.name},
+                  {"host", node.host},
+                  {"hostaddr", node.hostaddr},
+                  {"port", node.port}}) +
+            "\n";
+  }
+  return text;
+}
+
+std::vector<Node> read_saved_nodes(const Host& host) {
+  std::vector<Node> nodes;
+  const File_State file = host.file({}, saved_nodes_path(host.agent));
+  for (const std::string& line : split(file.text.value_or(""), '\n')) {
+    const Json saved = parse_json(line, 1);
+    const auto number = [&](const char* key, int otherwise) {
+      return whole_number(dump(at(saved, key))).value_or(otherwise);
+    };
+    const Node node{.id = number("id", 0),
+                    .name = text_at(saved, "name"),
+                    .host = text_at(saved, "host"),
+                    .hostaddr = text_at(saved, "hostaddr"),
+                    .port = number("port", Node().port)};
+    if (!node.name.empty() && !find_node(nodes, node.name)) nodes.push_back(node);
+  }
+  return nodes;
+}
+
+std::vector<Node> find_known_nodes(const Host& host) {
+  if (!host.postgres.database) return read_saved_nodes(host);
+  std::vector<Node> nodes;
+  for (const Registered_Node& row : host.postgres.database->nodes) {
+    nodes.push_back(with_address(row));
+  }
+  return nodes;
+}
+
+}  // namespace primgr::ops

@@ -1,0 +1,185 @@
+#include "ops/repair/gather.hpp"
+
+#include <cstdio>
+#include <cstdlib>
+
+#include "base/text.hpp"
+#include "ops/host/apply.hpp"
+#include "ops/host/saved_nodes.hpp"
+#include "ops/repair/server.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+// The control file may lag behind the timeline that a standby receives.
+constexpr const char* timeline_sql = R"(
+CASE WHEN pg_is_in_recovery() THEN (
+  SELECT greatest(timeline_id, min_recovery_end_timeline,
+                  (SELECT received_tli FROM pg_stat_wal_receiver WHERE status = 'streaming'))
+  FROM pg_control_checkpoint(), pg_control_recovery())
+ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int END)";
+
+// The statements are separate, because repmgr's role may lack the privileges for some of them.
+enum { status_query, history_query, promotion_query, rows_query, queries_per_server };
+
+// The block of primgr.pending_promotion(). The function itself is not called: the schema may be
+// that of an older version, or belong to a role that a superuser must not trust.
+std::string promotion_sql() {
+  constexpr std::string_view quote = "$promotion$";
+  const std::string_view script =
+#include "primgr.sql.inc"
+      ;
+  const std::size_t begin = script.find(quote) + quote.size();
+  return "DO $$ DECLARE waits_for text; BEGIN " +
+         std::string(script.substr(begin, script.rfind(quote) - begin)) +
+         "; PERFORM set_config('primgr.waits_for', waits_for, false); END $$;"
+         " SELECT current_setting('primgr.waits_for')";
+}
+
+void add_queries(const Login& login, std::vector<Query>& queries) {
+  const std::string timeline = timeline_sql;
+  queries.push_back(
+      {login, "SELECT pg_is_in_recovery(), system_identifier, " + timeline +
+                  ", CASE WHEN pg_is_in_recovery()"
+                  " THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())"
+                  " ELSE pg_current_wal_flush_lsn() END,"
+                  " EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')"
+                  " FROM pg_control_system()"});
+  queries.push_back({login,
+                     "SELECT CASE WHEN t > 1 THEN pg_read_file('pg_wal/' ||"
+                     " upper(lpad(to_hex(t), 8, '0')) || '.history') END FROM (SELECT " +
+                         timeline + ") AS present (t)"});
+  queries.push_back({login, promotion_sql()});
+  queries.push_back({login,
+                     "SELECT node_id, node_name, type, location, conninfo, active"
+                     " FROM repmgr.nodes ORDER BY node_id LIMIT " +
+                         std::to_string(max_nodes)});
+}
+
+// The first row, if it has that many columns. The rows may come from another host.
+const Strings* first_row(const Query_Result& result, std::size_t columns) {
+  return result.rows.empty() || result.rows[0].size() != columns ? nullptr : result.rows.data();
+}
+
+void read_results(const Query_Result* results, Server_Evidence& server) {
+  const Strings* status = first_row(results[status_query], 5);
+  server.error = without_passwords(results[status ? promotion_query : status_query].error);
+  if (!status) return;
+  server.role =
+      (*status)[0] == "t" ? Server_Evidence::Role::standby : Server_Evidence::Role::writer;
+  server.system_identifier = (*status)[1];
+  server.timeline = whole_number((*status)[2]).value_or(0);
+  server.wal_end = parse_lsn((*status)[3]).value_or(0);
+  server.is_streaming = (*status)[4] == "t";
+  if (const Strings* history = first_row(results[history_query], 1)) {
+    server.ancestors = parse_timeline_history(history->front());
+  }
+  if (const Strings* waits_for = first_row(results[promotion_query], 1)) {
+    server.is_promoting = !waits_for->front().empty();
+  }
+  if (!first_row(results[rows_query], 6)) return;
+  for (const Strings& row : results[rows_query].rows) {
+    server.rows.push_back(with_address(
+        {whole_number(row[0]).value_or(0), row[1], row[2], row[3], row[4], {}, 0, row[5] == "t"}));
+  }
+}
+
+std::vector<Server_Evidence> ask_servers(const Host& host, const std::vector<Node>& nodes) {
+  std::vector<Query> queries;
+  for (const Node& node : nodes) add_queries(login_at(host, node), queries);
+  const std::vector<Query_Result> results = run_queries(queries);
+  std::vector<Server_Evidence> servers;
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    read_results(&results[i * queries_per_server], servers.emplace_back(Server_Evidence{nodes[i]}));
+  }
+  return servers;
+}
+
+// The nodes that were added, or have moved, since this host last heard of them.
+std::vector<Node> find_new_addresses(const Evidence& evidence) {
+  std::vector<Node> nodes;
+  for (const Server_Evidence& server : evidence.others) {
+    for (const Node& row : server.rows) {
+      const Server_Evidence* asked = evidence.find(row.name);
+      const bool has_moved = asked && asked != &evidence.self &&
+                             asked->role == Server_Evidence::Role::silent &&
+                             std::tie(row.host, row.hostaddr, row.port) !=
+                                 std::tie(asked->node.host, asked->node.hostaddr, asked->node.port);
+      if ((!asked || has_moved) && !find_node(nodes, row.name)) nodes.push_back(row);
+    }
+  }
+  return nodes;
+}
+
+void read_own_files(const Host& host, Server_Evidence& self) {
+  const std::optional<Control_Data> control = read_control_data(host);
+  if (!control) return;
+  self.system_identifier = control->system_identifier;
+  self.timeline = control->timeline;
+  char name[32];
+  std::snprintf(name, sizeof name, "/pg_wal/%08X.history", static_cast<unsigned>(self.timeline));
+  const File_State history = host.file(host.postgres.owner, host.postgres.data_directory + name);
+  if (history.text || self.timeline == 1) {
+    self.ancestors = parse_timeline_history(history.text.value_or(""));
+  }
+}
+
+void read_own_server(const Host& host, Server_Evidence& self) {
+  if (find_postmaster(host) == 0) {
+    self.role = Server_Evidence::Role::stopped;
+  } else {
+    std::vector<Query> queries;
+    add_queries(local_login(host), queries);
+    read_results(run_queries(queries).data(), self);
+  }
+  if (self.system_identifier.empty()) read_own_files(host, self);
+}
+
+}  // namespace
+
+Evidence gather_evidence(const Host& host, const std::string& typed_name) {
+  Evidence evidence{.self = {{.name = host.name()}},
+                    .has_standby_signal = host.postgres.has_standby_signal,
+                    .votes_for_cluster = host.agent.config.node.consensus_cluster};
+  std::vector<Node> nodes = find_known_nodes(host);
+  const std::vector<Node> saved = read_saved_nodes(host);
+  if (const Node* typed = find_node(saved, typed_name); typed && !find_node(nodes, typed_name)) {
+    nodes.push_back(*typed);
+  }
+  if (nodes.empty() && !typed_name.empty()) {
+    nodes.push_back({.name = typed_name, .port = conninfo_host(host.repmgr.conf.conninfo).port});
+  }
+  std::erase_if(nodes, [&](const Node& node) { return names_equal(node.name, host.name()); });
+  evidence.others = ask_servers(host, nodes);
+  for (Server_Evidence& server : ask_servers(host, find_new_addresses(evidence))) {
+    std::erase_if(evidence.others, [&](const Server_Evidence& asked) {
+      return names_equal(asked.node.name, server.node.name);
+    });
+    evidence.others.push_back(std::move(server));
+  }
+  // This server comes last, so that a standby which keeps up with it does not seem to be ahead.
+  read_own_server(host, evidence.self);
+  return evidence;
+}
+
+Login login_at(const Host& host, const Node& address) {
+  Login login{host.postgres.owner, conninfo_values(host.repmgr.conf.conninfo),
+              repmgr_environment(host)};
+  login.conninfo["host"] = address.host.empty() ? address.name : address.host;
+  login.conninfo["port"] = std::to_string(address.port);
+  login.conninfo.erase("hostaddr");
+  if (!address.hostaddr.empty()) login.conninfo["hostaddr"] = address.hostaddr;
+  return login;
+}
+
+Environment repmgr_environment(const Host& host) {
+  Environment environment = host.repmgrd.environment;
+  environment.erase("PATH");
+  for (const char* name : {"PGPASSWORD", "PGPASSFILE"}) {
+    if (const char* value = getenv(name)) environment[name] = value;
+  }
+  return environment;
+}
+
+}  // namespace primgr::ops

@@ -1,0 +1,25 @@
+// Gathers the evidence for a repair, by logging in to the PostgreSQL servers.
+
+#pragma once
+
+#include <string>
+
+#include "ops/advice/evidence.hpp"
+#include "ops/host/host.hpp"
+
+namespace primgr::ops {
+
+// Asks this host's server, the servers of find_known_nodes(), and those that they list in turn. No
+// address comes from a daemon. `typed_name`: a node that the operator has named; empty: none. If
+// this host knows no node at all, that name is tried as a host name. Takes a few seconds if a host
+// does not answer.
+Evidence gather_evidence(const Host& host, const std::string& typed_name);
+
+// The login to repmgr's database at that address, with the user and the secrets of this node's own
+// conninfo.
+Login login_at(const Host& host, const Node& address);
+
+// The environment in which repmgr finds the password that repmgrd or the operator has.
+Environment repmgr_environment(const Host& host);
+
+}  // namespace primgr::ops
