@@ -1,6 +1,5 @@
-// A model of a small cluster, and of an operator who types the first line of --status until all is
-// well. The search breaks the cluster in every way that so many faults make, and lets diagnose(),
-// the function that the daemon runs, say what to type.
+// Model-checks the advice of --status and the guards of the repairs, which are the functions that
+// the program runs, over the small cluster of operator_model.hpp.
 
 #pragma once
 
@@ -12,12 +11,17 @@
 
 namespace primgr::prove {
 
-// What the rules of ops/advice/diagnosis.hpp rest on. A search without one of these finds a
-// violation.
+// What the rules of ops/advice rest on. A search without one of these finds a violation.
 struct Known {
-  bool reigns = true;                      // who was Primary last
-  bool names = true;                       // whom a database names as the primary
-  bool logs_in_first = true;               // a server is stopped only when the other one lets it in
+  bool reigns = true;         // who was Primary last
+  bool names = true;          // whom a database names as the primary
+  bool logs_in_first = true;  // a server is stopped only when the other one lets it in
+  bool sites = true;          // the timer compares the voters of the two nodes
+  bool histories = true;      // it compares their timeline history files, and not only the numbers
+  bool order = true;          // it compares when one gained its quorum and the other lost its own
+  bool promotions = true;     // a pending promotion is noticed
+  bool fallbacks_ask = true;  // naming a repair does not agree to a more drastic one
+  bool older_histories = true;             // a rejoin towards an older history needs --yes
   Time since = std::chrono::seconds(100);  // how long each state has lasted
 };
 
@@ -26,9 +30,19 @@ struct Operator_Result {
   std::vector<std::string> stories;  // of the violations: the faults, each step, and what is wrong
 };
 
-// Three nodes, of which n1 is Primary. `witness`: n3 is one. At most `most_stories` are told.
-Operator_Result search_cures(int faults, bool witness, Known known = {},
+// Of three nodes, n1 is the primary and n2 its standby. n3 is another standby, a witness, or a
+// standby in a site of its own.
+enum class Layout { standbys, witness, two_sites };
+
+// Breaks the cluster in every way that so many faults make. An operator then types the first line
+// of --status until all is well. At most `most_stories` are told.
+Operator_Result search_cures(int faults, Layout layout, Known known = {},
                              std::size_t most_stories = 20);
+
+// Tries every sequence of so many events: faults, runs of the timer, and repairs that are typed
+// without --yes. No acknowledged commit may disappear from all nodes without consent.
+Operator_Result search_losses(int events, Layout layout, Known known = {},
+                              std::size_t most_stories = 20);
 
 // Two faults that a lab can make, too: what breaks, the commands and verbs of lab/lab that break
 // it, and the first command that the model's operator types. Others for each seed, and with an odd

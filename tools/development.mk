@@ -12,7 +12,7 @@ TESTS_OF     = $(TEST_FOLDERS:=/all) tests
 # The tests that need no cluster. Only these are built with the sanitizers.
 ALONE        = $(filter-out tests/lab/%,$(TESTS_OF))
 # The model checkers, which the tests run in part: over step(), and over what an operator types.
-SEARCHES     = prove/core/all prove/operator
+SEARCHES     = prove/core/all prove/operator prove/operator_model
 
 # Some distributions package the sanitizers' libraries with clang, so they are looked for after it is installed.
 $(TOP)/clang.stamp: | $(B)/packages.stamp

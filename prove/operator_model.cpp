@@ -1,0 +1,644 @@
+#include "prove/operator_model.hpp"
+
+#include <algorithm>
+#include <bit>
+
+#include "ops/advice/evidence.hpp"
+#include "ops/advice/guards.hpp"
+
+namespace primgr::prove::model {
+
+// ---- what happens by itself ---------------------------------------------------------------------
+
+namespace {
+
+bool wins_vote(const Cluster& cluster, int i) {
+  const Host& host = cluster.hosts[i];
+  if (!cluster.takes_writes(i) || !host.primgr) return false;
+  if (host.is_alone) return true;
+  int votes = 0, voters = 0;
+  for (int v = 0; v < size; ++v) {
+    const Host& voter = cluster.hosts[v];
+    if (!voter.counts || voter.site != host.site) continue;
+    ++voters;
+    const bool knows_more = voter.standby && (voter.rows & ~host.rows) != 0;  // lost_wal
+    votes += cluster.is_up(v) && voter.primgr && voter.named == i && voter.voted <= host.timeline &&
+             !knows_more;
+  }
+  return votes >= voters / 2 + 1;
+}
+
+void replicate(Cluster& cluster, int i) {
+  Host& host = cluster.hosts[i];
+  if (host.witness && cluster.is_up(i) && host.repmgrd && cluster.takes_writes(host.named)) {
+    host.primaries = cluster.hosts[host.named].primaries;
+    host.named = cluster.hosts[host.named].named;
+  }
+  host.attached &= cluster.streams(i);
+  if (!cluster.streams(i) || host.slow) return;
+  const Host& upstream = cluster.hosts[host.follows];
+  host.rows = upstream.rows;
+  if (host.paused) return;
+  host.timeline = upstream.timeline;
+  host.lineage = upstream.lineage;
+  host.named = upstream.named;
+  host.primaries = upstream.primaries;
+}
+
+void gain_quorum(Cluster& cluster, int i) {
+  Host& host = cluster.hosts[i];
+  host.has_quorum = true;
+  ++cluster.clock;
+  if (host.took_over == 0) {
+    host.took_over = cluster.clock;
+    // The operator was promised that starting the old primary would lose no commits.
+    for (std::size_t b = 0; b < cluster.batches.size() && host.promoting != Host::overtaken; ++b) {
+      const Origin& origin = cluster.batches[b];
+      const bool is_succeeded = origin.site == host.site && (origin.lineage & ~host.lineage) == 0;
+      if (is_succeeded) cluster.left_behind |= 1u << b & ~host.rows;
+    }
+  }
+  cluster.commit(i);
+  for (Host& voter : cluster.hosts) {
+    if (voter.named == i) voter.voted = std::max(voter.voted, host.timeline);
+  }
+}
+
+bool is_promoting(const Host& host) {
+  return host.standby && host.promoting != Host::no;
+}
+
+}  // namespace
+
+bool Cluster::fits(int i, int upstream) const {
+  const Host &host = hosts[i], &other = hosts[upstream];
+  return i != upstream && is_up(upstream) && !host.lacks_wal && (host.rows & ~other.rows) == 0 &&
+         (host.lineage & ~other.lineage) == 0;
+}
+
+bool Cluster::streams(int i) const {
+  const Host& host = hosts[i];
+  return is_up(i) && host.standby && !host.is_stuck &&
+         (hosts[host.follows].lets_in || host.attached) && fits(i, host.follows);
+}
+
+int Cluster::primary() const {
+  if (std::ranges::count(hosts, true, &Host::has_quorum) != 1) return -1;
+  return static_cast<int>(std::ranges::find(hosts, true, &Host::has_quorum) - hosts.begin());
+}
+
+bool Cluster::is_healthy() const {
+  const int leader = primary();
+  if (leader < 0 || hosts[leader].read_only) return false;
+  for (int i = 0; i < size; ++i) {
+    const Host& host = hosts[i];
+    if (!host.on || !host.primgr || !host.repmgrd || host.drained || host.paused || !host.active)
+      return false;
+    if (i != leader && !streams(i) && !(host.witness && is_up(i) && host.named == leader))
+      return false;
+  }
+  return true;
+}
+
+bool Cluster::is_answered() const {
+  return std::ranges::any_of(hosts, [](const Host& host) { return host.on && host.primgr; });
+}
+
+void Cluster::commit(int i) {
+  hosts[i].rows |= 1u << batches.size();
+  batches.push_back({hosts[i].site, hosts[i].lineage});
+}
+
+void Cluster::promote(int i) {
+  Host& host = hosts[i];
+  host.standby = host.paused = host.settled = host.is_stuck = false;
+  host.promoted_with = static_cast<int>(host.rows);
+  host.took_over = host.lost_quorum = 0;
+  host.lineage |= 1u << ++promotions;
+  ++host.timeline;
+}
+
+void Cluster::take_over(int i) {
+  promote(i);
+  hosts[i].name(i);
+  for (int o = 0; o < size; ++o) {
+    Host& other = hosts[o];
+    if (!is_up(o) || other.site != hosts[i].site) continue;
+    if (other.standby && fits(o, i)) other.follows = i, other.attached = false;
+    if (other.witness && other.repmgrd) other.named = i;
+  }
+}
+
+void Cluster::settle() {
+  for (int i = 0; i < size; ++i) {
+    Host& host = hosts[i];
+    if (is_up(i)) continue;
+    host.is_alone = host.is_stuck = false;
+    if (host.standby) host.promoting = Host::no;
+  }
+  for (int round = 0; round < size + 1; ++round) {
+    for (int i = 0; i < size; ++i) replicate(*this, i);
+    for (int i = 0; i < size; ++i) {
+      if (!hosts[i].has_quorum || wins_vote(*this, i)) continue;
+      hosts[i].has_quorum = false;
+      hosts[i].lost_quorum = ++clock;
+    }
+    for (int i = 0; i < size; ++i) {
+      if (!hosts[i].has_quorum && wins_vote(*this, i)) gain_quorum(*this, i);
+    }
+  }
+  for (int i = 0; i < size; ++i) hosts[i].wrote = is_up(i) ? takes_writes(i) : hosts[i].wrote;
+}
+
+void Cluster::let_time_pass() {
+  for (Host& host : hosts) {
+    host.settled = true;
+    host.slow = false;
+    host.is_stuck = is_promoting(host);
+    host.configured = host.configured == Host::now ? Host::since : Host::before;
+  }
+}
+
+Cluster healthy_cluster(Layout layout) {
+  Cluster well;
+  Host& third = well.hosts[2];
+  if (layout == Layout::witness) {
+    third.witness = true;
+    third.standby = false;
+    third.rows = 0;
+  }
+  if (layout == Layout::two_sites) third.site = 1;
+  well.hosts[0].standby = false;
+  well.hosts[0].has_quorum = true;
+  well.hosts[0].took_over = well.clock;
+  well.settle();
+  return well;
+}
+
+std::string describe(const Cluster& cluster) {
+  std::string text;
+  for (int i = 0; i < size; ++i) {
+    const Host& host = cluster.hosts[i];
+    text += " " + name_of(i) + "=" +
+            (!host.on                       ? "gone"
+             : host.server == Host::stopped ? "stopped"
+             : host.server == Host::hangs   ? "hangs"
+             : host.has_quorum              ? "Primary"
+             : is_promoting(host)           ? "promoting"
+             : host.standby                 ? (cluster.streams(i) ? "standby" : "cut off")
+                                            : "writes alone");
+  }
+  return text;
+}
+
+// ---- what the nodes tell ------------------------------------------------------------------------
+
+std::string name_of(int i) {
+  return "n" + std::to_string(i + 1);
+}
+
+namespace {
+
+Lsn position_of(unsigned rows) {
+  return Lsn{0x1000000} * static_cast<unsigned>(std::bit_width(rows)) +
+         0x1000u * static_cast<unsigned>(std::popcount(rows));
+}
+
+Node row_of(const Cluster& cluster, int i) {
+  const Host& host = cluster.hosts[i];
+  return {i + 1, name_of(i), host.site == 0 ? "east" : "west", host.witness ? "witness" : "standby",
+          true,  name_of(i)};
+}
+
+// repmgr.nodes, as the server of that host has it.
+std::vector<Node> rows_on(const Cluster& cluster, int i) {
+  const Host& host = cluster.hosts[i];
+  std::vector<Node> rows;
+  for (int r = 0; r < size; ++r) {
+    Node& row = rows.emplace_back(row_of(cluster, r));
+    if (host.primaries >> r & 1) row.type = "primary";
+    row.active = r == host.named || (row.type != "primary" && cluster.hosts[r].active);
+    row.upstream = r == host.named ? 0 : host.named + 1;
+  }
+  return rows;
+}
+
+std::vector<Told_Change> history_of(const Cluster& cluster, int i, const Known& known) {
+  const Host& host = cluster.hosts[i];
+  std::vector<Told_Change> history;
+  const auto add = [&](State from, State to, int clock) {
+    Told_Change& change = history.emplace_back();
+    change.from = from;
+    change.to = to;
+    if (clock != 0) change.ago = from_seconds(1000 - 10 * clock);
+  };
+  const bool has_reigned = host.wrote && host.took_over != 0 && known.reigns;
+  if (has_reigned && host.promoted_with != 0) {
+    add(State::standby, State::primary, known.order ? host.took_over : cluster.clock + 1);
+  }
+  if (has_reigned && !host.has_quorum) {
+    add(State::primary, State::down, host.lost_quorum);
+  } else if (!cluster.is_up(i)) {
+    add(host.wrote || host.witness ? State::unknown : State::standby, State::down, 0);
+  }
+  return history;
+}
+
+}  // namespace
+
+std::vector<Told_Node> tell(const Cluster& cluster, const Known& known) {
+  std::vector<Told_Node> nodes;
+  for (int i = 0; i < size; ++i) {
+    const Host& host = cluster.hosts[i];
+    Told_Node& told = nodes.emplace_back();
+    told.row = row_of(cluster, i);
+    told.answered = host.on && host.primgr;
+    if (!told.answered) {
+      told.error = host.on ? Cause::refused : Cause::timed_out;
+      continue;
+    }
+    const bool up = cluster.is_up(i), standby = up && host.standby;
+    told.server = up ? Server::up : host.server == Host::stopped ? Server::stopped : Server::silent;
+    told.decision.state = !up               ? State::down
+                          : standby         ? State::standby
+                          : host.has_quorum ? State::primary
+                                            : State::unknown;
+    told.time_in_state = host.settled ? known.since : 1s;
+    told.in_recovery = standby;
+    told.nodes = rows_on(cluster, i);
+    told.authentication = Authentication{true};
+    told.conf.user = "postgres";
+    told.conf.no_data = !host.has_data;
+    told.consensus = "site";
+    told.can_repair = true;
+    if (const Repair_Definition* failed = find_repair(host.failed)) {
+      told.failed_repair = {failed->name, name_of(host.failed_towards), "pg_hba.conf refuses it."};
+    }
+    if (host.drained) told.drain.emplace();
+    if (host.remembers && (host.wrote || host.witness)) told.last_position = position_of(host.rows);
+    told.history = history_of(cluster, i, known);
+    if (!up) continue;
+    told.primary = known.names ? name_of(host.named) : name_of(0);
+    told.notes.read_only = host.read_only;
+    told.notes.oldest_wal = 0;
+    told.notes.promotion_pending = is_promoting(host) && known.promotions;
+    told.notes.repmgrd_runs = host.repmgrd;
+    told.notes.repmgrd_paused = false;
+    told.conf.automatic = true;
+    told.replication.known = true;
+    told.replication.timeline = host.timeline;
+    told.position = position_of(host.rows);
+    if (!standby && host.promoted_with) told.notes.promoted_at = position_of(host.promoted_with);
+    told.replication.paused = standby && host.paused;
+    told.lag.streaming = cluster.streams(i);
+    told.streamed = told.lag.streaming ? 0s : 1000s;
+    if (told.lag.streaming) told.replication.from = name_of(host.follows);
+    told.notes.configured = host.configured == Host::before ? 2000
+                            : host.configured == Host::now  ? 1
+                                                            : 100;
+    if (standby && !cluster.streams(i)) told.lag.stale = 1000s;
+    for (int other = 0; other < size; ++other) {
+      const Host& peer = cluster.hosts[other];
+      if (peer.lacks_wal) told.notes.oldest_wal = position_of(peer.rows) + 1;
+      if (!peer.on || !peer.primgr) told.unanswered.push_back({name_of(other), Cause::timed_out});
+      if (cluster.streams(other) && peer.follows == i) {
+        Attached_Standby& attached = told.replication.standbys.emplace_back();
+        attached.name = name_of(other);
+        attached.behind = 0;
+        attached.silent = 1s;
+      }
+      if (cluster.takes_writes(other) && standby && (host.rows & ~peer.rows) && host.named == other)
+        told.lost_wal = name_of(other);
+      if (standby || host.witness || peer.site != host.site) continue;
+      Voter& voter = told.voters.emplace_back();
+      voter.name = name_of(other);
+      voter.counts =
+          cluster.is_up(other) && peer.primgr && peer.named == i && peer.voted <= host.timeline;
+      if (!peer.on) voter.why = Cause::timed_out;
+      if (peer.voted > host.timeline) voter.why = Cause::newer_timeline;
+    }
+    told.votes = count_votes(told.voters);
+  }
+  use_newest_rows(nodes, {});
+  return nodes;
+}
+
+// ---- what the servers show to a repair ----------------------------------------------------------
+
+namespace {
+
+Server_Evidence examine(const Cluster& cluster, int i, bool is_local, const Known& known) {
+  using Role = Server_Evidence::Role;
+  const Host& host = cluster.hosts[i];
+  Server_Evidence server{{.name = name_of(i)}};
+  if (!cluster.is_up(i) && !is_local) return server;
+  if (host.has_data) {
+    server.system_identifier = host.witness ? "2" : "1";
+    server.timeline = host.timeline;
+    // Each promotion leaves the timeline before it at a position of its own.
+    std::vector<Timeline_End>& ancestors = server.ancestors.emplace();
+    for (unsigned later = host.lineage & ~1u; later != 0; later &= later - 1) {
+      ancestors.push_back(
+          {static_cast<int>(ancestors.size()) + 1, known.histories ? Lsn{later & -later} : 0});
+    }
+  }
+  if (!cluster.is_up(i)) {
+    if (host.server == Host::stopped) server.role = Role::stopped;
+    return server;
+  }
+  server.role = host.standby ? Role::standby : Role::writer;
+  server.wal_end = position_of(host.rows);
+  server.is_streaming = cluster.streams(i);
+  server.is_promoting = is_promoting(host) && known.promotions;
+  server.rows = rows_on(cluster, i);
+  return server;
+}
+
+Evidence gather(const Cluster& cluster, int on, const Known& known) {
+  Evidence evidence{examine(cluster, on, true, known), {}, cluster.hosts[on].standby};
+  for (int i = 0; i < size; ++i) {
+    if (i != on) evidence.others.push_back(examine(cluster, i, false, known));
+  }
+  return evidence;
+}
+
+}  // namespace
+
+// ---- what a command does ------------------------------------------------------------------------
+
+namespace {
+
+void finish_promotions(Cluster& cluster) {
+  for (Host& host : cluster.hosts) host.is_stuck = false;
+  for (int i = 0; i < size; ++i) {
+    if (is_promoting(cluster.hosts[i])) cluster.take_over(i);
+  }
+}
+
+bool replaces_data(Repair repair) {
+  return repair == Repair::rejoin || repair == Repair::clone;
+}
+
+// The effect of a step. What is waited for happens, and what is to be done by hand is done.
+void type(Cluster& cluster, Repair repair, int on, int other, const Known& known) {
+  Host& host = cluster.hosts[on];
+  Host& peer = cluster.hosts[other];
+  const auto is = [&](Repair which) { return repair == which; };
+  const auto start = [&](Host& one) {
+    if (one.server == Host::stopped && one.has_data) one.server = Host::running;
+  };
+  if (is(Repair::by_hand)) {
+    for (Host& each : cluster.hosts) {
+      if (each.on) continue;
+      each.on = true;  // systemd starts what it has
+      start(each);
+    }
+    if (!host.has_data) host.has_data = true;  // its disk is mounted
+    // The failed repair has named pg_hba.conf as the cause.
+    if (host.failed != Repair::wait) cluster.hosts[host.failed_towards].lets_in = true;
+    host.failed = Repair::wait;
+    host.failed_towards = 0;
+    return;
+  }
+  if (is(Repair::wait)) return finish_promotions(cluster);
+  if (!host.on) return;  // nobody can log in there
+  if (is(Repair::restart_primgr)) host.primgr = true;
+  if (is(Repair::restart_repmgrd)) host.repmgrd = host.server == Host::running;
+  if (is(Repair::undrain)) host.drained = false;
+  if (is(Repair::resume_replay)) host.paused = false;
+  if (is(Repair::allow_writes)) host.read_only = false, host.configured = Host::now;
+  if (is(Repair::register_node) && cluster.is_up(on)) {
+    host.active = true;
+    if (host.witness && on != other && cluster.is_up(other)) host.named = other;
+    if (cluster.takes_writes(on)) host.name(on);
+  }
+  if (host.witness && (is(Repair::rejoin) || is(Repair::clone))) return;  // never that
+  const bool logs_in = is(Repair::follow) || is(Repair::rejoin) || is(Repair::clone);
+  if (logs_in && cluster.is_up(other) && !peer.lets_in) {
+    if (!known.logs_in_first && !is(Repair::follow)) host.server = Host::stopped;
+    host.failed = repair;
+    host.failed_towards = other;
+    return;
+  }
+  if (is(Repair::forget_timeline)) host.voted = 1;
+  if (is(Repair::start)) start(host), host.settled = false;
+  for (Host& each : cluster.hosts) {
+    if (is(Repair::start) && cluster.takes_writes(on) && is_promoting(each)) {
+      each.promoting = Host::overtaken;
+    }
+  }
+  if (is(Repair::stop)) host.server = Host::stopped;
+  if (is(Repair::restart) && host.server != Host::stopped) {
+    host.server = Host::running;
+    host.promoting = Host::no;
+    host.is_stuck = false;
+  }
+  if (is(Repair::promote) && cluster.is_up(on) && host.standby) {
+    cluster.promote(on);
+    host.name(on);
+  }
+  if (is(Repair::follow) && peer.lets_in && cluster.fits(on, other)) host.follows = other;
+  if (replaces_data(repair)) {
+    if (!cluster.is_up(other)) return;  // its login is a precondition
+    peer.primaries &= ~(1u << on);      // it is registered anew
+    host.rows = peer.rows;
+    host.timeline = peer.timeline;
+    host.lineage = peer.lineage;
+    host.named = peer.named;
+    host.primaries = peer.primaries;
+    host.follows = other;
+    host.standby = host.has_data = host.active = true;
+    if (is(Repair::clone)) host.lacks_wal = false;
+    host.wrote = host.paused = false;
+    host.server = Host::running;
+    host.promoting = Host::no;
+  }
+  if (is(Repair::declare_lost) || is(Repair::unregister_node)) {
+    for (Host& each : cluster.hosts) each.counts = each.on;
+  }
+}
+
+}  // namespace
+
+std::string run(Cluster& cluster, const Advice& advice, const Invocation& invocation,
+                const Known& known) {
+  const int on = advice.on->row.id - 1, other = advice.other->row.id - 1;
+  const Host &host = cluster.hosts[on], &peer = cluster.hosts[other];
+  const std::string& target = advice.other->row.name;
+  Repair repair = advice.repair;
+  if (!consults_servers(repair) || !host.on) return type(cluster, repair, on, other, known), "";
+
+  const Evidence evidence = gather(cluster, on, known);
+  if (invocation.unattended) {
+    Evidence shown = evidence;
+    for (Server_Evidence& server : shown.others) {
+      // Without the rule, this node passes for a voter that agrees.
+      if (known.sites || server.rows.empty()) continue;
+      server.rows[on].site = server.rows[other].site;
+      shown.self.rows = evidence.find(target)->rows;
+    }
+    if (!find_doubt(shown, repair, target).empty()) return {};
+  }
+  // A standby with a history of its own falls back to a rewind.
+  Invocation agreed = invocation;
+  if (repair == Repair::follow && host.lineage != peer.lineage && !cluster.fits(on, other) &&
+      cluster.is_up(other) && peer.lets_in) {
+    const std::vector<Told_Node> told = tell(cluster, known);
+    repair = Repair::rejoin;
+    if (invocation.unattended ||
+        !judge_fallback(Cluster_View(told), told[on], repair, target).approved) {
+      return {};
+    }
+    if (!known.fallbacks_ask) agreed.named = repair;
+  }
+  std::string contradiction = find_contradiction(evidence, repair, target);
+  Loss loss = replaces_data(repair) ? Loss::last_commits : Loss::none;
+  if (loss != Loss::none && known.older_histories && has_own_timeline(evidence, target)) {
+    loss = Loss::own_timeline;
+  }
+  if (contradiction.empty() && judge_consent(agreed, loss, false) == Consent::given) {
+    type(cluster, repair, on, other, known);
+  }
+  return contradiction;
+}
+
+// ---- what breaks --------------------------------------------------------------------------------
+
+namespace {
+
+// The faults that both searches have.
+void add_common_faults(int i, std::vector<Fault>& faults) {
+  const std::string name = name_of(i);
+  const auto add = [&](const std::string& what, const std::string& line,
+                       const std::function<void(Cluster&, Host&)>& change) {
+    faults.push_back(
+        {name + ": " + what, [i, change](Cluster& c) { change(c, c.hosts[i]); }, line});
+  };
+  const auto is_orphan = [i](const Cluster& c) {
+    const Host& host = c.hosts[i];
+    return c.is_up(i) && host.standby && !c.takes_writes(host.follows) &&
+           std::ranges::none_of(c.hosts, is_promoting);
+  };
+  add("its server is killed", "kill " + name, [](Cluster&, Host& h) { h.server = Host::stopped; });
+  // systemd starts what it has.
+  add("it starts again", "postgres@" + name + "$ repmgr node service --action=start",
+      [](Cluster&, Host& h) {
+        h.on = h.primgr = h.repmgrd = true;
+        if (h.server != Host::running && h.has_data) h.server = Host::running, h.settled = false;
+      });
+  // repmgr.nodes names the old primary.
+  add("it is promoted by hand", i ? "postgres@" + name + "$ psql -Xc 'SELECT pg_promote()'" : "",
+      [i](Cluster& c, Host& h) {
+        if (c.is_up(i) && h.standby) c.promote(i);
+      });
+  add("it takes over", "", [i, is_orphan](Cluster& c, Host&) {
+    if (is_orphan(c)) c.take_over(i);
+  });
+  add("it is told to promote, and restore_command hangs", "", [is_orphan](Cluster& c, Host& h) {
+    if (!is_orphan(c)) return;
+    h.promoting = Host::requested;
+    for (Host& each : c.hosts) each.is_stuck = each.standby;
+  });
+  // The primary has written, and what comes next comes before the standby has it.
+  add("it lacks the last rows", "", [i](Cluster& c, Host& h) {
+    if (c.primary() < 0 || c.primary() == i || !c.streams(i)) return;
+    h.slow = true;
+    c.commit(c.primary());
+  });
+}
+
+// The operator restores a backup from the first timeline on that host, promotes it, rebuilds the
+// nodes that are up, and runs --forget-timeline. It chooses a timeline number that no node has.
+void restore_old_backup(Cluster& cluster, int i) {
+  Host& host = cluster.hosts[i];
+  if (host.witness || !host.standby || cluster.takes_writes(host.follows)) return;
+  host.rows = host.lineage = 1;
+  host.server = Host::running;
+  for (host.timeline = 1; host.timeline <= cluster.hosts[host.follows].timeline;)
+    cluster.promote(i);
+  host.name(i);
+  for (int o = 0; o < size; ++o) {
+    Host& other = cluster.hosts[o];
+    other.voted = 1;
+    if (o == i || !cluster.is_up(o)) continue;
+    other.witness ? void(other.named = i) : type(cluster, Repair::clone, o, i, {});
+  }
+}
+
+}  // namespace
+
+std::vector<Fault> diverging_faults() {
+  std::vector<Fault> faults = {{"restore_command answers again", finish_promotions},
+                               {"time passes", [](Cluster& c) { c.let_time_pass(); }}};
+  for (int i = 0; i < size; ++i) {
+    add_common_faults(i, faults);
+    const std::string name = name_of(i);
+    faults.push_back({name + ": it starts in a network partition, and declares the others lost",
+                      [i](Cluster& c) {
+                        Host& host = c.hosts[i];
+                        if (host.standby || host.witness || host.has_quorum) return;
+                        host.server = Host::running;
+                        host.is_alone = true;
+                      }});
+    faults.push_back({name + ": it is restored from an old backup",
+                      [i](Cluster& c) { restore_old_backup(c, i); }});
+  }
+  return faults;
+}
+
+std::vector<Fault> curable_faults() {
+  std::vector<Fault> faults;
+  for (int i = 0; i < size; ++i) {
+    const std::string name = name_of(i), psql = "postgres@" + name + "$ psql -Xc 'SELECT ",
+                      root = "root@" + name + "# ";
+    const auto add = [&](const std::string& what, const std::string& line,
+                         const std::function<void(Host&)>& change) {
+      faults.push_back({name + ": " + what, [i, change](Cluster& c) { change(c.hosts[i]); }, line});
+    };
+    add_common_faults(i, faults);
+    add("its server hangs", "", [](Host& h) { h.server = Host::hangs; });
+    add("its host is lost", "", [](Host& h) { h.on = false; });
+    add("its primgr is off", root + "systemctl stop primgr", [](Host& h) { h.primgr = false; });
+    add("its host was restarted, and its server was not",
+        root + "pkill -KILL -x postgres; systemctl restart primgr", [](Host& h) {
+          h.server = Host::stopped;
+          h.remembers = false;
+        });
+    add("its repmgrd is off", "", [](Host& h) { h.repmgrd = false; });
+    const std::string lose =
+        "postgres@" + name + "$ sed -i /repmgr/d \"$(psql -XAtc 'SHOW hba_file')\"; ";
+    for (const bool restarted : {true, false}) {
+      faults.push_back(
+          {name + ": pg_hba.conf lets no " + (restarted ? "" : "further ") + "standby in",
+           [i, restarted](Cluster& c) {
+             for (int o = 0; o < size; ++o) {
+               if (c.hosts[o].follows == i) c.hosts[o].attached = !restarted && c.streams(o);
+             }
+             c.hosts[i].lets_in = false;
+           },
+           i ? ""
+             : lose + (restarted ? "repmgr node service --action=restart"
+                                 : "psql -Xc 'SELECT pg_reload_conf()'")});
+    }
+    add("it is drained", i ? root + "primgr --drain work" : "", [](Host& h) { h.drained = true; });
+    add("replay is paused", i ? psql + "pg_wal_replay_pause()'" : "",
+        [](Host& h) { h.paused = h.standby; });
+    add("default_transaction_read_only is on",
+        i ? ""
+          : "postgres@n1$ psql -Xc 'ALTER SYSTEM SET default_transaction_read_only = on' -c "
+            "'SELECT "
+            "pg_reload_conf()'",
+        [](Host& h) { h.read_only = true; });
+    add("its row is inactive", "", [](Host& h) { h.active = !h.standby; });
+    faults.push_back({name + ": the others remove WAL that it needs", [i](Cluster& c) {
+                        if (!c.streams(i) && c.hosts[i].standby) c.hosts[i].lacks_wal = true;
+                      }});
+    add("its disk is not mounted", "", [](Host& h) {
+      h.server = Host::stopped;
+      h.has_data = false;
+    });
+  }
+  return faults;
+}
+
+}  // namespace primgr::prove::model
