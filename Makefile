@@ -35,7 +35,7 @@ help: ## list the targets
 # ---- compiling ----------------------------------------------------------------------------------
 
 # Each of these directories is compiled as one translation unit, DIRECTORY/all.o, which takes a third of the time.
-FOLDERS = base $(patsubst %/,%,$(wildcard node/*/ ops/*/ daemon/*/))
+FOLDERS = base config cluster cli $(patsubst %/,%,$(wildcard node/*/ ops/*/ daemon/*/))
 # The units of the program, except primgr.cpp.
 UNITS   = repmgr_node $(FOLDERS:=/all)
 
@@ -43,9 +43,9 @@ UNITS   = repmgr_node $(FOLDERS:=/all)
 STD      = -std=c++20 -pthread -ffile-prefix-map=$(CURDIR)=. -DPRIMGR_VERSION='"$(VERSION)"'
 WARNINGS = -Wall -Wextra -Wpedantic -Wshadow -Wconversion $(if $(filter-out 0,$(WERROR)),-Werror)
 INCLUDES = -I. -I$(TOP) $(LIBRARY_INCLUDES) $(CPPFLAGS)
-# daemon/ and ops/ use little processor time. Unless CXXFLAGS was given, they are optimized for size in the static binary,
-# and otherwise for the time that compiling takes.
-LIGHT     = $(and $(filter file,$(origin CXXFLAGS)),$(filter daemon/% ops/%,$<),$(if $(STATIC),-Os,-Og))
+# The directories above node/ use little processor time. Unless CXXFLAGS was given, they are optimized for size in the
+# static binary, and otherwise for the time that compiling takes.
+LIGHT     = $(and $(filter file,$(origin CXXFLAGS)),$(filter-out base/% node/%,$(filter $(FOLDERS:=/%),$<)),$(if $(STATIC),-Os,-Og))
 FLAGS_obj = $(WARNINGS) -ffunction-sections -fdata-sections $(CXXFLAGS) $(LIGHT)
 
 # A source file embeds deploy/NAME, web/NAME or ./NAME as a string literal with #include "NAME.inc".

@@ -34,7 +34,7 @@
 #include "base/file.hpp"
 #include "base/mutex.hpp"
 #include "base/threads.hpp"
-#include "daemon/cli/commands.hpp"
+#include "cli/commands.hpp"
 #include "daemon/http/http.hpp"
 #include "daemon/http/tls.hpp"
 #include "daemon/run/daemon.hpp"

@@ -6,9 +6,9 @@
 #include <set>
 #include <utility>
 
-#include "ops/advice/diagnosis.hpp"
-#include "ops/advice/guards.hpp"
-#include "ops/advice/steps.hpp"
+#include "cluster/diagnosis.hpp"
+#include "cluster/guards.hpp"
+#include "cluster/steps.hpp"
 #include "prove/operator_model.hpp"
 
 namespace primgr::prove {

@@ -11,7 +11,7 @@
 
 namespace primgr::prove {
 
-// What the rules of ops/advice rest on. A search without one of these finds a violation.
+// What the rules of cluster rest on. A search without one of these finds a violation.
 struct Known {
   bool reigns = true;         // who was Primary last
   bool names = true;          // whom a database names as the primary

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <bit>
 
-#include "ops/advice/evidence.hpp"
-#include "ops/advice/guards.hpp"
+#include "cluster/evidence.hpp"
+#include "cluster/guards.hpp"
 
 namespace primgr::prove::model {
 

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "ops/advice/advice.hpp"
-#include "ops/advice/consent.hpp"
+#include "cluster/advice.hpp"
+#include "cluster/consent.hpp"
 #include "prove/operator.hpp"
 
 namespace primgr::prove::model {

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "daemon/config/config.hpp"
+#include "config/config.hpp"
 #include "daemon/http/tls.hpp"
 #include "tests/world.hpp"
 

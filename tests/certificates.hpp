@@ -5,7 +5,7 @@
 #include <cstdlib>
 #include <string>
 
-#include "daemon/config/config.hpp"
+#include "config/config.hpp"
 
 using namespace primgr;
 

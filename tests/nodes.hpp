@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "ops/advice/diagnosis.hpp"
-#include "ops/advice/steps.hpp"
+#include "cluster/diagnosis.hpp"
+#include "cluster/steps.hpp"
 #include "tests/world.hpp"
 
 inline Json rows(int primary, int size) {

@@ -10,12 +10,12 @@
 #include <set>
 #include <utility>
 
+#include "cluster/authentication.hpp"
+#include "cluster/diagnosis.hpp"
+#include "cluster/outlook.hpp"
+#include "cluster/steps.hpp"
+#include "cluster/verdict.hpp"
 #include "node/rules/report.hpp"
-#include "ops/advice/diagnosis.hpp"
-#include "ops/advice/outlook.hpp"
-#include "ops/advice/steps.hpp"
-#include "ops/advice/verdict.hpp"
-#include "ops/status/authentication.hpp"
 
 namespace primgr {
 

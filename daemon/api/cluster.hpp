@@ -9,8 +9,8 @@
 
 #include "base/json.hpp"
 #include "base/mutex.hpp"
+#include "cluster/told.hpp"
 #include "daemon/http/http.hpp"
-#include "ops/status/told.hpp"
 
 namespace primgr {
 

@@ -11,13 +11,13 @@
 
 #include "base/log.hpp"
 #include "base/mutex.hpp"
+#include "cluster/load_balancers.hpp"
+#include "cluster/told.hpp"
+#include "config/config.hpp"
 #include "daemon/api/cluster.hpp"
-#include "daemon/config/config.hpp"
 #include "daemon/http/connections.hpp"
 #include "daemon/http/http.hpp"
 #include "daemon/http/tls.hpp"
-#include "ops/status/load_balancers.hpp"
-#include "ops/status/told.hpp"
 #include "repmgr_node.hpp"
 
 namespace primgr {

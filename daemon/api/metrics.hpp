@@ -11,9 +11,9 @@
 #include <vector>
 
 #include "base/time.hpp"
+#include "cluster/told.hpp"
 #include "node/rules/model.hpp"
 #include "node/rules/report.hpp"
-#include "ops/status/told.hpp"
 
 namespace primgr {
 

@@ -25,7 +25,7 @@
 #include "base/file.hpp"
 #include "base/text.hpp"
 #include "base/time.hpp"
-#include "daemon/config/key_file.hpp"
+#include "config/key_file.hpp"
 #include "daemon/hook/change_hook.hpp"
 #include "daemon/http/connections.hpp"
 #include "daemon/state/persistent_state.hpp"

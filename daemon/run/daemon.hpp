@@ -6,8 +6,8 @@
 #include <functional>
 #include <memory>
 
+#include "config/config.hpp"
 #include "daemon/api/endpoints.hpp"
-#include "daemon/config/config.hpp"
 #include "daemon/http/http.hpp"
 
 namespace primgr {

@@ -8,7 +8,7 @@
 
 #include "base/file.hpp"
 #include "base/json.hpp"
-#include "daemon/config/config.hpp"
+#include "config/config.hpp"
 #include "node/rules/reason.hpp"
 
 namespace primgr {

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/error.hpp"
-#include "daemon/config/key_file.hpp"
+#include "config/key_file.hpp"
 #include "daemon/state/file_texts.hpp"
 #include "node/peers/wire.hpp"
 

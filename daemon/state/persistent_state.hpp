@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "daemon/config/config.hpp"
+#include "config/config.hpp"
 #include "daemon/state/grant_file.hpp"
 #include "daemon/state/state_directory.hpp"
 #include "repmgr_node.hpp"

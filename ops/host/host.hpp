@@ -12,8 +12,8 @@
 #include <string>
 #include <vector>
 
-#include "daemon/config/config.hpp"
-#include "daemon/config/repmgr_conf.hpp"
+#include "config/config.hpp"
+#include "config/repmgr_conf.hpp"
 #include "ops/host/files.hpp"
 #include "ops/host/pg_hba.hpp"
 #include "ops/host/sql.hpp"

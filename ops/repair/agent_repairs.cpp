@@ -1,6 +1,6 @@
 // The repairs of primgr's own configuration and database role.
 
-#include "ops/advice/situations.hpp"
+#include "cluster/situations.hpp"
 #include "ops/repair/planners.hpp"
 #include "ops/repair/server.hpp"
 

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "ops/advice/evidence.hpp"
+#include "cluster/evidence.hpp"
 #include "ops/host/host.hpp"
 
 namespace primgr::ops {

@@ -9,10 +9,10 @@
 #include <vector>
 
 #include "base/json.hpp"
-#include "ops/advice/advice.hpp"
-#include "ops/advice/cluster_view.hpp"
-#include "ops/advice/consent.hpp"
-#include "ops/advice/evidence.hpp"
+#include "cluster/advice.hpp"
+#include "cluster/cluster_view.hpp"
+#include "cluster/consent.hpp"
+#include "cluster/evidence.hpp"
 #include "ops/host/action.hpp"
 #include "ops/host/host.hpp"
 

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "base/json.hpp"
+#include "cluster/told.hpp"
 #include "ops/host/host.hpp"
-#include "ops/status/told.hpp"
 
 namespace primgr::ops {
 

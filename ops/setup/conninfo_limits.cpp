@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/text.hpp"
-#include "daemon/config/repmgrd_times.hpp"
+#include "config/repmgrd_times.hpp"
 #include "ops/setup/repmgrd_service.hpp"
 
 namespace primgr::ops {

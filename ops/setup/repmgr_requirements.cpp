@@ -4,7 +4,7 @@
 #include <algorithm>
 
 #include "base/text.hpp"
-#include "daemon/config/repmgrd_times.hpp"
+#include "config/repmgrd_times.hpp"
 #include "ops/host/shell_words.hpp"
 #include "ops/setup/conninfo_limits.hpp"
 #include "ops/setup/repmgrd_service.hpp"

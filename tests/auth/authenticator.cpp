@@ -7,7 +7,7 @@
 
 #include <fstream>
 
-#include "daemon/config/key_file.hpp"
+#include "config/key_file.hpp"
 #include "daemon/state/file_texts.hpp"
 #include "tests/served.hpp"
 #include "tests/state_folder.hpp"

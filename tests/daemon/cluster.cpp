@@ -6,8 +6,8 @@
 
 #include "base/json.hpp"
 #include "base/time.hpp"
-#include "daemon/cli/status.hpp"
-#include "ops/status/told.hpp"
+#include "cli/status.hpp"
+#include "cluster/told.hpp"
 #include "tests/served.hpp"
 
 using namespace primgr;

@@ -6,8 +6,8 @@
 #include <fstream>
 
 #include "base/file.hpp"
-#include "daemon/config/config.hpp"
-#include "daemon/config/repmgr_conf.hpp"
+#include "config/config.hpp"
+#include "config/repmgr_conf.hpp"
 #include "node/database/conninfo.hpp"
 #include "node/rules/voting.hpp"
 #include "tests/state_folder.hpp"

@@ -19,7 +19,7 @@
 #include <optional>
 
 #include "base/file.hpp"
-#include "daemon/config/config.hpp"
+#include "config/config.hpp"
 #include "tests/daemon/http_client.hpp"
 #include "tests/raw_server.hpp"
 #include "tests/support.hpp"

@@ -1,5 +1,5 @@
-#include "ops/status/load_balancers.hpp"
-#include "ops/status/told.hpp"
+#include "cluster/load_balancers.hpp"
+#include "cluster/told.hpp"
 
 #include <doctest/doctest.h>
 

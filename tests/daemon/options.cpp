@@ -7,7 +7,7 @@
 #include "base/address.hpp"
 #include "base/error.hpp"
 #include "base/file.hpp"
-#include "daemon/cli/options.hpp"
+#include "cli/options.hpp"
 #include "daemon/state/file_texts.hpp"
 #include "daemon/state/state_directory.hpp"
 #include "tests/served.hpp"

@@ -2,10 +2,10 @@
 
 #include <nlohmann/json.hpp>
 
+#include "cli/status.hpp"
+#include "cluster/told.hpp"
 #include "daemon/api/cluster.hpp"
-#include "daemon/cli/status.hpp"
 #include "daemon/state/file_texts.hpp"
-#include "ops/status/told.hpp"
 #include "tests/support.hpp"
 
 using namespace primgr;

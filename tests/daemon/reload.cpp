@@ -20,8 +20,8 @@
 
 #include "base/error.hpp"
 #include "base/file.hpp"
-#include "daemon/cli/options.hpp"
-#include "daemon/config/config.hpp"
+#include "cli/options.hpp"
+#include "config/config.hpp"
 #include "daemon/http/http.hpp"
 #include "daemon/http/tls.hpp"
 #include "tests/raw_server.hpp"

@@ -1,4 +1,4 @@
-#include "daemon/config/repmgrd_times.hpp"
+#include "config/repmgrd_times.hpp"
 
 #include <doctest/doctest.h>
 

@@ -1,6 +1,6 @@
 // What --status and --history print.
 
-#include "daemon/cli/status.hpp"
+#include "cli/status.hpp"
 
 #include <doctest/doctest.h>
 

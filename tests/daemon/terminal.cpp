@@ -1,4 +1,4 @@
-#include "daemon/cli/terminal.hpp"
+#include "cli/terminal.hpp"
 
 #include <doctest/doctest.h>
 #include <fcntl.h>

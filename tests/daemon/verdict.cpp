@@ -1,6 +1,6 @@
 // The verdict on a cluster, from what its nodes report.
 
-#include "ops/advice/verdict.hpp"
+#include "cluster/verdict.hpp"
 
 #include <doctest/doctest.h>
 

@@ -13,7 +13,7 @@
 #include "base/error.hpp"
 #include "base/file.hpp"
 #include "base/text.hpp"
-#include "daemon/config/config.hpp"
+#include "config/config.hpp"
 #include "tests/support.hpp"
 
 using namespace primgr;

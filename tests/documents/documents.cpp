@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "base/file.hpp"
-#include "daemon/cli/options.hpp"
-#include "daemon/config/config.hpp"
+#include "cli/options.hpp"
+#include "config/config.hpp"
 #include "tests/matches.hpp"
 #include "tests/support.hpp"
 
@@ -99,11 +99,11 @@ TEST_CASE("each link of a page leads to a file and a heading that exist") {
 }
 
 TEST_CASE("each page and heading that the program or a shipped file refers to exists") {
-  const std::string references =
-      shell(
-          "grep -rhoE 'doc/[a-z-]+\\.md(#[a-z0-9_-]+)?' base node ops daemon deploy web *.cpp"
-          " primgr.conf.example CHANGELOG.md | sort -u")
-          .output;
+  const std::string references = shell(
+                                     "grep -rhoE 'doc/[a-z-]+\\.md(#[a-z0-9_-]+)?' base node "
+                                     "config cluster ops daemon cli deploy web *.cpp"
+                                     " primgr.conf.example CHANGELOG.md | sort -u")
+                                     .output;
   const std::vector<std::string> found = matches(references, "[^\n]+");
   REQUIRE(found.size() > 10);
   for (const std::string& reference : found) {
@@ -177,10 +177,11 @@ TEST_CASE("each file, target of make and alert that a page names exists") {
 // A table whose first column is headed "primgr says" quotes messages. …, names of nodes and a
 // final sync_state stand for any text.
 TEST_CASE("each message of primgr that a table of a page quotes exists") {
-  const std::string sources = shell(
-                                  "cat node/*/*.?pp ops/*/*.?pp daemon/*/*.?pp base/*.?pp *.?pp |"
-                                  " tr -s ' \\n' ' ' | sed 's/\" \"//g'")
-                                  .output;
+  const std::string sources =
+      shell(
+          "cat node/*/*.?pp ops/*/*.?pp daemon/*/*.?pp base/*.?pp c*/*.?pp *.?pp |"
+          " tr -s ' \\n' ' ' | sed 's/\" \"//g'")
+          .output;
   std::size_t quoted = 0;
   for (const Page& page : pages()) {
     CAPTURE(page.path);
@@ -260,10 +261,10 @@ TEST_CASE("each setting that a page for operators names exists") {
                               "server_login_retry",
                               "ssl_ca_file",
                               "vote_leese"};
-  std::istringstream words(
-      shell("grep -rhoE '[a-z]+(_[a-z0-9]+)+' deploy lab node ops daemon base bench"
-            " tests *.cpp --exclude=documents.cpp | sort -u")
-          .output);
+  std::istringstream words(shell("grep -rhoE '[a-z]+(_[a-z0-9]+)+' deploy lab node config cluster "
+                                 "ops daemon cli base bench"
+                                 " tests *.cpp --exclude=documents.cpp | sort -u")
+                               .output);
   for (std::string word; words >> word;) known.insert(word);
   for (const Page& page : pages()) {
     if (!page.for_operators) continue;

@@ -11,8 +11,8 @@
 
 #include "base/file.hpp"
 #include "base/text.hpp"
+#include "config/config.hpp"
 #include "daemon/api/endpoints.hpp"
-#include "daemon/config/config.hpp"
 #include "repmgr_node.hpp"
 #include "tests/balancer.hpp"
 #include "tests/state_folder.hpp"

@@ -8,9 +8,9 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text.hpp"
-#include "daemon/cli/cluster_checks.hpp"
-#include "daemon/cli/status.hpp"
-#include "ops/advice/outlook.hpp"
+#include "cli/cluster_checks.hpp"
+#include "cli/status.hpp"
+#include "cluster/outlook.hpp"
 #include "tests/world.hpp"
 
 TEST_SUITE_BEGIN("failover");

@@ -6,10 +6,10 @@
 #include <memory>
 #include <set>
 
+#include "cluster/told.hpp"
 #include "daemon/api/endpoints.hpp"
 #include "daemon/api/metrics.hpp"
 #include "node/rules/promise.hpp"
-#include "ops/status/told.hpp"
 #include "tests/world.hpp"
 
 namespace {

@@ -7,7 +7,7 @@
 
 #include <random>
 
-#include "daemon/config/config.hpp"
+#include "config/config.hpp"
 #include "ops/host/shell_words.hpp"
 
 using namespace primgr;

@@ -11,8 +11,8 @@
 #include <thread>
 
 #include "base/file.hpp"
-#include "daemon/cli/state_access.hpp"
-#include "daemon/config/repmgr_conf.hpp"
+#include "cli/state_access.hpp"
+#include "config/repmgr_conf.hpp"
 #include "ops/host/apply.hpp"
 #include "ops/host/pg_hba.hpp"
 #include "ops/host/shell_words.hpp"

@@ -7,7 +7,7 @@
 
 #include "base/file.hpp"
 #include "base/text.hpp"
-#include "daemon/cli/findings.hpp"
+#include "cli/findings.hpp"
 #include "ops/host/plan_output.hpp"
 #include "tests/matches.hpp"
 #include "tests/ops/example_host.hpp"

@@ -7,9 +7,9 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text.hpp"
-#include "daemon/cli/check_cluster.hpp"
-#include "daemon/cli/cluster_checks.hpp"
-#include "daemon/cli/setup.hpp"
+#include "cli/check_cluster.hpp"
+#include "cli/cluster_checks.hpp"
+#include "cli/setup.hpp"
 #include "ops/host/plan_output.hpp"
 #include "tests/ops/example_host.hpp"
 #include "tests/support.hpp"

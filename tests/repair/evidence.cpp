@@ -1,10 +1,10 @@
 // What the PostgreSQL servers must confirm, whatever the daemons report.
 
-#include "ops/advice/evidence.hpp"
+#include "cluster/evidence.hpp"
 
 #include <doctest/doctest.h>
 
-#include "ops/advice/consent.hpp"
+#include "cluster/consent.hpp"
 #include "tests/world.hpp"
 
 namespace {

@@ -1,6 +1,6 @@
 // Repairs as values: their commands, and when they are suggested.
 
-#include "ops/advice/repairs.hpp"
+#include "cluster/repairs.hpp"
 
 #include <doctest/doctest.h>
 

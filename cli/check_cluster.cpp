@@ -1,0 +1,178 @@
+#include "cli/check_cluster.hpp"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <iostream>
+#include <nlohmann/json.hpp>
+#include <thread>
+
+#include "base/text.hpp"
+#include "cli/cluster_checks.hpp"
+
+namespace primgr::checks {
+
+namespace {
+
+// A load balancer counts ten seconds after its first check, which may have been just now.
+constexpr auto observation_time = 12s;
+
+constexpr const char* host_checks = "the logins and the commands in repmgr.conf";
+
+// One line on a terminal, which is erased in the end.
+class Progress {
+ public:
+  ~Progress() { show(""); }
+  void show(const std::string& text) const {
+    if (is_terminal_) std::cerr << "\r\x1b[K" << text << std::flush;
+  }
+  void wait_until(Deadline end) const {
+    for (Time left; (left = end - std::chrono::steady_clock::now()) > 0s;) {
+      const auto seconds = std::chrono::ceil<std::chrono::seconds>(left);
+      show("Watching the nodes and load balancers: " + std::to_string(seconds.count()) + " s left");
+      std::this_thread::sleep_until(end - seconds + 1s);
+    }
+  }
+
+ private:
+  const bool is_terminal_ = isatty(STDERR_FILENO);
+};
+
+// The inputs of this host, or why there are none.
+struct Host_Inspection {
+  std::optional<ops::Inputs> inputs = {};
+  std::string error = {};
+};
+
+Host_Inspection inspect_own_host(const Options& options) try {
+  return {ops::gather_inputs(ops::inspect_host(options.config_file))};
+} catch (const std::exception& error) {
+  const char* const hint = geteuid() == 0 ? "" : ". Run this command as root";
+  return {std::nullopt, error.what() + std::string(hint)};
+}
+
+void add_reports_of_daemons(ops::Inputs& inputs, const Json& cluster) {
+  for (const Json& site : list_at(cluster, "sites")) {
+    for (const Json& node : list_at(site, "nodes")) {
+      for (const Json& balancer : list_at(node, "loadBalancers")) {
+        inputs.balancer_addresses.insert(text_at(balancer, "address"));
+      }
+      const Json& login = at(node, "connections");
+      if (text_at(login, "user") == ops::primgr_name && at(login, "overTcp") == false) {
+        inputs.socket_logins.insert(text_at(node, "name"));
+      }
+    }
+  }
+}
+
+Findings check_own_host(Host_Inspection& own, const Json& cluster) {
+  if (own.inputs) {
+    add_reports_of_daemons(*own.inputs, cluster);
+    return check_requirements(*own.inputs);
+  }
+  if (own.error.empty()) return {};
+  return {{Level::unchecked, "host",
+           text_at(cluster, "from") + ": could not check " + host_checks + ": " + own.error}};
+}
+
+void note_other_hosts(const Json& cluster, bool is_own_host, Findings& findings) {
+  std::vector<std::string> names;
+  for (const Json& site : list_at(cluster, "sites")) {
+    for (const Json& node : list_at(site, "nodes")) names.push_back(text_at(node, "name"));
+  }
+  if (is_own_host) std::erase(names, text_at(cluster, "from"));
+  if (names.empty()) return;
+  findings.push_back(
+      {Level::skipped, "other-hosts",
+       joined(names) + ": " + host_checks +
+           " can only be checked on each node. Run `primgr --check-cluster` there as root."});
+}
+
+// The daemons predict a failover without knowing what the checks of this host have found.
+void withdraw_forecast(Findings& findings) {
+  for (Finding& finding : findings) {
+    if (finding.check != "failover" || finding.level != Level::ok) continue;
+    finding.level = Level::warning;
+    finding.text = "This holds only after the problems below are solved: " + finding.text;
+  }
+}
+
+int print_result(const Options& options, const Findings& findings, const Json& cluster,
+                 const Terminal& terminal) {
+  if (options.nagios) {
+    const Plugin_Result result = plugin_result(findings, cluster);
+    std::cout << result.line << '\n';
+    return result.status;
+  }
+  std::cout << (options.json ? dump(findings_json(findings)) + "\n"
+                             : print_findings(findings, terminal));
+  return count_level(findings, Level::problem) == 0 ? 0 : 2;
+}
+
+void add_findings(const ops::Requirement& requirement, const ops::Inputs& inputs,
+                  Findings& findings) {
+  const std::string& self = inputs.host.name();
+  const Level level =
+      requirement.severity == ops::Severity::problem ? Level::problem : Level::warning;
+  const std::size_t before = findings.size();
+  const auto add = [&](Level of_finding, const std::string& where, const std::string& text) {
+    findings.push_back({of_finding, requirement.name, where + ": " + text});
+  };
+  // Each requirement has a plan of its own, so that no planned change hides another's finding.
+  ops::Plan plan(inputs.host);
+  try {
+    requirement.compare(inputs, plan);
+  } catch (const std::exception& error) {
+    plan.add(ops::Unchecked{error.what()});
+  }
+  if (!plan.actions().empty()) {
+    add(level, self,
+        requirement.why + (". Run `" + ops::setup_command(inputs.host).text + "` there."));
+  }
+  for (const ops::Task& task : plan.tasks()) {
+    const std::string command =
+        task.commands.size() == 1 ? " Run `" + task.commands[0].text + "` there." : "";
+    add(level, task.nodes.empty() ? self : joined(task.nodes), task.description + command);
+  }
+  for (const ops::Unchecked& unchecked : plan.unchecked()) {
+    add(Level::unchecked, self,
+        "could not check whether " + (requirement.what + (": " + unchecked.reason)));
+  }
+  if (findings.size() == before) add(Level::ok, self, requirement.what);
+}
+
+}  // namespace
+
+Findings check_requirements(const ops::Inputs& inputs) {
+  Findings findings;
+  for (const ops::Requirement& requirement : ops::requirements()) {
+    if (requirement.severity != ops::Severity::none) add_findings(requirement, inputs, findings);
+  }
+  return findings;
+}
+
+int run_check_cluster(const Options& options, const std::function<Json()>& ask, bool colour) {
+  const bool is_own_host = options.url.empty();
+  const Json before = ask();
+  const Deadline end = std::chrono::steady_clock::now() + observation_time;
+  Host_Inspection own;
+  {
+    const Progress progress;
+    progress.show("Trying logins and commands");
+    if (is_own_host) own = inspect_own_host(options);
+    progress.wait_until(end);
+  }
+  const Json after = ask();
+
+  std::optional<bool> is_automatic;
+  if (own.inputs) is_automatic = own.inputs->host.repmgr.conf.value("failover") == "automatic";
+  Findings findings = check_answers(before, after, is_automatic);
+  const Findings of_host = check_own_host(own, after);
+  if (count_level(of_host, Level::problem) > 0) withdraw_forecast(findings);
+  findings.insert(findings.end(), of_host.begin(), of_host.end());
+  note_other_hosts(after, is_own_host, findings);
+  const Terminal terminal{find_terminal(STDOUT_FILENO).width, colour};
+  return print_result(options, findings, after, terminal);
+}
+
+}  // namespace primgr::checks

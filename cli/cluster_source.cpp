@@ -1,0 +1,110 @@
+#include "cli/cluster_source.hpp"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <filesystem>
+
+#include "base/log.hpp"
+#include "cli/commands.hpp"
+#include "cli/state_access.hpp"
+#include "config/key_file.hpp"
+#include "daemon/http/http.hpp"
+#include "daemon/http/tls.hpp"
+#include "daemon/state/file_texts.hpp"
+#include "daemon/state/state_directory.hpp"
+#include "node/auth/signature.hpp"
+#include "ops/host/saved_nodes.hpp"
+
+namespace primgr {
+
+namespace {
+
+constexpr auto cluster_limit = 6s;
+
+// Calls `request` in a child process. Root does not open TLS files that another user has named in
+// the configuration.
+Json ask_in_child(const Config& config, const std::function<Http_Reply(const Tls&)>& request) {
+  const bool is_chosen_by_file = geteuid() == 0 && !config.file.empty();
+  const ops::User user = ops::user_with_id(
+      is_chosen_by_file ? ops::control_of(std::filesystem::absolute(config.file)).owner
+                        : geteuid());
+  const auto ask = [&] {
+    const Stderr_Log log(Log_Level::error, Log_Format::text);
+    return ops::Strings{request(Tls(config.tls, log)).body};
+  };
+  Json cluster = parse_json(ops::call_as(user, ask, 30s).at(0), 9);
+  return list_at(cluster, "sites").empty() ? Json() : cluster;
+}
+
+// No other user can bind the port while a socket listens on it. So the answer is that of the
+// socket's owner if the same socket was there before and after the request.
+Json ask_trusted_listener(const ops::Host& host) {
+  const Config& config = host.agent.config;
+  const std::vector<Listener> listeners = find_listeners(config.listen.port);
+  const auto is_trusted = [&](const Listener& listener) {
+    return listener.owner == 0 || listener.owner == host.postgres.owner.uid ||
+           (host.agent.daemon_user && listener.owner == host.agent.daemon_user->uid);
+  };
+  if (listeners.empty() || !std::ranges::all_of(listeners, is_trusted)) return nullptr;
+  Json cluster = ask_unauthenticated(config);
+  return find_listeners(config.listen.port) == listeners ? cluster : Json();
+}
+
+// Gives it the keys of the daemon, and makes it refuse unsigned answers even if the daemon does
+// not. Returns false if this user can read no key.
+bool load_daemon_keys(const ops::Host& host, Authenticator& authenticator) {
+  const ops::Agent& agent = host.agent;
+  const ops::User reader = agent.daemon_user.value_or(host.postgres.owner);
+  std::string directory = agent.config.state_directory;
+  if (directory.empty()) directory = "/var/lib/primgr/" + agent.instance;
+  const ops::File_State file = host.file(reader, directory + "/" + keys_file);
+  Saved_Keys saved = parse_saved_keys(file.text.value_or("")).value_or(Saved_Keys());
+  const auto read_keys = [&] { return read_key_file(agent.config.cluster_key_file); };
+  const ops::Strings file_keys = ops::call_all({{reader, read_keys}}).front().values;
+
+  const ops::Strings& older_keys = saved.database.keys.empty() ? file_keys : saved.database.keys;
+  if (older_keys.empty()) return false;
+  if (saved.oldest_accepted.empty()) saved.oldest_accepted = fingerprint(older_keys.back());
+  saved.database.older_nodes_allowed = false;
+  authenticator.use_file_keys(file_keys);
+  authenticator.restore(saved);
+  return true;
+}
+
+Url daemon_url_of(const Config& config, const Node& node) {
+  const std::vector<Node_Host> hosts = hosts_of(node);
+  const Address listed{hosts.empty() ? node.name : hosts.front().name, config.peers.port};
+  return {!config.tls.cert.empty(), config.peers.of(node.name).value_or(listed)};
+}
+
+}  // namespace
+
+Cluster_Answer ask_authenticated(const ops::Host& host) {
+  if (Json cluster = ask_trusted_listener(host); !cluster.is_null()) return {cluster, true};
+  Authenticator authenticator;
+  if (!load_daemon_keys(host, authenticator)) return {};
+  const Config& config = host.agent.config;
+  const auto is_self = [&](const Node& node) { return names_equal(node.name, host.name()); };
+  // The daemon of this host may run in a container, whose socket is not seen here.
+  std::vector<Node> nodes = ops::find_known_nodes(host);
+  std::stable_partition(nodes.begin(), nodes.end(), is_self);
+  for (const Node& node : nodes) {
+    const Url url = is_self(node) ? own_daemon_url(config) : daemon_url_of(config, node);
+    const Json cluster = ask_in_child(config, [&](const Tls& tls) {
+      return authenticator.request(node, "/cluster", [&](const std::string& signature) {
+        return ask_daemon(tls, url, is_self(node), "/cluster", cluster_limit, signature);
+      });
+    });
+    if (!cluster.is_null()) return {cluster, names_equal(text_at(cluster, "from"), host.name())};
+  }
+  return {};
+}
+
+Json ask_unauthenticated(const Config& config) {
+  return ask_in_child(config, [&](const Tls& tls) {
+    return ask_daemon(tls, own_daemon_url(config), true, "/cluster", cluster_limit);
+  });
+}
+
+}  // namespace primgr

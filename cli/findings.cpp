@@ -1,0 +1,111 @@
+#include "cli/findings.hpp"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+
+#include "base/text.hpp"
+
+namespace primgr::checks {
+
+namespace {
+
+struct Level_Names {
+  const char *json, *label;
+  Colour colour;
+};
+
+// In the order of Level.
+constexpr Level_Names level_names[] = {{"ok", "ok", Colour::green},
+                                       {"skipped", "skipped", Colour::none},
+                                       {"unchecked", "UNKNOWN", Colour::yellow},
+                                       {"warning", "WARNING", Colour::yellow},
+                                       {"problem", "PROBLEM", Colour::red}};
+
+const Level_Names& names_of(Level level) {
+  return level_names[static_cast<std::size_t>(level)];
+}
+
+std::string counted(std::size_t number, const std::string& noun) {
+  return (number == 0 ? "no" : std::to_string(number)) + " " + noun + (number == 1 ? "" : "s");
+}
+
+std::string summary_of(const Findings& findings) {
+  const std::size_t unchecked = count_level(findings, Level::unchecked);
+  return counted(count_level(findings, Level::problem), "problem") + ", " +
+         counted(count_level(findings, Level::warning), "warning") +
+         (unchecked == 0 ? "" : ", " + std::to_string(unchecked) + " not checked");
+}
+
+// The first of the most severe findings. Null: none needs attention.
+const Finding* find_worst(const Findings& findings) {
+  const auto worst = std::ranges::max_element(findings, {}, &Finding::level);
+  return worst == findings.end() || worst->level <= Level::skipped ? nullptr : &*worst;
+}
+
+// To Nagios, a vertical bar begins the performance data.
+std::string plugin_text(const std::string& text) {
+  return joined(split(printable(text), '|'), "/");
+}
+
+}  // namespace
+
+std::size_t count_level(const Findings& findings, Level level) {
+  return static_cast<std::size_t>(std::ranges::count(findings, level, &Finding::level));
+}
+
+std::string print_findings(const Findings& findings, const Terminal& terminal) {
+  constexpr std::size_t label_width = 9;
+  std::string text;
+  for (const Finding& finding : findings) {
+    const Level_Names& names = names_of(finding.level);
+    const std::string label = names.label;
+    const std::string padding(label_width - label.size(), ' ');
+    text += terminal.paragraph(terminal.paint(label, names.colour) + padding,
+                               printable(finding.text), label_width);
+  }
+  return text + "Summary: " + summary_of(findings) + ".\n";
+}
+
+Json findings_json(const Findings& findings) {
+  const Finding* const worst = find_worst(findings);
+  Json json = {{"ok", count_level(findings, Level::problem) == 0},
+               {"level", names_of(worst ? worst->level : Level::ok).json},
+               {"summary", summary_of(findings)},
+               {"problems", count_level(findings, Level::problem)},
+               {"warnings", count_level(findings, Level::warning)},
+               {"unchecked", count_level(findings, Level::unchecked)},
+               {"checks", Json::array()}};
+  for (const Finding& finding : findings) {
+    json["checks"].push_back(
+        {{"name", finding.check}, {"level", names_of(finding.level).json}, {"text", finding.text}});
+  }
+  return json;
+}
+
+Plugin_Result plugin_result(const Findings& findings, const Json& cluster) {
+  std::size_t nodes = 0, reachable = 0;
+  for (const Json& site : list_at(cluster, "sites")) {
+    for (const Json& node : list_at(site, "nodes")) {
+      ++nodes;
+      if (at(node, "reachable") == true) ++reachable;
+    }
+  }
+  const Finding* const worst = find_worst(findings);
+  const int status = !worst ? 0 : worst->level == Level::problem ? 2 : 1;
+  constexpr const char* words[] = {"OK", "WARNING", "CRITICAL"};
+  const std::string detail =
+      worst ? worst->text : "the primary is " + text_at(cluster, "realPrimary");
+  const auto number = [&](Level level) { return std::to_string(count_level(findings, level)); };
+  // Each value is NAME=VALUE;WARNING;CRITICAL;MINIMUM;MAXIMUM.
+  return {status, std::string("PRIMGR ") + words[status] + " - " + summary_of(findings) + ": " +
+                      plugin_text(detail) + " | problems=" + number(Level::problem) +
+                      ";;0;0 warnings=" + number(Level::warning) +
+                      ";0;;0 unchecked=" + number(Level::unchecked) + ";0;;0 reachable_nodes=" +
+                      std::to_string(reachable) + ";;;0;" + std::to_string(nodes)};
+}
+
+Plugin_Result plugin_failure(const std::string& reason) {
+  return {3, "PRIMGR UNKNOWN - " + plugin_text(reason)};
+}
+
+}  // namespace primgr::checks

@@ -1,0 +1,46 @@
+// The results of --check-cluster, and the three forms in which they are printed.
+
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "base/json.hpp"
+#include "cli/terminal.hpp"
+
+namespace primgr::checks {
+
+enum class Level {
+  ok,
+  skipped,    // it can only be checked on another host
+  unchecked,  // it should have been checked here, but could not be
+  warning,
+  problem,  // only this level changes the exit status
+};
+
+struct Finding {
+  Level level;
+  std::string check;  // its name, for programs
+  std::string text;   // what holds, or what is wrong and what to do
+};
+using Findings = std::vector<Finding>;
+
+std::size_t count_level(const Findings& findings, Level level);
+
+// A paragraph for each finding, and a summary.
+std::string print_findings(const Findings& findings, const Terminal& terminal);
+
+// The fields are described in doc/automation.md.
+Json findings_json(const Findings& findings);
+
+// The output and the exit status of a Nagios plugin.
+struct Plugin_Result {
+  int status;
+  std::string line;
+};
+// `cluster`: the answer to /cluster, for the performance data.
+Plugin_Result plugin_result(const Findings& findings, const Json& cluster);
+// When no check could be made.
+Plugin_Result plugin_failure(const std::string& reason);
+
+}  // namespace primgr::checks

@@ -1,0 +1,353 @@
+#include "cli/options.hpp"
+
+#include <getopt.h>
+#include <pwd.h>
+#include <unistd.h>
+
+#include <iterator>
+#include <list>
+#include <variant>
+
+#include "base/address.hpp"
+#include "base/error.hpp"
+#include "base/file.hpp"
+#include "base/text.hpp"
+#include "cluster/repairs.hpp"
+#include "config/repmgrd_times.hpp"
+
+namespace primgr {
+
+const char* const usage =
+    R"(usage: primgr [--config FILE] [--listen ADDR:PORT] [--log-level LEVEL]
+              [--log-format FORMAT]
+       primgr --status [--watch] [--json] [--url URL]
+       primgr --history [--json] [--url URL]
+       primgr --check-cluster [--json | --nagios] [--url URL]
+       primgr --once [state|primary|real-primary] [--json]
+       primgr --setup [--outage TIME] [--keep FILE]... [--auto-rejoin]
+              [--dry-run] [--json] [--remove]
+       primgr --repair [NAME [NODE]] [--yes] [--dry-run] [--json] [--unattended]
+       primgr --drain [REASON...] | --undrain
+       primgr --lost NODE... | --found
+       primgr --forget-timeline | --look
+       primgr --check-config | --example-config | --version | --help
+
+primgr is a health-check agent for PostgreSQL clusters managed by repmgr. It
+reports this node's state: Primary (a primary with a quorum), Standby, Unknown
+(no quorum, or a witness) or Down. Without a command, it runs as the daemon that
+answers load balancers over HTTP.
+
+Commands that report, with their exit statuses:
+  -s, --status            show the cluster, its problems and the next step
+                            0 exactly one primary has a quorum, even if there
+                            are other problems; 2 none or several
+  -H, --history           show past state changes, and periods without a primary
+  -k, --check-cluster     check the configuration, and whether a failover would
+                          work; as root, also test this host's logins and
+                          repmgr's commands. Takes 12 s and changes nothing
+                            0 no problems, 2 problems
+  -1, --once [WHAT]       print one word; also works without a daemon
+        state             this node's state (the default)
+                            0 Primary, 1 Standby, 2 Unknown, 3 Down
+        primary           the primary according to this node's database
+                            0 found, 2 none, 3 Down
+        real-primary      the primary that has the quorum
+                            0 found, 2 none or several, 3 Down
+
+Commands that change this host (run them as root):
+  -S, --setup             configure this node for primgr and for automatic
+                          failover. Shows each step before it applies it
+  -r, --repair [NAME [NODE]]
+                          check, show and run a repair that --status suggests;
+                          without NAME, offer the one that this host needs
+
+Commands that control this host's daemon:
+  -d, --drain [REASON...] stop reads on this standby: /replica and similar
+                          checks return 503, also after a restart. The node
+                          still votes. Refused on the primary
+  -D, --undrain           resume reads
+  -x, --lost NODE...      declare these voters permanently lost, so that this
+                          node can reach a quorum without them. If one is still
+                          running, two nodes can accept writes (split brain)
+                            64 NODE is not a voter, 69 NODE still responds
+  -X, --found             withdraw --lost for all voters
+  -T, --forget-timeline   allow votes for a primary on an older timeline. Run it
+                          on each voter after restoring the cluster from backup
+  -n, --look              probe the database now. Any user may run this; it is
+                          meant for repmgr's event_notification_command
+
+Commands that print information:
+  -C, --check-config      validate the configuration and print its settings
+  -E, --example-config    print a configuration file that explains every key
+  -V, --version           print the versions of primgr and its libraries
+  -h, --help              print this text
+
+Options:
+  -c, --config FILE       the configuration file (default: /etc/primgr.conf)
+  -l, --listen ADDR:PORT  the daemon's address; overrides the configuration
+  -L, --log-level LEVEL   error, warning, info or debug
+  -F, --log-format FORMAT text or json, one line for each message
+  -j, --json              print the result as JSON
+  -u, --url URL           query the daemon at http[s]://HOST[:PORT]
+  -w, --watch             repeat --status every 2 s
+  -g, --nagios            run --check-cluster as a Nagios plugin
+                            0 OK, 1 warning, 2 critical, 3 unknown
+  -N, --dry-run           only show the steps of --setup or --repair
+
+Options of --setup:
+  -o, --outage TIME       set repmgr's timeouts so that writes stop for about
+                          TIME (8s or more) if the primary's host is lost. Short
+                          times raise the risk of an unnecessary failover
+  -K, --keep FILE         do not change this file, but print the lines that it
+                          needs. A path, or a name such as pg_hba.conf. May be
+                          repeated
+  -A, --auto-rejoin       install a systemd timer that runs --repair
+                          --unattended every 5 s
+  -R, --remove            undo the setup
+
+Options of --repair:
+  -y, --yes               do not ask for confirmation
+  -U, --unattended        only rejoin an old primary, or make a standby follow
+                          the primary, without confirmation
+
+Other exit statuses: 0 success, 64 invalid usage, 69 no daemon responds or the
+command was refused or failed, 78 invalid configuration. See also man primgr.
+)";
+
+namespace {
+
+using Mode = Options::Mode;
+
+// What an option sets: the mode, a flag, a text to its value, or a list to all its values.
+using Setting = std::variant<Mode, bool Options::*, std::string Options::*,
+                             std::vector<std::string> Options::*>;
+
+// A name that matches nothing would let --setup change the file that was meant.
+void check_kept_file(const std::string& value) {
+  const std::vector<std::string> names = {"repmgr.conf", "primgr.conf", "pg_hba.conf",
+                                          "postgresql.conf", "postgresql.auto.conf"};
+  if (value.starts_with('/') || std::ranges::count(names, value) > 0) return;
+  throw Input_Error("\"" + value + "\" is neither an absolute path nor one of " + joined(names));
+}
+
+struct Option {
+  char letter;
+  const char* name;
+  Setting sets;
+  // Throws Input_Error for a bad value. Null: the option has no value.
+  void (*check)(const std::string& value) = nullptr;
+  int release = 1;  // the first one that has it; they are counted
+};
+
+constexpr Option option_table[] = {
+    {'c', "config", &Options::config_file,
+     [](const std::string& value) {
+       if (value.empty()) throw Input_Error("needs the name of a file");
+     }},
+    {'l', "listen", &Options::listen, [](const std::string& value) { parse_address(value, true); }},
+    {'L', "log-level", &Options::log_level,
+     [](const std::string& value) { parse_log_level(value); }},
+    {'F', "log-format", &Options::log_format,
+     [](const std::string& value) {
+       if (value == "text" || value == "json") return;
+       throw Input_Error("\"" + value + "\" is not text or json");
+     }},
+    {'1', "once", Mode::once},
+    {'s', "status", Mode::status},
+    {'H', "history", Mode::history, nullptr, 2},
+    {'k', "check-cluster", Mode::check_cluster, nullptr, 3},
+    {'u', "url", &Options::url, [](const std::string& value) { parse_url(value); }},
+    {'w', "watch", &Options::watch},
+    {'n', "look", Mode::look, nullptr, 2},
+    {'x', "lost", Mode::lost, nullptr, 2},
+    {'X', "found", Mode::found, nullptr, 3},
+    {'T', "forget-timeline", Mode::forget_timeline, nullptr, 3},
+    {'d', "drain", Mode::drain, nullptr, 2},
+    {'D', "undrain", Mode::undrain, nullptr, 2},
+    {'j', "json", &Options::json},
+    {'C', "check-config", Mode::check_config},
+    {'E', "example-config", Mode::example_config, nullptr, 3},
+    {'S', "setup", Mode::setup, nullptr, 4},
+    {'N', "dry-run", &Options::dry_run, nullptr, 4},
+    {'R', "remove", &Options::remove, nullptr, 4},
+    {'o', "outage", &Options::outage,
+     [](const std::string& value) { parse_duration(value, shortest_outage, longest_outage); }, 5},
+    {'K', "keep", &Options::keep, check_kept_file, 6},
+    {'A', "auto-rejoin", &Options::auto_rejoin, nullptr, 6},
+    {'g', "nagios", &Options::nagios, nullptr, 6},
+    {'V', "version", Mode::version},
+    {'r', "repair", Mode::repair, nullptr, 6},
+    {'y', "yes", &Options::yes, nullptr, 6},
+    {'U', "unattended", &Options::unattended, nullptr, 6},
+    {'h', "help", Mode::help}};
+
+// Whether this beginning of the option's name stands for it. It does if it did when the option was
+// new: getopt(3) alone would refuse it as soon as a later option begins in the same way.
+bool is_abbreviation(const Option& option, const std::string& beginning) {
+  return std::ranges::none_of(option_table, [&](const Option& other) {
+    return &other != &option && other.release <= option.release &&
+           std::string_view(other.name).starts_with(beginning);
+  });
+}
+
+std::string mode_name(Mode mode) {
+  return std::string("--") + std::ranges::find(option_table, Setting(mode), &Option::sets)->name;
+}
+
+// Applies the option that getopt_long() returned as `letter`.
+void apply(Options& options, int letter, char** argv) {
+  const std::string found = argv[optind - 1];
+  if (letter == ':') throw Input_Error(found + " needs a value");
+  const auto* option = std::ranges::find(option_table, letter, &Option::letter);
+  if (option == std::end(option_table)) {
+    // Within a group such as -zs, getopt(3) has not moved on to the next argument yet.
+    const bool is_letter =
+        optopt != 0 && std::ranges::count(option_table, optopt, &Option::letter) == 0;
+    throw Input_Error("unknown option " +
+                      (is_letter ? std::string{'-', static_cast<char>(optopt)} : found));
+  }
+  if (const auto* mode = std::get_if<Mode>(&option->sets)) {
+    if (options.mode != Mode::daemon && options.mode != *mode) {
+      throw Input_Error(mode_name(std::min(options.mode, *mode)) + " and " +
+                        mode_name(std::max(options.mode, *mode)) + " cannot be used together");
+    }
+    options.mode = *mode;
+  } else if (const auto* flag = std::get_if<bool Options::*>(&option->sets)) {
+    options.*(*flag) = true;
+  } else {
+    with_context(std::string("--") + option->name + ": ", [&] { option->check(optarg); });
+    if (const auto* text = std::get_if<std::string Options::*>(&option->sets)) {
+      options.*(*text) = optarg;
+    } else {
+      (options.*std::get<std::vector<std::string> Options::*>(option->sets)).emplace_back(optarg);
+    }
+  }
+}
+
+// Throws Input_Error if options that are each valid contradict each other.
+void check_combinations(const Options& options) {
+  if (options.json && !options.is({Mode::once, Mode::status, Mode::history, Mode::check_cluster,
+                                   Mode::setup, Mode::repair})) {
+    throw Input_Error(
+        "--json requires --once, --status, --history, --check-cluster, --setup or --repair");
+  }
+  if (options.nagios && (!options.is({Mode::check_cluster}) || options.json)) {
+    throw Input_Error("--nagios requires --check-cluster, and cannot be used with --json");
+  }
+  if (!options.keep.empty() && !options.is({Mode::setup}))
+    throw Input_Error("--keep requires --setup");
+  if (options.dry_run && !options.is({Mode::setup, Mode::repair})) {
+    throw Input_Error("--dry-run requires --setup or --repair");
+  }
+  if (options.remove && !options.is({Mode::setup})) throw Input_Error("--remove requires --setup");
+  if ((options.yes || options.unattended) && !options.is({Mode::repair})) {
+    throw Input_Error("--yes and --unattended require --repair");
+  }
+  if (!options.outage.empty() && (!options.is({Mode::setup}) || options.remove)) {
+    throw Input_Error("--outage requires --setup, and cannot be used with --remove");
+  }
+  if (options.auto_rejoin && (!options.is({Mode::setup}) || options.remove)) {
+    throw Input_Error("--auto-rejoin requires --setup, and cannot be used with --remove");
+  }
+  if (options.watch && !options.is({Mode::status})) throw Input_Error("--watch requires --status");
+  if (!options.url.empty() && !options.is({Mode::status, Mode::history, Mode::check_cluster})) {
+    throw Input_Error("--url requires --status, --history or --check-cluster");
+  }
+}
+
+// Takes the arguments of --repair. Throws Input_Error.
+void read_repair(Options& options, int argc, char** argv) {
+  if (optind == argc) return;
+  if (options.unattended)
+    throw Input_Error("--unattended chooses the repair itself, so it takes no NAME");
+  options.repair = argv[optind++];
+  const Repair_Definition* repair = find_repair(options.repair);
+  if (!repair || !repair->is_planned_on_host()) {
+    std::string names;
+    for (const Repair_Definition& known : repair_definitions()) {
+      if (known.is_planned_on_host()) names += std::string(names.empty() ? "" : ", ") + known.name;
+    }
+    throw Input_Error("--repair " + options.repair + ": the repairs are " + names);
+  }
+  if (repair->targets != Targets::none && optind < argc) options.repair_target = argv[optind++];
+  if (repair->targets == Targets::one && options.repair_target.empty()) {
+    throw Input_Error("--repair " + options.repair + " needs a NODE: " + repair->summary);
+  }
+}
+
+// Who starts the program without a file and without systemd has its state in ~/.primgr. Of several
+// on a host, each has a port of its own.
+void keep_state_at_home(Config& config) {
+  const passwd* user = geteuid() == 0 ? nullptr : getpwuid(geteuid());
+  if (!user) return;
+  const std::string port = config.listen.port == 5999 ? "" : std::to_string(config.listen.port);
+  const std::string folder = user->pw_dir + std::string("/.primgr") + port;
+  if (!folder_problem(folder).empty()) return;
+  if (config.state_directory.empty()) config.state_directory = folder;
+  if (config.state_file.empty()) config.state_file = folder + "/grants";
+}
+
+}  // namespace
+
+Options parse_options(int argc, char** argv) {
+  // With this colon, getopt(3) returns : for a missing value, and ? for an unknown option.
+  std::string letters = ":";
+  std::vector<option> long_options;
+  std::list<std::string> names;
+  for (const Option& o : option_table) {
+    letters += o.letter;
+    if (o.check) letters += ':';
+    for (std::string name = o.name; !name.empty(); name.pop_back()) {
+      if (name != o.name && !is_abbreviation(o, name)) continue;
+      long_options.push_back({names.emplace_back(name).c_str(),
+                              o.check ? required_argument : no_argument, nullptr, o.letter});
+    }
+  }
+  long_options.push_back({nullptr, 0, nullptr, 0});
+
+  Options options;
+  optind = 0;
+  opterr = 0;
+  for (int c; (c = getopt_long(argc, argv, letters.c_str(), long_options.data(), nullptr)) != -1;) {
+    apply(options, c, argv);
+  }
+  if (options.mode == Mode::once && optind < argc) {
+    options.subject = argv[optind++];
+    if (options.subject != "state" && options.subject != "primary" &&
+        options.subject != "real-primary") {
+      throw Input_Error("--once " + options.subject + ": use state, primary or real-primary");
+    }
+  }
+  if (options.mode == Mode::repair) read_repair(options, argc, argv);
+  while (options.mode == Mode::lost && optind < argc) {
+    if (options.lost.emplace_back(argv[optind++]).empty()) {
+      throw Input_Error("--lost: the name of a node is empty");
+    }
+  }
+  while (options.mode == Mode::drain && optind < argc) {
+    options.reason += (options.reason.empty() ? "" : " ") + std::string(argv[optind++]);
+  }
+  if (optind < argc) {
+    const std::string found = argv[optind];
+    const bool is_option = std::ranges::count(option_table, found, &Option::name) > 0;
+    throw Input_Error("unexpected argument " + found +
+                      (is_option ? ": did you mean --" + found + "?" : ""));
+  }
+  check_combinations(options);
+  return options;
+}
+
+Config load_config(const Options& options) {
+  const bool asks = options.is({Mode::once, Mode::status, Mode::history, Mode::check_cluster});
+  Config config = load_config(options.config_file, !asks);
+  if (!options.listen.empty()) config.listen = parse_address(options.listen, true);
+  if (options.is({Mode::daemon, Mode::check_config}) && config.file.empty()) {
+    keep_state_at_home(config);
+  }
+  // A script needs only the answer. --log-level shows the reasons.
+  if (options.mode == Mode::once) config.log_level = Log_Level::error;
+  if (!options.log_level.empty()) config.log_level = parse_log_level(options.log_level);
+  return config;
+}
+
+}  // namespace primgr

@@ -1,0 +1,67 @@
+// The command line.
+
+#pragma once
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "config/config.hpp"
+
+namespace primgr {
+
+// The parsed command line.
+struct Options {
+  enum class Mode {
+    daemon,
+    once,
+    status,
+    history,
+    check_cluster,
+    look,
+    lost,
+    found,
+    forget_timeline,
+    drain,
+    undrain,
+    check_config,
+    example_config,
+    setup,
+    repair,
+    version,
+    help
+  } mode = Mode::daemon;
+  std::string config_file;
+  std::string listen;
+  std::string log_level;
+  std::string log_format = "text";  // or "json"
+  std::string subject = "state";    // of --once: "state", "primary" or "real-primary"
+  std::string url;                  // of --status, --history and --check-cluster
+  std::vector<std::string> lost;    // of --lost: names of nodes; none: as --found, if that is safe
+  std::string reason;               // of --drain; empty: none
+  bool watch = false;
+  bool json = false;
+  bool nagios = false;                   // with --check-cluster
+  std::vector<std::string> keep;         // with --setup: the files that it must not change
+  bool dry_run = false, remove = false;  // with --setup
+  std::string outage;                    // with --setup; empty: leaves repmgr's times as they are
+  std::string repair;                    // of --repair: its name; empty: whichever is due
+  std::string repair_target;             // the node that the repair names; empty: none
+  bool auto_rejoin = false;              // with --setup
+  bool yes = false, unattended = false;  // with --repair
+
+  bool is(std::initializer_list<Mode> modes) const { return std::ranges::count(modes, mode) > 0; }
+};
+
+// Parses the command line. Throws Input_Error on wrong usage. Not thread-safe: getopt(3).
+Options parse_options(int argc, char** argv);
+
+// load_config() of the file, with the values of the command line in place of those in the file. For
+// --once, --status, --history and --check-cluster, the name is not read from repmgr_conf. Throws
+// Input_Error.
+Config load_config(const Options& options);
+
+// The text that --help prints.
+extern const char* const usage;
+
+}  // namespace primgr

@@ -1,0 +1,13 @@
+// `primgr --repair`: checks a repair against the cluster, plans it on this host, and runs it.
+
+#pragma once
+
+#include "cli/options.hpp"
+
+namespace primgr {
+
+// Returns the exit status. Throws Input_Error if the configuration is the reason for a failure, and
+// std::runtime_error if the host cannot be inspected.
+int run_repair(const Options& options);
+
+}  // namespace primgr

@@ -1,0 +1,216 @@
+#include "cli/setup.hpp"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <iostream>
+#include <nlohmann/json.hpp>
+
+#include "base/error.hpp"
+#include "base/json.hpp"
+#include "base/text.hpp"
+#include "config/repmgrd_times.hpp"
+#include "ops/host/apply.hpp"
+#include "ops/host/plan_output.hpp"
+#include "ops/host/shell_words.hpp"
+#include "ops/setup/requirements.hpp"
+
+namespace primgr {
+
+namespace {
+
+// The registered nodes whose status in /cluster has no field of this version. That includes those
+// that do not answer.
+std::optional<ops::Strings> find_older_nodes(const ops::Inputs& inputs, const Json& cluster) {
+  if (cluster.is_null()) return std::nullopt;
+  ops::Strings older;
+  for (const ops::Registered_Node& node : inputs.database().nodes) older.push_back(node.name);
+  for (const Json& site : list_at(cluster, "sites")) {
+    for (const Json& node : list_at(site, "nodes")) {
+      if (at(node, "authentication").is_object()) std::erase(older, text_at(node, "name"));
+    }
+  }
+  return older;
+}
+
+// Asks as the daemon's user, because that user controls the TLS files that primgr.conf names.
+Json ask_as_daemon_user(const ops::Agent& agent, const std::function<Json(const Config&)>& ask) {
+  if (!agent.daemon_user) return nullptr;
+  const ops::Call call{*agent.daemon_user, [&] { return ops::Strings{dump(ask(agent.config))}; }};
+  const ops::Call_Result answer = ops::call_all({call}, 20s).front();
+  return answer.values.empty() ? Json() : parse_json(answer.values.front(), 9);
+}
+
+std::string describe_unchecked(const ops::Unchecked& unchecked) {
+  const ops::Requirements& rows = ops::requirements();
+  const auto row = std::ranges::find(rows, unchecked.requirement, &ops::Requirement::name);
+  const std::string subject = row == rows.end() ? "" : std::string(" whether ") + row->what;
+  return "Could not check" + subject + ": " + unchecked.reason + ".";
+}
+
+// One run of --setup. As text, each action is shown before it is applied; as JSON, all is printed
+// at the end.
+class Setup_Run {
+ public:
+  Setup_Run(const Options& options, const std::function<Json(const Config&)>& ask_cluster)
+      : options_(options), ask_cluster_(ask_cluster) {}
+
+  void run() {
+    if (geteuid() != 0) throw std::runtime_error("run this command as root");
+    const Descriptor lock = options_.dry_run ? Descriptor() : ops::lock_host([] {
+      std::cerr << "Another command is changing this host. Waiting for it." << std::endl;
+    });
+    inputs_.host = ops::inspect_host(options_.config_file);
+    const ops::Follow_Up_Log log(inputs_.host.agent.instance);
+    make_plan(log.pending());
+    for (const ops::Action& action : plan_->actions()) {
+      ++started_;
+      if (!options_.json)
+        std::cout << fit_action(terminal_, action, started_, node()) << std::flush;
+      if (options_.dry_run) continue;
+      try {
+        ops::apply_action(action, log);
+      } catch (const std::runtime_error& error) {
+        throw std::runtime_error("step " + std::to_string(started_) + " failed: " + error.what() +
+                                 ". Correct that, and run --setup again");
+      }
+      ++applied_;
+    }
+  }
+
+  void print_ending() const {
+    const auto print = [&](const std::string& text) {
+      std::cout << terminal_.paragraph("", printable(text), 0);
+    };
+    const bool has_remarks =
+        !plan_->tasks().empty() || !plan_->unchecked().empty() || !plan_->notes().empty();
+    if (started_ > 0) std::cout << '\n';
+    for (const ops::Task& task : plan_->tasks()) std::cout << fit_task(terminal_, task, node());
+    for (const ops::Unchecked& unchecked : plan_->unchecked()) print(describe_unchecked(unchecked));
+    for (const std::string& note : plan_->notes()) print(note);
+    if (has_remarks) std::cout << '\n';
+    print(last_line());
+  }
+
+  // The fields are described in doc/automation.md.
+  Json to_json(const std::string& error) const {
+    Json json = {{"node", or_null(node())},
+                 {"changed", started_ > 0},
+                 {"dryRun", options_.dry_run},
+                 {"actions", Json::array()},
+                 {"remaining", Json::array()},
+                 {"unchecked", Json::array()},
+                 {"notes", plan_ ? plan_->notes() : ops::Strings()},
+                 {"error", or_null(error)}};
+    if (!plan_) return json;
+    for (const ops::Action& action : plan_->actions()) {
+      Json entry = ops::action_json(action);
+      entry["applied"] = json["actions"].size() < applied_;
+      json["actions"].push_back(std::move(entry));
+    }
+    for (const ops::Task& task : plan_->tasks()) {
+      json["remaining"].push_back(ops::task_json(task, node()));
+    }
+    for (const ops::Unchecked& unchecked : plan_->unchecked()) {
+      json["unchecked"].push_back(
+          {{"requirement", unchecked.requirement}, {"reason", unchecked.reason}});
+    }
+    return json;
+  }
+
+ private:
+  const std::string& node() const { return inputs_.host.name(); }
+
+  void make_plan(const ops::Follow_Ups& pending) {
+    if (options_.remove) {
+      ops::require_database(inputs_.host);
+      ops::plan_removal(inputs_.host, plan_.emplace(inputs_.host, pending, options_.keep));
+      return;
+    }
+    inputs_ = ops::gather_inputs(inputs_.host);
+    inputs_.auto_rejoin = options_.auto_rejoin;
+    inputs_.find_older_nodes = [this] {
+      return find_older_nodes(inputs_, ask_as_daemon_user(inputs_.host.agent, ask_cluster_));
+    };
+    if (!options_.outage.empty()) {
+      inputs_.outage = parse_duration(options_.outage, shortest_outage, longest_outage);
+    }
+    ops::Plan& plan = plan_.emplace(inputs_.host, pending, options_.keep);
+    ops::plan_setup(inputs_, plan);
+    const auto failover = plan.repmgr_settings().find("failover");
+    const bool is_automatic =
+        failover != plan.repmgr_settings().end() && failover->second == "automatic";
+    if (is_automatic && (inputs_.outage || !plan.actions().empty())) {
+      for (const std::string& line : split(describe_failover(plan.repmgr_settings()), '\n')) {
+        if (!line.empty()) plan.note(line);
+      }
+    }
+  }
+
+  std::string last_line() const {
+    const auto& tasks = plan_->tasks();
+    const bool is_complete =
+        plan_->unchecked().empty() && std::ranges::all_of(tasks, [](const ops::Task& task) {
+          return task.requirement == "other-nodes";
+        });
+    if (plan_->actions().empty()) {
+      const bool is_set_up = is_complete && !options_.remove;
+      return (is_set_up ? "Nothing is missing on " : "Nothing was changed on ") + node() + ".";
+    }
+    if (options_.dry_run) return "This was a dry run. Nothing was changed on " + node() + ".";
+    const std::string done = "Done on " + node() + ".";
+    if (!tasks.empty()) return done + " See above for what remains to be done.";
+    if (options_.remove) return done;
+    return done + " When all nodes are set up, configure HAProxy and run `" +
+           ops::quote_command(inputs_.host.primgr_command({"--check-cluster"})) + "`.";
+  }
+
+  const Options& options_;
+  const std::function<Json(const Config&)>& ask_cluster_;
+  const Terminal terminal_ = find_terminal(STDOUT_FILENO);
+  ops::Inputs inputs_;
+  std::optional<ops::Plan> plan_;  // refers to `inputs_`
+  std::size_t started_ = 0, applied_ = 0;
+};
+
+}  // namespace
+
+std::string fit_action(const Terminal& terminal, const ops::Action& action, std::size_t number,
+                       const std::string& node) {
+  std::string fitted;
+  for (const std::string& line : split(ops::print_action(action, number, node), '\n')) {
+    const std::size_t indent = line.find_first_not_of(' ');
+    if (indent == line.npos) continue;
+    fitted += terminal.paragraph(line.substr(0, indent), line, indent + 4);
+  }
+  return fitted;
+}
+
+std::string fit_task(const Terminal& terminal, const ops::Task& task, const std::string& node) {
+  const std::string text = ops::print_task(task, node);
+  const std::size_t end = text.find('\n');
+  return terminal.paragraph("", text.substr(0, end), 2) + text.substr(end + 1);
+}
+
+int run_setup(const Options& options, const std::function<Json(const Config&)>& ask_cluster) {
+  Setup_Run setup(options, ask_cluster);
+  const auto report_failure = [&](const std::exception& error) {
+    if (options.json) std::cout << dump(setup.to_json(error.what())) << std::endl;
+    return std::string("--setup: ") + error.what();
+  };
+  try {
+    setup.run();
+  } catch (const Input_Error& error) {
+    throw Input_Error(report_failure(error));
+  } catch (const std::exception& error) {
+    throw std::runtime_error(report_failure(error));
+  }
+  if (options.json) {
+    std::cout << dump(setup.to_json("")) << '\n';
+  } else {
+    setup.print_ending();
+  }
+  return 0;
+}
+
+}  // namespace primgr

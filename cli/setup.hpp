@@ -1,0 +1,26 @@
+// `primgr --setup`: plans what is missing on this host, shows the plan, and applies it.
+
+#pragma once
+
+#include <functional>
+
+#include "base/json.hpp"
+#include "cli/options.hpp"
+#include "cli/terminal.hpp"
+#include "ops/host/plan.hpp"
+
+namespace primgr {
+
+// print_action() and print_task() for a terminal. The commands and the lines of a task are never
+// wrapped, because the operator copies them.
+std::string fit_action(const Terminal& terminal, const ops::Action& action, std::size_t number,
+                       const std::string& node);
+std::string fit_task(const Terminal& terminal, const ops::Task& task, const std::string& node);
+
+// Returns the exit status. Throws Input_Error if the configuration is wrong, and std::runtime_error
+// for other failures. With --json, it has then printed an object with the error.
+// `ask_cluster` returns the answer to /cluster of the daemon with that configuration, or null.
+// It is called in a child process of the daemon's user.
+int run_setup(const Options& options, const std::function<Json(const Config&)>& ask_cluster);
+
+}  // namespace primgr

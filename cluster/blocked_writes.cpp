@@ -1,0 +1,85 @@
+// There is a primary with a quorum, but clients cannot write.
+
+#include <algorithm>
+
+#include "cluster/situations.hpp"
+
+namespace primgr::situations {
+
+namespace {
+
+// A synchronous standby that can be streaming again soon; null: there is none.
+const Told_Node* find_returning_standby(const Cluster_View& view) {
+  const Told_Node& primary = *view.primary;
+  for (const Told_Node& node : view.all) {
+    if (&node == &primary || node.is_witness()) continue;
+    const bool is_soon = node.server == Server::starting || is_safe_to_start(node) ||
+                         (node.is_standby() && node.time_in_state < 5s);
+    if (is_soon && is_waited_for(primary, node.row.name)) return &node;
+  }
+  return nullptr;
+}
+
+Advices unreachable_for_load_balancer(const Cluster_View& view) {
+  const Told_Node& primary = *view.primary;
+  const Told_Node* best = view.best_standby();
+  const auto is_checked = [](const Told_Node& node) {
+    return std::ranges::any_of(node.balancers, &Load_Balancer::is_recent);
+  };
+  const bool has_no_write_server = std::ranges::any_of(
+      view.all, [](const Told_Node& node) { return node.is_unused(true, false); });
+  if (!best || is_checked(primary) || primary.time_in_state < 10s || !has_no_write_server) {
+    return {};
+  }
+  return {{is_checked(*best) ? Repair::switchover : Repair::by_hand, *best, primary,
+           "A load balancer reaches the other nodes but not {other}, the primary, so clients "
+           "cannot write. Repair the network between them, or switch over."}};
+}
+
+Advices synchronous_standby_is_missing(const Cluster_View& view) {
+  const Told_Node& primary = *view.primary;
+  if (!commits_wait(primary)) return {};
+  Advices alone = {Advice(Repair::commit_without_standby, primary,
+                          "Commits wait for a synchronous standby (synchronous_standby_names is "
+                          "{value}), and too few of those are streaming.")
+                       .with_value(primary.notes.synchronous)};
+  const auto& standbys = primary.replication.standbys;
+  const auto next = std::ranges::find(standbys, "potential", &Attached_Standby::sync);
+  const Told_Node* returning = find_returning_standby(view);
+  if (next != standbys.end() || (returning && returning->server == Server::starting)) {
+    return or_else(
+        {Advice(Repair::wait, primary, "Wait: commits resume when {value} has caught up.")
+             .with_value(next != standbys.end() ? next->name : returning->row.name)},
+        if_clients_cannot_wait, alone);
+  }
+  // A slower repair has to come afterwards, because it would prolong the write downtime.
+  return returning ? or_else(detached_node(view), if_clients_cannot_wait, alone) : alone;
+}
+
+}  // namespace
+
+Advices clients_cannot_write(const Cluster_View& view) {
+  if (!view.primary) return {};
+  const Told_Node& primary = *view.primary;
+  if (primary.conf.no_space) {
+    return or_else({{Repair::by_hand, primary,
+                     "The disk of {node} is full. Free some space, but delete nothing in pg_wal."}},
+                   "If a replication slot has filled it", slot_retains_wal(view));
+  }
+  if (primary.notes.read_only) {
+    return {{Repair::allow_writes, primary,
+             "The primary refuses writes, because default_transaction_read_only is on."}};
+  }
+  if (Advices advices = unreachable_for_load_balancer(view); !advices.empty()) return advices;
+  return synchronous_standby_is_missing(view);
+}
+
+Advices read_only_database(const Cluster_View& view) {
+  if (!view.primary || view.primary->notes.read_only_database.empty()) return {};
+  return {Advice(Repair::allow_writes, *view.primary,
+                 "The database {value} refuses writes, because default_transaction_read_only is on "
+                 "there. That may be intended.")
+              .with_value(view.primary->notes.read_only_database)};
+}
+
+}  // namespace primgr::situations

@@ -1,0 +1,86 @@
+// What a repair has read from the PostgreSQL servers itself, and whether that justifies the repair.
+//
+// The daemons' reports only suggest a repair: the user primgr can forge them, and so can the
+// network while no cluster key is enforced. So the reason for a step that stops a server or changes
+// its data must also follow from this evidence. These are pure functions, which prove/operator.cpp
+// model-checks.
+
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cluster/repairs.hpp"
+#include "node/rules/model.hpp"
+
+namespace primgr {
+
+// A line of a timeline history file: where the server's history leaves an earlier timeline.
+struct Timeline_End {
+  int timeline = 0;
+  Lsn position = 0;
+
+  bool operator==(const Timeline_End&) const = default;
+};
+
+std::vector<Timeline_End> parse_timeline_history(const std::string& text);
+
+struct Server_Evidence {
+  // Only the server of this host can be known to be stopped. A witness's server is a writer, with a
+  // system identifier of its own.
+  enum class Role { silent, stopped, standby, writer };
+
+  Node node = {};  // its name, and the address at which it was asked
+  Role role = Role::silent;
+  std::string error = {};              // why it is silent
+  std::string system_identifier = {};  // empty: not known
+  int timeline = 0;                    // 0: not known
+  std::optional<std::vector<Timeline_End>> ancestors = {};
+  Lsn wal_end = 0;
+  bool is_streaming = false;
+  std::optional<bool> is_promoting = {};
+  std::vector<Node> rows = {};  // of its repmgr.nodes
+};
+
+struct Evidence {
+  Server_Evidence self = {};
+  std::vector<Server_Evidence> others = {};
+  bool has_standby_signal = false;
+  bool votes_for_cluster = false;  // consensus = cluster, in this host's configuration
+
+  // Null: this host has no address for that node.
+  const Server_Evidence* find(const std::string& name) const;
+};
+
+// Whether the repair needs evidence, or the address of another node.
+bool consults_servers(Repair repair);
+
+// Why the servers contradict the repair; empty: they do not. `other`: the node towards which it
+// works, or in whose favour this server stops.
+//
+// - A server starts as a primary, or is promoted, only while no other one is a primary or is about
+//   to become one. Otherwise the commits of one of them would be lost.
+// - A server that answers is restarted only to cancel its promotion.
+// - A primary that a majority of its voters name is stopped only for a rival: another primary, or a
+//   standby that cannot follow it. Its data are replaced only from a server with such a majority.
+// - A node is unregistered only while its server does not answer.
+std::string find_contradiction(const Evidence& evidence, Repair repair, const std::string& other);
+
+// The servers whose silence leaves the repair's reason partly unconfirmed, each with its error.
+std::vector<std::string> describe_unconfirmed(const Evidence& evidence, Repair repair);
+
+// Whether this node's WAL is on a timeline that `other` has never been on. The commits since this
+// node's history left that of `other` are then not the tail that a failover leaves behind, but
+// everything since a promotion.
+bool has_own_timeline(const Evidence& evidence, const std::string& other);
+
+// Why the servers do not prove that this node may follow or rejoin `other` without an operator;
+// empty: they do. A majority of the voters of `other` must name it. For a rejoin, see
+// find_unattended_repair() for the argument:
+// - this node is one of those voters, and
+// - the history of `other` leaves this node's present timeline. Both timeline history files are
+//   compared, because two promotions in different places can choose the same number.
+std::string find_doubt(const Evidence& evidence, Repair repair, const std::string& other);
+
+}  // namespace primgr

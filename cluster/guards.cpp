@@ -1,0 +1,142 @@
+#include "cluster/guards.hpp"
+
+#include <algorithm>
+
+#include "cluster/diagnosis.hpp"
+#include "cluster/steps.hpp"
+
+namespace primgr {
+
+namespace {
+
+Verdict refuse(std::string why) {
+  return {std::nullopt, std::move(why)};
+}
+
+bool is_vote_needed(const Told_Node& voter, const Told_Node& primary) {
+  return primary.votes.spare() == 0 && std::ranges::any_of(primary.voters, [&](const Voter& vote) {
+           return vote.counts && names_equal(vote.name, voter.row.name);
+         });
+}
+
+// Why `self` may not be made a standby of `target` unless the diagnosis says so; empty: it may.
+std::string why_not_attach(const Cluster_View& view, const Told_Node& self, const Told_Node& target,
+                           Repair repair) {
+  const std::string& name = self.row.name;
+  const std::string& other = target.row.name;
+  if (self.is_primary()) return name + " is the primary and has a quorum";
+  if (self.is_witness()) return name + " is a witness";
+  if (&target != view.primary) {
+    return view.primary ? "the primary is " + view.primary->row.name + ", not " + other
+                        : other + " is not the only primary with a quorum";
+  }
+  if (view.lacks_wal == &target) return other + " has lost WAL that a standby still has";
+  if (self.lag.streaming && is_attached(self, target)) {
+    return name + " is already streaming from " + other;
+  }
+  if (repair == Repair::follow) return self.is_standby() ? "" : name + " is not a running standby";
+  if (is_vote_needed(self, target)) return other + " would lose its quorum without " + name;
+  return {};
+}
+
+std::string describe_next_step(const Cluster_View& view) {
+  const Advices advices = diagnose(view.all);
+  if (advices.empty()) return "The cluster needs no repair.";
+  const Step step = make_step(advices.front());
+  if (step.command.empty()) return "The next step is: " + step.why;
+  return "The next step is: " + step.prompt_and_command();
+}
+
+// The command of version 2.3.0 names no slot. It is accepted while it can mean only one.
+Verdict judge_slot_removal(const Cluster_View& view, const Told_Node& self,
+                           const std::string& slot) {
+  Advices due = find_repairs_for(view, self);
+  std::erase_if(due, [&](const Advice& advice) {
+    return advice.repair != Repair::drop_slots || (!slot.empty() && advice.value != slot);
+  });
+  if (due.empty()) {
+    return refuse(self.row.name + " has no such inactive slot that retains much WAL. " +
+                  describe_next_step(view));
+  }
+  if (due.front().value == due.back().value) return {due.front(), {}};
+  return refuse("several slots retain much WAL. Name one, as in: " +
+                make_step(due.front()).command);
+}
+
+bool is_repmgrd_paused(const Cluster_View& view) {
+  return std::ranges::any_of(
+      view.all, [](const Told_Node& node) { return node.notes.repmgrd_paused == true; });
+}
+
+}  // namespace
+
+Verdict judge_repair(const Cluster_View& view, const Told_Node& self, Repair repair,
+                     const std::string& target) {
+  if (repair == Repair::drop_slots) return judge_slot_removal(view, self, target);
+  const Told_Node* other = target.empty() ? nullptr : view.find(target);
+  if (!target.empty() && !other) return refuse("the cluster has no node named " + target + ".");
+  for (const Advice& advice : find_repairs_for(view, self)) {
+    if (advice.repair == repair && (!other || advice.other == other)) return {advice, {}};
+  }
+  std::string why = self.row.name + " does not need this repair now";
+  if (other && (repair == Repair::follow || repair == Repair::rejoin || repair == Repair::clone)) {
+    why = why_not_attach(view, self, *other, repair);
+    if (why.empty()) return {Advice(repair, self, *other, "Make {node} a standby of {other}."), {}};
+  }
+  return refuse(why + ". " + describe_next_step(view));
+}
+
+Verdict judge_fallback(const Cluster_View& view, const Told_Node& self, Repair repair,
+                       const std::string& target) {
+  const Told_Node* other = view.find(target);
+  const bool is_only_writer = view.writers == Node_Pointers{other};
+  if (!other || other == &self || (other != view.primary && !is_only_writer) ||
+      other == view.lacks_wal) {
+    return refuse(target + " is no longer the primary. " + describe_next_step(view));
+  }
+  return {Advice(repair, self, *other, "Make {node} a standby of {other}."), {}};
+}
+
+Verdict find_unattended_repair(const Cluster_View& view, const Told_Node& self) {
+  if (!self.authentication || !self.authentication->enforced) {
+    return refuse("the nodes do not authenticate each other");
+  }
+  if (!view.primary || !view.primary->answered) return refuse("no single primary has a quorum");
+  const Told_Node& primary = *view.primary;
+  if (is_repmgrd_paused(view)) return refuse("repmgrd is paused");
+  if (primary.promotes_itself() && !primary.notes.repmgrd_paused) {
+    return refuse("it is not known whether repmgrd is paused");
+  }
+  if (view.lacks_wal) return refuse(view.lacks_wal->row.name + " has lost WAL");
+  if (self.failed_repair) return refuse("a repair has failed recently");
+
+  if (self.is_standby()) {
+    // repmgrd comes first: it moves the standbys within seconds of a promotion.
+    if (primary.time_in_state < 15s) return refuse(primary.row.name + " was promoted just now");
+    const Advices repairs = find_repairs_for(view, self);
+    if (repairs.empty() || repairs.front().repair != Repair::follow ||
+        !repairs.front().when.empty() || is_attached(self, primary)) {
+      return refuse(self.row.name + " does not need to follow another node");
+    }
+    return {repairs.front(), {}};
+  }
+  const std::string why = why_not_attach(view, self, primary, Repair::rejoin);
+  if (!why.empty()) return refuse(why);
+  // A standby that was promoted by hand never had a quorum; somebody may have wanted that.
+  const std::optional<double> lost_quorum = self.reigned(), took_over = primary.took_over();
+  if (!lost_quorum || (!self.writes() && self.server != Server::stopped)) {
+    return refuse(self.row.name + " is not an old primary");
+  }
+  if (!took_over || *took_over >= *lost_quorum) {
+    return refuse(primary.row.name + " is not known to have gained its quorum after " +
+                  self.row.name + " lost its own");
+  }
+  if (self.writes() && !view.standbys_that_would_replace(self).empty()) {
+    return refuse("repmgrd would promote a standby that still follows " + self.row.name);
+  }
+  return {Advice(Repair::rejoin, self, primary,
+                 "Rejoin {node}, an old primary, as a standby of {other}."),
+          {}};
+}
+
+}  // namespace primgr

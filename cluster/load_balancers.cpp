@@ -1,0 +1,313 @@
+#include "cluster/load_balancers.hpp"
+
+#include <algorithm>
+#include <charconv>
+#include <iterator>
+#include <nlohmann/json.hpp>
+#include <set>
+
+#include "base/text.hpp"
+
+namespace primgr {
+
+namespace {
+
+// A longer value is not from HAProxy: it has a few names of at most some dozen bytes each.
+constexpr std::size_t max_field = 512;
+// An answer that has been the same for so long has its effect at every load balancer.
+constexpr Time settled_time = 3s;
+// Who has not checked for so long has stopped doing so, and his place is free after `kept`.
+constexpr Time max_silence = 1min, kept = 1h;
+// Load balancers that do not say that they are one ask at least this often. Monitoring and scripts
+// do not.
+constexpr Time often = 5s;
+
+// The decimal number that the text begins with; `otherwise` if there is none.
+std::uint64_t leading_number(std::string_view text, std::uint64_t otherwise) {
+  std::from_chars(text.data(), text.data() + text.size(), otherwise);
+  return otherwise;
+}
+
+// HAProxy refuses a configuration with other names.
+bool is_name(std::string_view text) {
+  return text.find_first_not_of(
+             "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
+             "-_.:/") == text.npos;
+}
+
+// Whether the User-Agent is that of a person, a script or a monitoring plugin. HAProxy sends none.
+bool is_interactive_or_script(std::string_view user_agent) {
+  constexpr std::string_view programs[] = {"curl/",    "Wget",       "HTTPie/",
+                                           "Mozilla/", "python-",    "Python-",
+                                           "Blackbox", "check_http", "check_curl"};
+  return std::ranges::any_of(programs,
+                             [&](std::string_view name) { return user_agent.starts_with(name); });
+}
+
+// Two load balancers may have the same name, so a node may report a section twice.
+bool add_once(std::vector<std::string>& values, const std::string& value) {
+  if (std::find(values.begin(), values.end(), value) != values.end()) return false;
+  values.push_back(value);
+  return true;
+}
+
+}  // namespace
+
+std::optional<Server_State> parse_server_state(std::string_view field) {
+  if (field.size() > max_field) return std::nullopt;
+  // The state may be followed by the checks that are left until it changes: "UP 2/3".
+  const std::string_view word = trimmed(field.substr(0, field.find_first_of(";0123456789")));
+  if (word != "UP" && word != "NOLB" && word != "DOWN") return std::nullopt;
+  Server_State state;
+  state.up = word != "DOWN";
+  for (const std::string& part : split(field, ';')) {
+    const std::string_view text = trimmed(part), key = text.substr(0, text.find('='));
+    const std::string_view value = text.substr(std::min(key.size() + 1, text.size()));
+    if (key == "name") state.server = value;
+    if (key == "node") state.balancer = value;
+    if (key == "scur") state.sessions = leading_number(value, 0);
+    if (key == "weight") {
+      state.weight = leading_number(value, 1);
+      state.total_weight = leading_number(value.substr(value.find('/') + 1), state.weight);
+    }
+  }
+  if (word == "NOLB") state.weight = 0;
+  const bool named = !state.server.empty() && is_name(state.server) && is_name(state.balancer);
+  return named ? std::optional(state) : std::nullopt;
+}
+
+std::string describe_balancer(const Load_Balancer& balancer) {
+  if (!balancer.state) return balancer.address;
+  const std::string& name = balancer.state->balancer;
+  if (name.empty()) return balancer.address + " (" + balancer.state->server + ")";
+  return name + " (" + balancer.state->server + ", " + balancer.address + ")";
+}
+
+std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>& balancers,
+                                                Time check_delay, Time now) {
+  constexpr Time recent = 1h, time_to_end_sessions = 5s;
+  // In this order: vote_lease is always the longer one.
+  const std::string cure =
+      "Shorten the health check interval, or raise first vote_lease and then check_delay";
+  std::vector<std::string> problems;
+  for (const Load_Balancer& balancer : balancers) {
+    const std::string name = "load balancer " + describe_balancer(balancer);
+    if (balancer.purpose == Check_For::neither && (balancer.state || balancer.interval <= often)) {
+      problems.push_back(
+          name + " checks " + balancer.request +
+          ", which returns 200 on standbys too: check /leader for writes, and /replica for reads");
+    }
+    // Who does not report its state may want a 200 or a 202 of /state: it is told while this node
+    // is Primary.
+    const bool sends_writes = balancer.state
+                                  ? balancer.for_writes && balancer.state->is_used()
+                                  : balancer.purpose == Check_For::writes &&
+                                        balancer.status == 200 && balancer.interval <= often;
+    // It stops using the node after the interval in which the last 200 came, one in which a check
+    // may hang, and that of the check that fails: see the sum in deploy/haproxy.cfg.
+    if (sends_writes && balancer.interval && 3 * *balancer.interval > check_delay) {
+      problems.push_back(
+          name + " checks this node every " + describe_duration(*balancer.interval) +
+          ": after a failover it may send writes here for longer than check_delay (" +
+          print_duration(check_delay) + "). " + cure);
+    }
+    if (!balancer.state || !balancer.for_writes) continue;
+    const auto stopped = balancer.stopped_at;
+    if (balancer.used_for > check_delay && (!stopped || *stopped > now - recent)) {
+      const std::string time = describe_duration(*balancer.used_for);
+      problems.push_back(
+          name +
+          (stopped ? " sent writes here until " + time + " after the last 200 of this node, " +
+                         describe_duration(now - *stopped) + " ago"
+                   : " still sends writes here, " + time + " after the last 200 of this node") +
+          ". That is longer than check_delay (" + print_duration(check_delay) +
+          "): two nodes may have accepted writes (split brain). " + cure);
+    }
+    const bool down_long = balancer.down_since && now - *balancer.down_since > time_to_end_sessions;
+    if (down_long && balancer.state->sessions > 0 && balancer.status != 200) {
+      problems.push_back(name + " keeps " + std::to_string(balancer.state->sessions) +
+                         " write sessions open on this node, which is not a primary with a quorum: "
+                         "set on-marked-down "
+                         "shutdown-sessions there");
+    }
+  }
+  return problems;
+}
+
+std::optional<Load_Balancer> Load_Balancers::checked(const Request& check, Check_For purpose,
+                                                     int status, Time now) {
+  std::string request = std::string(check.method) + " " + std::string(check.path);
+  auto state = parse_server_state(check.server_state);
+  if (!state && is_interactive_or_script(check.user_agent)) return std::nullopt;
+  const Key key{check.client_address, state ? state->balancer + " " + state->server : request};
+  const Mutex_Lock lock(mutex_);
+  if (!entries_.contains(key) && !make_room(check.client_address, now)) return std::nullopt;
+  Entry& entry = entries_[key];
+  entry.address = check.client_address;
+  const bool first = entry.checks == 0 || now - entry.last_check > max_silence;
+  if (first) entry.first_check = now;
+  if (!first) count_interval(entry, now);
+  entry.checks = first ? 1 : entry.checks + 1;
+  if (entry.status != status) entry.status_since = now;
+  entry.status = status;
+  entry.request = std::move(request);
+  entry.purpose = purpose;
+  std::optional<Load_Balancer> changed;
+  if (state && take_state(entry, std::move(*state), now)) changed = entry;
+  entry.last_check = now;
+  return counts(entry, now) ? changed : std::nullopt;
+}
+
+void Load_Balancers::count_interval(Entry& entry, Time now) {
+  const Time interval = now - entry.last_check;
+  if (!entry.interval || now - entry.minute_began >= 1min) {
+    entry.longest_before = entry.interval ? entry.longest_now : Time::zero();
+    entry.longest_now = Time::zero();
+    entry.minute_began = now;
+  }
+  // One long interval is a pause of either side, and not how often it checks.
+  const Time average = entry.interval.value_or(interval);
+  entry.interval = (7 * average + std::min(interval, 2 * average)) / 8;
+  entry.longest_now = std::max(entry.longest_now, interval);
+  entry.longest_interval = std::max(entry.longest_now, entry.longest_before);
+}
+
+// The state is that before this check. So a load balancer that does not use the node any more has
+// stopped at the check before, when that failed.
+bool Load_Balancers::take_state(Entry& entry, Server_State state, Time now) {
+  const bool up = state.up, used = state.is_used(), first = !entry.state;
+  const bool changed = !first && entry.state->is_used() != used;
+  entry.state = std::move(state);
+  if (changed) entry.interval = entry.longest_interval = std::nullopt;
+  if (changed || first) entry.down_since = used ? std::nullopt : std::optional(now);
+  if (first || entry.purpose != Check_For::writes) {
+    entry.for_writes = entry.purpose == Check_For::writes;
+  } else if (now - entry.status_since >= settled_time) {
+    // A check of /state may want 200, or 202 for reads from standbys. The first states do not show
+    // which: at its start HAProxy takes each server for up.
+    if (entry.status == 200) entry.for_writes = up;
+    if (entry.status == 202) entry.for_writes = !up;
+  }
+  if (used && entry.status == 200) {
+    entry.last_200 = now;
+    if (!entry.stopped_at) entry.used_for.reset();
+    // Once for each time that this node began to answer 200: what comes later has another reason.
+    return changed && std::exchange(entry.told, entry.status_since) != entry.status_since;
+  }
+  if (!entry.last_200) return false;
+  if (used) {
+    entry.stopped_at.reset();
+    entry.used_for = now - *entry.last_200;
+    return false;
+  }
+  const Time last_200 = *std::exchange(entry.last_200, std::nullopt);
+  if (entry.status == 200) return false;  // it has another reason
+  entry.stopped_at = entry.last_check;
+  entry.used_for = entry.last_check - last_200;
+  return true;
+}
+
+// Whether there is room for another name of this address, by the rule at the head of the header.
+bool Load_Balancers::make_room(const std::string& address, Time now) {
+  std::erase_if(entries_, [now](const auto& e) { return now - e.second.last_check > kept; });
+  std::map<std::string, std::size_t> names{{address, 0}};  // how many each address has
+  for (const auto& [key, entry] : entries_) ++names[key.first];
+  const std::size_t own = names[address];
+  if (own >= max_of_address) return false;
+  if (entries_.size() < max_balancers) return true;
+  const auto most = std::ranges::max_element(names, {}, [](const auto& n) { return n.second; });
+  if (most->second < own + 2) return false;
+  const auto first = entries_.lower_bound({most->first, ""});
+  entries_.erase(std::ranges::min_element(first, std::next(first, most->second), {},
+                                          [](const auto& e) { return e.second.checks; }));
+  return true;
+}
+
+bool Load_Balancers::counts(const Entry& entry, Time now) const {
+  return entry.checks >= 10 && entry.last_check - entry.first_check >= least_time_ &&
+         now - entry.last_check <= max_silence;
+}
+
+std::vector<Load_Balancer> Load_Balancers::list(Time now) const {
+  const Mutex_Lock lock(mutex_);
+  std::vector<Load_Balancer> known;
+  for (const auto& [key, entry] : entries_) {
+    if (!counts(entry, now)) continue;
+    Load_Balancer& balancer = known.emplace_back(entry);
+    balancer.age = now - balancer.last_check;
+    if (balancer.stopped_at) balancer.stopped = now - *balancer.stopped_at;
+  }
+  std::ranges::stable_sort(known, {}, &Load_Balancer::first_check);
+  return known;
+}
+
+void Balancer_Sections::add(const std::string& node, const std::vector<Load_Balancer>& balancers) {
+  for (const Load_Balancer& balancer : balancers) {
+    const Server_State state = balancer.state.value_or(Server_State());
+    const std::string section = state.server.substr(0, state.server.find('/'));
+    const std::pair key(state.balancer.empty() ? balancer.address : state.balancer,
+                        section.empty() ? balancer.request : section);
+    constexpr std::size_t max_sections = 64;
+    if (!sections_.contains(key) && sections_.size() == max_sections) continue;
+    Section& known = sections_[key];
+    known.section = section;
+    known.request = balancer.request;
+    known.for_writes |= balancer.for_writes;
+    known.sessions += state.sessions;
+    known.interval = std::max(known.interval, balancer.interval.value_or(Time::zero()));
+    add_once(known.addresses, balancer.address);
+    if (!state.up) continue;
+    if (state.is_drained()) {
+      add_once(known.drained, node);
+      continue;
+    }
+    if (add_once(known.up, node)) known.weight += state.weight;
+    known.total_weight = std::max(known.total_weight, state.total_weight);
+    const bool is_standby = balancer.status == 202;
+    if (is_standby) add_once(known.standbys_up, node);
+    if (balancer.for_writes && !is_standby) add_once(known.writes_to, node);
+  }
+}
+
+// An HAProxy may report its name in one section, and not in another. `address`: of the latter.
+std::string Balancer_Sections::name_at(const std::string& address) const {
+  std::set<std::string> names;
+  for (const auto& [key, section] : sections_) {
+    const bool is_there = std::ranges::find(section.addresses, address) != section.addresses.end();
+    if (!section.section.empty() && is_there) names.insert(key.first);
+  }
+  return names.size() == 1 ? *names.begin() : address;
+}
+
+Json Balancer_Sections::list() const {
+  Json list = Json::array();
+  for (const auto& [names, section] : sections_) {
+    std::string problem;
+    if (section.writes_to.size() > 1) {
+      problem = "this load balancer sends writes to several nodes: " + joined(section.writes_to);
+    } else if (!section.writes_to.empty() && !section.standbys_up.empty()) {
+      problem = "this load balancer also sends writes to standbys (" + joined(section.standbys_up) +
+                "), because it accepts status 202: add http-check expect status 200";
+    }
+    // Anybody can report any name.
+    if (!problem.empty()) problem += "; its checks come from " + joined(section.addresses);
+    Json told = {{"name", section.section.empty() ? name_at(names.first) : names.first},
+                 {"section", or_null(section.section)},
+                 {"request", section.request},
+                 {"forWrites", section.for_writes},
+                 {"up", section.up},
+                 {"drained", section.drained},
+                 // Some of `up` get no new sessions either. HAProxy does not tell which.
+                 {"someDrained", section.weight > section.total_weight},
+                 {"sessions", section.sessions},
+                 {"intervalSeconds", in_seconds(section.interval)},
+                 {"problem", or_null(problem)}};
+    if (section.section.empty()) {
+      for (const char* key : {"up", "drained", "someDrained", "sessions"}) told[key] = nullptr;
+    }
+    list.push_back(std::move(told));
+  }
+  return list;
+}
+
+}  // namespace primgr

@@ -1,0 +1,211 @@
+// No server accepts writes: start the last primary, wait for repmgrd, or promote a standby.
+
+#include <algorithm>
+
+#include "base/time.hpp"
+#include "cluster/situations.hpp"
+#include "node/rules/voting.hpp"
+
+namespace primgr::situations {
+
+namespace {
+
+constexpr std::string_view promote_instead =
+    "Promote {node}. {other} must then not be started before it has rejoined.";
+
+Advice start_last_primary(const Cluster_View& view) {
+  for (const Told_Node* standby : view.standbys) {
+    if (standby->notes.promotion_pending.has_value()) continue;
+    return {Repair::start, *view.last, *standby,
+            "Start PostgreSQL on {node}, the last primary. {other} does not report whether it is "
+            "being promoted, so the repair checks that first."};
+  }
+  return {Repair::start, *view.last,
+          "Start PostgreSQL on {node}, the last primary. No commits are lost."};
+}
+
+// Starts the last primary if it is stopped, or else a server that may have more WAL than the rest.
+Advices start_a_server(const Cluster_View& view) {
+  const Told_Node* last = view.last;
+  if (last && last->server == Server::silent) {
+    return {{Repair::restart, *last, "Restart PostgreSQL on {node}, the last primary: it hangs."}};
+  }
+  if (last && last->server == Server::stopped) {
+    if (last->conf.no_data) return {mount_last_primary(*last)};
+    if (last != view.lacks_wal) return {start_last_primary(view)};
+  }
+  for (const Told_Node& node : view.all) {
+    if (last && node.row.type == "standby" && node.server == Server::silent) {
+      return {{Repair::restart, node, *last,
+               "Restart PostgreSQL on {node}: it hangs, and may have more WAL than the other "
+               "standbys."}};
+    }
+    if (!is_safe_to_start(node)) continue;
+    if (!last) {
+      return {{Repair::start, node,
+               "No server is running, and the last primary is not known. Start the standby {node}, "
+               "which is safe and knows the last primary."}};
+    }
+    if (node.row.type == "standby") {
+      return {{Repair::start, node, *last,
+               "Start {node}: {other} does not answer, and {node} may have more WAL than the other "
+               "standbys."}};
+    }
+  }
+  return {};
+}
+
+// Whether the last primary may still have a quorum on the other side of a network partition.
+bool may_run_elsewhere(const Cluster_View& view, const Told_Node& best) {
+  std::size_t voters = 0;
+  std::size_t answering = 0;
+  for (const Told_Node& node : view.all) {
+    if (!best.votes_for_cluster() && node.row.site != view.last->row.site) continue;
+    ++voters;
+    if (node.answered) ++answering;
+  }
+  return answering < votes_needed(voters);
+}
+
+// Waits while repmgrd can still be expected to promote a standby.
+Advices await_repmgrd(const Cluster_View& view, const Told_Node& best) {
+  const Told_Node& last = *view.last;
+  const Promotion& promotion = view.promotion;
+  const Told_Node* candidate = view.find(promotion.by);
+  if (!candidate) return {};
+  // Its timeouts are not known if repmgr.conf was changed after repmgrd had read it.
+  const double expected = last.answered && promotion.after_crash
+                              ? *promotion.after_crash
+                              : promotion.longest().value_or(promotion.why_not.empty() ? 60 : 0);
+  const double elapsed =
+      std::max({in_seconds(best.lag.stale.value_or(Time::zero())),
+                best.notes.upstream_seen.value_or(0), in_seconds(last.time_in_state)});
+  if (expected <= 0 || elapsed >= 2 * expected + 10) return {};
+  return {Advice(Repair::wait, *candidate, last,
+                 "Wait: repmgrd will promote {node} about {value} after {other} failed.")
+              .with_value(describe_duration(from_seconds(expected)))};
+}
+
+Advices no_standby_runs(const Cluster_View& view, Advices start) {
+  if (start.empty()) {
+    return {{Repair::by_hand, *view.last,
+             "Start the host of {node}, the last primary: no running server has its data."}};
+  }
+  for (const Told_Node& node : view.all) {
+    if (&node == view.last || &node == start.front().on || !is_safe_to_start(node)) continue;
+    return or_else(start, "If it does not start",
+                   {{Repair::start, node, "Start the standby {node}, which is always safe."}});
+  }
+  return start;
+}
+
+Advices start_or_promote(const Cluster_View& view, const Advices& start, const Told_Node& best) {
+  const Told_Node& last = *view.last;
+  // After this time, a start has been tried already or nobody is in a hurry.
+  constexpr Time long_stopped = 30s;
+  const bool has_all = !start.empty() && start.front().on == &last && has_all_wal_of(best, last);
+  if (has_all && (last.conf.no_space || last.time_in_state > long_stopped)) {
+    return or_else({Advice(Repair::promote, best, last,
+                           "Promote {node}: {other} is down, and {node} has all WAL that {other} "
+                           "is known to have had.")
+                        .with_warning("{other} must then not be started before it has rejoined.")},
+                   "If the primary was stopped on purpose", start);
+  }
+  std::string_view why = promote_instead;
+  if (start.empty()) {
+    why =
+        "Promote {node}: {other} does not answer, and repmgrd will not promote a standby. If the "
+        "host of {other} can come back soon, wait for it instead.";
+  }
+  if (&last == view.lacks_wal) why = "Promote {node}: it has commits that {other} has lost.";
+  Advices promote = {{Repair::promote, best, last, why}};
+
+  constexpr std::string_view if_no_partition =
+      "If it cannot start, and no primary is running behind a network partition";
+  const bool may_run = may_run_elsewhere(view, best);
+  if (!start.empty()) {
+    return or_else(start, may_run ? if_no_partition : "If it does not start", promote);
+  }
+  if (view.starting) {
+    return or_else({{Repair::wait, *view.starting, last,
+                     "Wait: PostgreSQL on {node} is starting, and may have more WAL."}},
+                   may_run ? if_no_partition : "If its log says that WAL is missing", promote);
+  }
+  // A standby that has never streamed has just booted, and the primary's host may boot next.
+  if (may_run || !best.streamed) {
+    return or_else({{Repair::by_hand, last,
+                     "Start the host of {node}, the last primary, or repair the network to it."}},
+                   if_gone_for_good, promote);
+  }
+  return promote;
+}
+
+}  // namespace
+
+Advice mount_last_primary(const Told_Node& node) {
+  return {Repair::by_hand, node,
+          "The data directory of {node}, the last primary, is empty. If its disk is not mounted, "
+          "mount it and start the server; no commits are lost then."};
+}
+
+// A request to promote cannot be withdrawn, but a restart forgets it.
+Advices promotion_is_pending(const Cluster_View& view) {
+  const auto found = std::ranges::find_if(view.standbys, &Told_Node::is_promoting);
+  if (found == view.standbys.end()) return {};
+  const Told_Node& node = **found;
+  const std::string& cause = node.notes.promotion_waits_for;
+  if (view.primary) {
+    return {
+        Advice(Repair::restart, node, *view.primary,
+               "Restart PostgreSQL on {node}, to cancel its promotion, which waits for {value}. "
+               "{other} is the primary, and its commits would be lost if {node} took over.")
+            .with_value(cause)};
+  }
+  Advices wait = {Advice(Repair::wait, node,
+                         "Wait: {node} is being promoted, and waits for {value}. Do not start the "
+                         "old primary: what it commits from now on would be lost.")
+                      .with_value(cause)};
+  if (cause == "queries") {
+    return or_else(
+        wait, if_clients_cannot_wait,
+        {{Repair::cancel_queries, node, "Long transactions on {node} block WAL replay."}});
+  }
+  return or_else(wait, "If the promotion cannot finish",
+                 {{Repair::restart, node, "Restart PostgreSQL on {node}, which cancels it."}});
+}
+
+Advices failover_under_way(const Cluster_View& view) {
+  if (view.primary) return {};
+  if (view.starting && (!view.last || view.starting == view.last)) {
+    Advices wait = {{Repair::wait, *view.starting, "Wait: PostgreSQL on {node} is starting."}};
+    const Told_Node* best = view.starting->time_in_state > 5min ? view.best_standby() : nullptr;
+    if (!best || !view.last) return wait;
+    return or_else(wait, if_clients_cannot_wait,
+                   {{Repair::promote, *best, *view.last, promote_instead}});
+  }
+  for (const Told_Node* writer : view.writers) {
+    if (writer->time_in_state >= 6s) continue;
+    return {{Repair::wait, *writer, "Wait: {node} is asking the other nodes for their votes."}};
+  }
+  return {};
+}
+
+Advices no_writer(const Cluster_View& view) {
+  if (view.primary || !view.writers.empty()) return {};
+  Advices start = start_a_server(view);
+  if (!view.last) return start;  // no primgr has read repmgr.nodes since it started
+  const Told_Node& last = *view.last;
+  if (last.is_standby() && !last.notes.recovery_target.empty()) {
+    return {Advice(Repair::by_hand, last,
+                   "{node}, the last primary, is being restored and has stopped at its {value}. "
+                   "When its data are right, end the recovery there with pg_wal_replay_resume(), "
+                   "and make the other nodes its standbys.")
+                .with_value(last.notes.recovery_target)};
+  }
+  const Told_Node* best = view.best_standby();
+  if (!best) return no_standby_runs(view, start);
+  if (Advices wait = await_repmgrd(view, *best); !wait.empty()) return wait;
+  return start_or_promote(view, start, *best);
+}
+
+}  // namespace primgr::situations

@@ -1,0 +1,430 @@
+#include "cluster/outlook.hpp"
+
+#include <strings.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <cstring>
+#include <functional>
+#include <iterator>
+#include <map>
+#include <tuple>
+#include <utility>
+
+#include "base/text.hpp"
+#include "cluster/diagnosis.hpp"
+#include "cluster/repairs.hpp"
+#include "node/rules/voting.hpp"
+
+namespace primgr {
+
+std::string listed(const std::vector<std::string>& names) {
+  if (names.size() < 2) return joined(names);
+  const std::vector<std::string> first(names.begin(), names.end() - 1);
+  return joined(first) + " and " + names.back();
+}
+
+std::string print_standby_names(std::vector<std::string> names) {
+  for (std::string& name : names) {
+    const bool is_keyword =
+        strcasecmp(name.c_str(), "any") == 0 || strcasecmp(name.c_str(), "first") == 0;
+    if (is_word(name, "_") && !is_keyword && !whole_number(name.substr(0, 1))) continue;
+    name = '"' + joined(split(name, '"'), "\"\"") + '"';
+  }
+  return joined(names);
+}
+
+namespace {
+
+// synchronous_standby_names of a server.
+struct Synchronous {
+  explicit Synchronous(const Told_Node& primary) {
+    const std::string& text = primary.notes.synchronous;
+    if (text.empty() || primary.notes.synchronous_commit == false) return;
+    // ANY 2 (n2, n3), FIRST 1 (…), 1 (…), or names alone, which mean one of them.
+    const std::size_t list = text.find('('), number = text.find_first_of("0123456789");
+    needed = number < list && list != text.npos ? std::atol(&text[number]) : 1;
+    for (const std::string& part : split(text.substr(list == text.npos ? 0 : list + 1), ',')) {
+      std::string& name = names.emplace_back();
+      std::ranges::remove_copy_if(part, std::back_inserter(name),
+                                  [](char c) { return std::strchr(" \"()", c); });
+    }
+  }
+  bool has(const std::string& standby) const {
+    return std::ranges::any_of(names, [&](const std::string& name) {
+      return name == "*" || strcasecmp(name.c_str(), standby.c_str()) == 0;
+    });
+  }
+
+  long needed = 0;
+  std::vector<std::string> names;
+};
+
+// Whether commits on `primary` wait for ever without that node.
+bool waits_without(const std::vector<Told_Node>& nodes, const Told_Node& primary,
+                   const std::string& lost) {
+  const Synchronous synchronous(primary);
+  if (synchronous.needed == 0) return false;  // most are so, and a cluster may have 1,000 nodes
+  return std::ranges::count_if(nodes, [&](const Told_Node& node) {
+           return node.is_up() && !node.is_witness() && &node != &primary &&
+                  !names_equal(node.row.name, lost) && synchronous.has(node.row.name);
+         }) < synchronous.needed;
+}
+
+}  // namespace
+
+bool is_waited_for(const Told_Node& primary, const std::string& standby) {
+  return Synchronous(primary).has(standby);
+}
+
+bool commits_wait(const Told_Node& primary) {
+  return primary.replication.known &&
+         std::ranges::count_if(primary.replication.standbys, [](const Attached_Standby& standby) {
+           return standby.sync != "async" && standby.sync != "potential";
+         }) < Synchronous(primary).needed;
+}
+
+namespace {
+
+// What ends commits when a node is lost, the primary or another one.
+void find_waits(const std::vector<Told_Node>& nodes, const Node& primary, Promotion& promotion) {
+  std::vector<std::string> needed, all, waiting;
+  std::vector<std::string>& problems = promotion.problems;
+  const Told_Node* const now = find_told(nodes, primary.name);
+  for (const Told_Node& member : nodes) {
+    if (member.is_witness()) continue;
+    all.push_back(member.row.name);
+    if (member.is_standby() && waits_without(nodes, member, primary.name)) {
+      waiting.push_back(member.row.name);
+      promotion.would_wait.push_back(&member);
+    }
+    const bool is_lost = now && now != &member && waits_without(nodes, *now, member.row.name);
+    if (is_lost && !commits_wait(*now)) needed.push_back(member.row.name);
+  }
+  if (all.size() <= 2) all.clear();
+  promotion.anybody = print_standby_names(all);
+  const std::string cure =
+      ": on each node, set synchronous_standby_names to '" + promotion.anybody + "'";
+  if (!needed.empty()) {
+    problems.push_back("if " + joined(needed, " or ") + " is lost, commits will hang on " +
+                       primary.name + cure);
+  }
+  if (!waiting.empty()) {
+    problems.push_back("if " + primary.name + " is lost, commits will hang on " +
+                       joined(waiting, " or ") +
+                       ", waiting for a synchronous standby that is gone" + cure);
+  }
+}
+
+// `spare`: the votes that the Primary has and does not need. `candidate`: another node can take
+// over.
+std::string describe_losses(std::size_t losses, std::size_t spare, bool candidate,
+                            const std::string& primary) {
+  if (losses == 0 && spare > 0) return "The cluster tolerates the loss of one other node.";
+  if (losses == 0 && candidate) {
+    return primary + " has no vote to spare: writes stop if one more voter fails.";
+  }
+  if (losses == 0) return "The cluster cannot tolerate another node failure.";
+  if (losses == 1) return "The cluster tolerates the loss of any one node.";
+  return "The cluster tolerates the loss of any " + std::to_string(losses) + " nodes.";
+}
+
+// After k losses, one of them the Primary, the standby with the k-th most spare votes may be the
+// best that is left, and has lost up to k - 1 votes.
+std::size_t count_losses(const Vote_Count& now, std::vector<std::size_t> spare) {
+  std::sort(spare.begin(), spare.end(), std::greater<>());
+  std::size_t survived = 0;
+  while (survived < std::min(now.spare(), spare.size()) && spare[survived] >= survived) ++survived;
+  return survived;
+}
+
+// Reports nodes with different values.
+void compare(const std::vector<Told_Node>& nodes, std::vector<std::string>& problems,
+             std::string Told_Node::*value, const std::string& what) {
+  std::map<std::string, std::vector<std::string>> by_value;
+  for (const Told_Node& member : nodes) {
+    if (!(member.*value).empty()) by_value[member.*value].push_back(member.row.name);
+  }
+  if (by_value.size() < 2) return;
+  std::vector<std::string> values;
+  for (const auto& [text, names] : by_value) values.push_back(text + " on " + listed(names));
+  problems.push_back(what + " differs: " + joined(values));
+}
+
+// Mistakes of the set-up that no node sees alone.
+void find_mistakes(const std::vector<Told_Node>& nodes, std::vector<std::string>& problems) {
+  compare(nodes, problems, &Told_Node::consensus, "consensus");
+  compare(nodes, problems, &Told_Node::version, "the version of primgr");
+  for (const Told_Node& member : nodes) {
+    if (member.is_primary() && commits_wait(member)) {
+      problems.push_back("commits on " + member.row.name + " wait for a standby that is not " +
+                         "streaming: synchronous_standby_names is " + member.notes.synchronous);
+    }
+  }
+
+  const bool whole_cluster = std::ranges::any_of(nodes, &Told_Node::votes_for_cluster);
+  if (!whole_cluster && std::ranges::all_of(nodes, &Told_Node::is_witness)) {
+    problems.push_back(
+        "this location has only witnesses, so their votes count for no node: give them the "
+        "location of the nodes that they are to vote for (location in repmgr.conf, then repmgr "
+        "witness register --force)");
+  }
+
+  std::map<std::string, std::vector<std::string>> by_address;
+  for (const Told_Node& member : nodes) {
+    const std::string& address =
+        member.row.hostaddr.empty() ? member.row.host : member.row.hostaddr;
+    if (!address.empty()) by_address[address].push_back(member.row.name);
+  }
+  for (const auto& [address, names] : by_address) {
+    const std::size_t others = nodes.size() - names.size();
+    if (names.size() < 2 || others >= votes_needed(nodes.size())) continue;
+    problems.push_back(listed(names) + " have the same address, " + address +
+                       ": if that host fails, no node has a quorum");
+  }
+}
+
+// The voters that would go on naming the old primary, as no repmgrd lets them follow the new one.
+std::vector<std::string> left_behind(const std::vector<Told_Node>& nodes, const Node& primary,
+                                     const Told_Node& promoted) {
+  std::vector<std::string> names;
+  if (!promoted.failover) return names;
+  const Failover_Votes& counted = *promoted.failover;
+  for (const Told_Node& member : nodes) {
+    const bool votes = member.votes_for_cluster() || member.row.site == promoted.row.site;
+    // The repmgrd of a witness always does. A standby of another one learns it from that.
+    const bool is_told = member.is_witness() || member.row.upstream != primary.id ||
+                         (member.notes.repmgrd_paused != true && member.conf.automatic != false);
+    const bool follows = member.repmgrd_runs() != false && !member.repmgrd_hangs() && is_told;
+    const bool is_other = member.row.id != primary.id && &member != &promoted;
+    if (is_other && votes && !follows &&
+        !std::ranges::count(counted.missing, member.row.name, &Missing_Vote::name)) {
+      names.push_back(member.row.name);
+    }
+  }
+  if (counted.counted >= counted.needed + names.size()) names.clear();
+  return names;
+}
+
+// The times that decide the write downtime if repmgrd promotes `chosen`. `attached`: the nodes
+// that are up and attached to the primary.
+Repmgrd_Times deciding_times(const std::vector<const Told_Node*>& attached, const Node& primary,
+                             const Told_Node& chosen) {
+  const auto with_limits = [&](Repmgrd_Times times) {
+    times.connect_timeout = from_seconds(primary.connect_timeout.value_or(0));
+    times.user_timeout = from_seconds(primary.user_timeout.value_or(0));
+    return times;
+  };
+  Repmgrd_Times times = with_limits(chosen.conf.times);
+  times.standbys = 0;
+  // A standby stops its attempts when the winner notifies it, but finishes its election first.
+  for (const Told_Node* member : attached) {
+    if (!member->is_standby() || member->repmgrd_runs() == false) continue;
+    const Repmgrd_Times& other = member->conf.times;
+    ++times.standbys;
+    times.failover_delay = std::max(times.failover_delay, other.failover_delay);
+    times.disconnect_timeout = std::max(times.disconnect_timeout, other.disconnect_timeout);
+    times.notification_timeout = std::min(times.notification_timeout, other.notification_timeout);
+    for (const std::string& name : other.commands) {
+      const bool is_run = name != "promote_command" && name != "service_promote_command";
+      if (is_run && !std::ranges::count(times.commands, name)) times.commands.push_back(name);
+    }
+  }
+  // A witness sleeps through all of its attempts before it follows, and votes.
+  const bool needs_all_votes = chosen.failover && chosen.failover->spare() == 0;
+  const auto longest = [](const Repmgrd_Times& of) {
+    return of.after_lost_host().value_or(of.after_crash());
+  };
+  for (const Told_Node* member : attached) {
+    if (!needs_all_votes || !member->is_witness() || member->conf.user.empty()) continue;
+    const Repmgrd_Times& own = member->conf.times;
+    Repmgrd_Times witness = with_limits({own.attempts, own.interval, own.monitor});
+    witness.promote_sleep = 0;
+    witness.commands = times.unknowns();
+    if (longest(witness) > longest(times)) times = witness;
+  }
+  return times;
+}
+
+// How many more child nodes the primary may lose before its repmgrd runs
+// child_nodes_disconnect_command. None: it runs no such command.
+std::optional<std::size_t> spare_child_nodes(const std::vector<Told_Node>& nodes,
+                                             const Node& primary) {
+  const Told_Node* const status = find_told(nodes, primary.name);
+  if (!status || !status->conf.child_nodes || status->repmgrd_runs() == false) return std::nullopt;
+  const Child_Node_Limits& limits = *status->conf.child_nodes;
+  int registered = 0, connected = 0;
+  for (const Told_Node& node : nodes) {
+    if (node.row.upstream != primary.id || (node.is_witness() && !limits.include_witness)) continue;
+    ++registered;
+    if (node.is_witness() ? node.is_up() : node.lag.streaming) ++connected;
+  }
+  return static_cast<std::size_t>(std::max(connected - limits.required(registered), 0));
+}
+
+}  // namespace
+
+Promotion foresee_promotion(const std::vector<Told_Node>& nodes, const Node& primary) {
+  Promotion promotion;
+  find_waits(nodes, primary, promotion);
+  promotion.spare_child_nodes = spare_child_nodes(nodes, primary);
+  std::size_t attached = 0;
+  std::vector<const Told_Node*> visible;
+  bool automatic = false;   // somewhere
+  bool seen_there = false;  // a node in the location of the primary
+  std::vector<const Told_Node*> candidates;
+  std::vector<std::string> stopped, excluded;
+  for (const Told_Node& member : nodes) {
+    const bool counts = member.row.active && member.row.upstream == primary.id &&
+                        !names_equal(member.row.name, primary.name);
+    if (!counts) continue;
+    ++attached;
+    if (!member.is_up()) continue;
+    visible.push_back(&member);
+    seen_there = seen_there || member.row.site == primary.site;
+    if (!member.is_standby()) continue;
+    promotion.known = promotion.known || (member.repmgrd_runs() && member.conf.automatic);
+    automatic = automatic || member.conf.automatic == true;
+    if (member.repmgrd_runs() != true) stopped.push_back(member.row.name);
+    if (member.row.priority > 0) candidates.push_back(&member);
+    if (member.row.priority <= 0) excluded.push_back(member.row.name);
+  }
+  promotion.manual = promotion.known && !automatic;
+  if (!promotion.known || promotion.manual) return promotion;
+  // Each repmgrd finds the same node: that with the most WAL, then by priority, then by node_id. It
+  // skips a node whose repmgrd was stopped cleanly, but not one whose repmgrd was killed.
+  // A standby that streams has received all that matters.
+  const auto worth = [](const Told_Node* m) {
+    const Lsn received = m->lag.streaming ? 0 : m->position.value_or(0);
+    return std::tuple(m->lag.streaming, received, m->row.priority, -m->row.id);
+  };
+  const bool none_runs = stopped.size() == candidates.size() + excluded.size();
+  const bool has_candidates = !candidates.empty();
+  std::erase_if(candidates, std::mem_fn(&Told_Node::repmgrd_has_left));
+  if (none_runs || candidates.empty()) {
+    promotion.why_not = none_runs || has_candidates ? "repmgrd does not run on " + listed(stopped)
+                                                    : "priority = 0 is set on " + listed(excluded);
+    return promotion;
+  }
+  const Told_Node& chosen = *std::ranges::max(candidates, {}, worth);
+  if (chosen.conf.automatic == false) {
+    promotion.why_not = "failover = manual is set on " + chosen.row.name;
+  } else if (chosen.repmgrd_runs() != true || chosen.notes.repmgrd_paused == true ||
+             chosen.repmgrd_hangs()) {
+    promotion.why_not = (chosen.repmgrd_runs() != true ? "repmgrd does not run on "
+                         : chosen.repmgrd_hangs()      ? "repmgrd hangs on "
+                                                       : "repmgrd is paused on ") +
+                        chosen.row.name + ", which is the node that it would promote";
+  } else if (!seen_there) {
+    promotion.why_not = "repmgrd would see no node in the primary's location, " + primary.site +
+                        ": add a witness there";
+  } else if (2 * visible.size() <= attached) {
+    promotion.why_not = "repmgrd sees only " + std::to_string(visible.size()) + " of " +
+                        std::to_string(attached) + " nodes, and needs more than half";
+  } else if (const auto behind = left_behind(nodes, primary, chosen); !behind.empty()) {
+    promotion.why_not = "repmgrd promotes " + chosen.row.name + ", but is stopped or paused on " +
+                        listed(behind) + ", which would not follow it";
+  } else {
+    promotion.by = chosen.row.name;
+    if (waits_without(nodes, chosen, primary.name)) {
+      promotion.why_not = "commits on " + chosen.row.name + " would wait for a lost standby";
+      return promotion;
+    }
+    if (chosen.repmgrd_is_outdated()) return promotion;  // it goes by other times
+    const Repmgrd_Times times = deciding_times(visible, primary, chosen);
+    promotion.unknowns = times.unknowns();
+    promotion.downtime = describe_downtime(times);
+    promotion.after_crash = in_seconds(times.after_crash());
+    if (const auto lost = times.after_lost_host()) promotion.after_lost_host = in_seconds(*lost);
+  }
+  return promotion;
+}
+
+Outlook find_outlook(const std::vector<Told_Node>& nodes, const Told_Node* primary,
+                     const Promotion& promotion) {
+  Outlook outlook;
+  std::vector<std::size_t> spare;
+  const Vote_Count* now = nullptr;
+  std::vector<std::string> silent, able;
+  const bool by_repmgrd = promotion.known && !promotion.manual;
+  for (const Told_Node& member : nodes) {
+    const auto& promoted = member.failover;
+    const bool is_lost = std::ranges::any_of(nodes, [&](const Told_Node& other) {
+      return std::ranges::count(other.lost, member.row.name) > 0;
+    });
+    if (!member.answered && !is_lost) silent.push_back(member.row.name);
+    if (member.is_primary() && member.votes.of > 0) now = &member.votes;
+    if (!promoted) continue;
+    if (promoted->enough()) {
+      outlook.candidates.push_back(member.row.name);
+      // It is never promoted.
+      if (by_repmgrd && (member.row.priority <= 0 || member.repmgrd_has_left())) continue;
+      able.push_back(member.row.name);
+      spare.push_back(promoted->spare());
+      continue;
+    }
+    std::string missing;
+    for (const auto& [name, why] : promoted->missing) {
+      missing += (missing.empty() ? " (" : "; ") + name + ": " + why;
+    }
+    if (missing.empty() && promoted->of == 2) continue;  // said below
+    outlook.problems.push_back(member.row.name + " could not take over: it would have " +
+                               std::to_string(promoted->counted) + " of " +
+                               std::to_string(promoted->of) + " votes, and needs " +
+                               std::to_string(promoted->needed) +
+                               (missing.empty() ? "" : missing + ")"));
+  }
+  const std::string name = primary ? primary->row.name : "";
+  const auto& candidates = outlook.candidates;
+  const bool fails =
+      by_repmgrd && !candidates.empty() &&
+      (!promotion.why_not.empty() || std::ranges::count(candidates, promotion.by) == 0);
+  outlook.summary = name.empty() ? "If repmgr promotes a standby: " : "If " + name + " fails: ";
+  outlook.works = !fails;
+  if (fails) {
+    const std::string why = promotion.why_not.empty() ? "repmgrd promotes " + promotion.by +
+                                                            ", which would have no quorum"
+                                                      : promotion.why_not;
+    outlook.summary += "no node takes over, because " + why + ".";
+  } else if (!candidates.empty()) {
+    outlook.summary += listed(able) + " can take over.";
+  } else if (silent.size() >= votes_needed(nodes.size())) {
+    outlook.summary += "the outcome is unknown, because " + listed(silent) +
+                       " do not answer this node. Ask one of them (--url).";
+  } else {
+    outlook.summary += "no node can take over.";
+  }
+  find_mistakes(nodes, outlook.problems);
+  for (std::string& lack : describe_lacks(nodes, primary)) {
+    outlook.problems.push_back(std::move(lack));
+  }
+  outlook.problems.insert(outlook.problems.end(), promotion.problems.begin(),
+                          promotion.problems.end());
+  if (!now) return outlook;
+
+  if (fails) spare.clear();
+  outlook.losses = count_losses(*now, std::move(spare));
+  if (now->of == 2) {
+    outlook.summary +=
+        " With two voters, the cluster cannot tolerate any node failure: add a witness in this "
+        "location.";
+  } else if (const auto children = promotion.spare_child_nodes;
+             children && *children < now->spare()) {
+    outlook.losses = std::min(*outlook.losses, *children);
+    outlook.summary +=
+        " If " + name + " loses " +
+        (*children == 0 ? "a child node" : std::to_string(*children + 1) + " child nodes") +
+        ", repmgrd runs child_nodes_disconnect_command, and primgr cannot know "
+        "whether writes continue.";
+  } else if (!fails) {
+    outlook.summary +=
+        " " + describe_losses(*outlook.losses, now->spare(), !candidates.empty(), name);
+  }
+  if (now->of == 2 || fails || candidates.empty()) return outlook;
+  if (promotion.manual)
+    outlook.summary += " An operator has to promote a standby (failover = manual).";
+  if (!promotion.downtime.empty()) outlook.summary += " " + promotion.downtime;
+  return outlook;
+}
+
+}  // namespace primgr

@@ -1,0 +1,82 @@
+// The situations that the diagnosis recognizes, by the file that has them and their sentences.
+// Each returns no advice if the cluster is not in that situation, and may assume that it is in none
+// of the more urgent ones; diagnosis.cpp has the order.
+
+#pragma once
+
+#include "cluster/advice.hpp"
+#include "cluster/cluster_view.hpp"
+
+namespace primgr::situations {
+
+// Conditions of alternatives that several files use.
+constexpr std::string_view if_gone_for_good = "Only if that host is gone for good, and stays off";
+constexpr std::string_view if_on_purpose = "Only if that was intended";
+constexpr std::string_view if_clients_cannot_wait = "If clients cannot wait";
+
+// ---- split_brain.cpp: which of several servers continues as the primary
+
+Advices two_primaries(const Cluster_View& view);
+Advices primary_lost_wal(const Cluster_View& view);
+Advices two_writers(const Cluster_View& view);
+// Stops `node`, because `other` is to be the primary.
+Advice stop_in_favour_of(const Told_Node& node, const Told_Node& other, std::string_view why);
+// A node that has commits which `writer` lacks, and can replace it; null: there is none.
+const Told_Node* find_better_primary(const Cluster_View& view, const Told_Node& writer);
+
+// ---- no_quorum.cpp: one server accepts writes, and lacks votes
+
+Advices no_quorum(const Cluster_View& view);
+Advice register_as_primary(const Told_Node& node);
+
+// ---- no_primary.cpp: no server accepts writes
+
+Advices promotion_is_pending(const Cluster_View& view);
+Advices failover_under_way(const Cluster_View& view);
+Advices no_writer(const Cluster_View& view);
+Advice mount_last_primary(const Told_Node& node);
+
+// ---- agent.cpp: primgr itself cannot do its work on a node
+
+Advices wrong_identity(const Cluster_View& view);
+Advices primgr_is_down(const Cluster_View& view);
+Advices database_refuses_primgr(const Cluster_View& view);
+
+// ---- standbys.cpp: a node does not replicate from the primary
+
+Advices detached_node(const Cluster_View& view);
+Advices no_reads(const Cluster_View& view);
+Advices delayed_voter(const Cluster_View& view);
+Advices standby_is_starting(const Cluster_View& view);
+Advices unexpected_standby(const Cluster_View& view);
+// What one node needs in order to follow view.primary.
+Advices reattach(const Cluster_View& view, const Told_Node& node);
+// What a voter needs in order to name `writer` as the primary.
+Advices win_vote(const Cluster_View& view, const Told_Node& voter, const Told_Node& writer);
+// Waits for view.starting, which may need WAL that only `writer` has.
+Advices await_start(const Cluster_View& view, const Told_Node& writer);
+
+// ---- blocked_writes.cpp: there is a primary, but clients cannot write
+
+Advices clients_cannot_write(const Cluster_View& view);
+Advices read_only_database(const Cluster_View& view);
+
+// ---- membership.cpp: repmgr.nodes does not match the cluster
+
+Advices nodes_table_is_locked(const Cluster_View& view);
+Advices wrong_rows(const Cluster_View& view);
+Advices lost_node_is_registered(const Cluster_View& view);
+Advices node_is_gone(const Cluster_View& view);
+// The value of `consensus` that all nodes should have. REQUIRES: there is a view.primary.
+std::string common_consensus(const Cluster_View& view);
+
+// ---- readiness.cpp: the next failover would not work
+
+Advices commits_would_wait(const Cluster_View& view);
+Advices missing_prerequisite(const Cluster_View& view);
+
+// ---- slots.cpp: replication slots
+
+Advices slot_retains_wal(const Cluster_View& view);
+
+}  // namespace primgr::situations
