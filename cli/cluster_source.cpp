@@ -6,7 +6,7 @@
 #include <filesystem>
 
 #include "base/log.hpp"
-#include "cli/commands.hpp"
+#include "cli/client.hpp"
 #include "cli/state_access.hpp"
 #include "config/key_file.hpp"
 #include "daemon/http/http.hpp"

@@ -15,6 +15,7 @@
 #include "cluster/diagnosis.hpp"
 #include "cluster/guards.hpp"
 #include "cluster/steps.hpp"
+#include "daemon/state/failed_repair.hpp"
 #include "ops/repair/gather.hpp"
 #include "ops/repair/progress.hpp"
 #include "ops/repair/server.hpp"
@@ -46,8 +47,8 @@ struct Snapshot {
 
   ops::Host host;
   bool has_daemon = false;
-  std::vector<Told_Node> nodes;
-  const Told_Node* self = nullptr;
+  std::vector<Node_Status> nodes;
+  const Node_Status* self = nullptr;
   std::unique_ptr<Cluster_View> view;
 };
 
@@ -131,8 +132,8 @@ class Repair_Command {
 
   std::string why_nothing_is_due() const {
     const Json cluster = ask_unauthenticated(config_);
-    const std::vector<Told_Node> nodes = ops::read_cluster_nodes(cluster);
-    const Told_Node* self = find_told(nodes, text_at(cluster, "from"));
+    const std::vector<Node_Status> nodes = ops::read_cluster_nodes(cluster);
+    const Node_Status* self = find_status(nodes, text_at(cluster, "from"));
     if (!self) return "primgr is not running on this host";
     return find_unattended_repair(Cluster_View(nodes), *self).refusal;
   }
@@ -258,8 +259,8 @@ class Repair_Command {
   // date. Throws Repair_Error if the daemon still suggests this repair.
   void await_effect(const Advice& advice) const {
     const auto is_resolved = [&] {
-      const std::vector<Told_Node> nodes = ops::read_cluster_nodes(ask_unauthenticated(config_));
-      const Told_Node* self = find_told(nodes, now_->host.name());
+      const std::vector<Node_Status> nodes = ops::read_cluster_nodes(ask_unauthenticated(config_));
+      const Node_Status* self = find_status(nodes, now_->host.name());
       if (!self) return true;
       const Advices repairs = find_repairs_for(Cluster_View(nodes), *self);
       return std::ranges::none_of(repairs, [&](const Advice& due) {

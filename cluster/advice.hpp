@@ -8,18 +8,18 @@
 #include <string_view>
 #include <vector>
 
+#include "cluster/node_status.hpp"
 #include "cluster/repairs.hpp"
-#include "cluster/told.hpp"
 
 namespace primgr {
 
 // In `why`, `when` and `warning`, {node} stands for the name of `on`, {other} for the name of
 // `other`, and {value} for `value`. The nodes must outlive the advice.
 struct Advice {
-  Advice(Repair what, const Told_Node& node, const Told_Node& towards, std::string_view reason)
+  Advice(Repair what, const Node_Status& node, const Node_Status& towards, std::string_view reason)
       : repair(what), on(&node), other(&towards), why(reason) {}
   // Advice that concerns no second node.
-  Advice(Repair what, const Told_Node& node, std::string_view reason)
+  Advice(Repair what, const Node_Status& node, std::string_view reason)
       : Advice(what, node, node, reason) {}
 
   Advice with_value(std::string text) &&;
@@ -34,15 +34,15 @@ struct Advice {
   std::string risk() const;
 
   Repair repair;
-  const Told_Node* on;
-  const Told_Node* other;
+  const Node_Status* on;
+  const Node_Status* other;
   std::string_view why;
   std::string_view when;  // for an alternative: the condition under which it is right
   std::optional<std::string_view> warning;
   std::string value;
-  bool with_yes = false;                   // the command has --yes
-  std::vector<std::string> lost;           // the arguments of Repair::declare_lost
-  std::shared_ptr<const Told_Node> owned;  // `on`, if that node is not registered
+  bool with_yes = false;                     // the command has --yes
+  std::vector<std::string> lost;             // the arguments of Repair::declare_lost
+  std::shared_ptr<const Node_Status> owned;  // `on`, if that node is not registered
 };
 
 // The next step, followed by its alternatives.

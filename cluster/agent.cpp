@@ -11,8 +11,8 @@ namespace {
 
 // Whether a standby has lost contact with this node only recently. Its WAL receiver counts as
 // streaming for a minute after the sender's host is gone.
-bool is_missed_recently(const Cluster_View& view, const Told_Node& node) {
-  return std::ranges::any_of(view.all, [&](const Told_Node& other) {
+bool is_missed_recently(const Cluster_View& view, const Node_Status& node) {
+  return std::ranges::any_of(view.all, [&](const Node_Status& other) {
     const double seen = other.repmgrd_runs() == true ? other.notes.upstream_seen.value_or(0) : 0;
     const Time stale = other.lag.stale.value_or(Time::zero());
     const bool misses = (seen > 10 && seen < 90) || (stale > 2s && stale < 90s);
@@ -22,8 +22,8 @@ bool is_missed_recently(const Cluster_View& view, const Told_Node& node) {
 
 // A daemon that does not answer cannot tell its configuration file. If the other nodes have one of
 // their own, its host probably has several clusters, and primgr.service belongs to another one.
-Advice restart_primgr(const Cluster_View& view, const Told_Node& node) {
-  const auto has_own_config = [](const Told_Node& other) {
+Advice restart_primgr(const Cluster_View& view, const Node_Status& node) {
+  const auto has_own_config = [](const Node_Status& other) {
     return is_system_config(other.config_file);
   };
   if (std::ranges::any_of(view.all, has_own_config)) {
@@ -38,18 +38,18 @@ Advice restart_primgr(const Cluster_View& view, const Told_Node& node) {
 }
 
 // The node on which roles and privileges have to be created for `node`.
-const Told_Node& where_roles_are_made(const Cluster_View& view, const Told_Node& node) {
+const Node_Status& where_roles_are_made(const Cluster_View& view, const Node_Status& node) {
   if (view.writers.empty()) return view.last ? *view.last : node;
   return node.writes() || node.is_witness() ? node : *view.writers.front();
 }
 
 // The server is up, but refuses primgr's login or a query.
-Advices admit_primgr(const Cluster_View& view, const Told_Node& node) {
+Advices admit_primgr(const Cluster_View& view, const Node_Status& node) {
   constexpr std::string_view refuses =
       "PostgreSQL on {other} is running, but refuses primgr. Do not promote another node.";
   constexpr std::string_view if_no_help = "If that does not help";
   const Reason& reason = node.decision.reason;
-  const Told_Node& writer = where_roles_are_made(view, node);
+  const Node_Status& writer = where_roles_are_made(view, node);
   // --setup manages the role primgr, and its rule in pg_hba.conf.
   const bool is_managed = node.role.empty() || node.role == "primgr";
   Advices grant = {{is_managed ? Repair::set_up : Repair::grant_role, writer, node, refuses}};
@@ -92,7 +92,7 @@ Advices admit_primgr(const Cluster_View& view, const Told_Node& node) {
 }  // namespace
 
 Advices wrong_identity(const Cluster_View& view) {
-  for (const Told_Node& node : view.all) {
+  for (const Node_Status& node : view.all) {
     const Reason& error = node.error;
     if (error.cause() == Cause::unresolved && view.primary) {
       return {Advice(Repair::register_node, node, *view.primary,
@@ -102,7 +102,7 @@ Advices wrong_identity(const Cluster_View& view) {
     }
     if (error.cause() != Cause::another_node) continue;
     const std::string answers_as(error.detail());
-    const Told_Node* known = view.find(answers_as);
+    const Node_Status* known = view.find(answers_as);
     const bool shares_host = known && !node.row.host.empty() && known->row.host == node.row.host;
     if (shares_host || (known && !known->answered)) {
       return {Advice(Repair::by_hand, node,
@@ -119,7 +119,7 @@ Advices wrong_identity(const Cluster_View& view) {
 Advices primgr_is_down(const Cluster_View& view) {
   Node_Pointers nodes = view.up_first;
   if (view.last) nodes.insert(nodes.begin(), view.last);
-  for (const Told_Node* node : nodes) {
+  for (const Node_Status* node : nodes) {
     if (node->answered || node->is_claimant) continue;
     const Cause cause = node->error.cause();
     const bool silent = (is_silence(cause) || cause == Cause::unresolved) && !view.is_heard(*node);
@@ -140,7 +140,7 @@ Advices primgr_is_down(const Cluster_View& view) {
 }
 
 Advices database_refuses_primgr(const Cluster_View& view) {
-  for (const Told_Node& node : view.all) {
+  for (const Node_Status& node : view.all) {
     // A missing extension is another case: registering the primary creates it.
     const bool lacks_privilege =
         (node.is(State::unknown) && node.decision.reason.cause() == Cause::right) ||

@@ -20,12 +20,12 @@ std::string describe_lacking(const Authentication& reported) {
 
 }  // namespace
 
-Cluster_Authentication summarize_authentication(const std::vector<Told_Node>& nodes) {
+Cluster_Authentication summarize_authentication(const std::vector<Node_Status>& nodes) {
   std::vector<std::string> not_enforcing;
   bool answered = false, older_nodes_allowed = false;
   // The node whose view is shown. New keys come from the primary, so that is preferred.
   const Authentication* view = nullptr;
-  for (const Told_Node& node : nodes) {
+  for (const Node_Status& node : nodes) {
     if (!node.answered) continue;
     answered = true;
     const Authentication reported = node.authentication.value_or(Authentication());

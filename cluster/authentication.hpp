@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "cluster/told.hpp"
+#include "cluster/node_status.hpp"
 
 namespace primgr {
 
@@ -15,6 +15,6 @@ struct Cluster_Authentication {
   std::string summary;    // one or two sentences, with what to do if it is not settled
 };
 
-Cluster_Authentication summarize_authentication(const std::vector<Told_Node>& nodes);
+Cluster_Authentication summarize_authentication(const std::vector<Node_Status>& nodes);
 
 }  // namespace primgr

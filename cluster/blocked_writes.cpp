@@ -9,9 +9,9 @@ namespace primgr::situations {
 namespace {
 
 // A synchronous standby that can be streaming again soon; null: there is none.
-const Told_Node* find_returning_standby(const Cluster_View& view) {
-  const Told_Node& primary = *view.primary;
-  for (const Told_Node& node : view.all) {
+const Node_Status* find_returning_standby(const Cluster_View& view) {
+  const Node_Status& primary = *view.primary;
+  for (const Node_Status& node : view.all) {
     if (&node == &primary || node.is_witness()) continue;
     const bool is_soon = node.server == Server::starting || is_safe_to_start(node) ||
                          (node.is_standby() && node.time_in_state < 5s);
@@ -21,13 +21,13 @@ const Told_Node* find_returning_standby(const Cluster_View& view) {
 }
 
 Advices unreachable_for_load_balancer(const Cluster_View& view) {
-  const Told_Node& primary = *view.primary;
-  const Told_Node* best = view.best_standby();
-  const auto is_checked = [](const Told_Node& node) {
+  const Node_Status& primary = *view.primary;
+  const Node_Status* best = view.best_standby();
+  const auto is_checked = [](const Node_Status& node) {
     return std::ranges::any_of(node.balancers, &Load_Balancer::is_recent);
   };
   const bool has_no_write_server = std::ranges::any_of(
-      view.all, [](const Told_Node& node) { return node.is_unused(true, false); });
+      view.all, [](const Node_Status& node) { return node.is_unused(true, false); });
   if (!best || is_checked(primary) || primary.time_in_state < 10s || !has_no_write_server) {
     return {};
   }
@@ -37,7 +37,7 @@ Advices unreachable_for_load_balancer(const Cluster_View& view) {
 }
 
 Advices synchronous_standby_is_missing(const Cluster_View& view) {
-  const Told_Node& primary = *view.primary;
+  const Node_Status& primary = *view.primary;
   if (!commits_wait(primary)) return {};
   Advices alone = {Advice(Repair::commit_without_standby, primary,
                           "Commits wait for a synchronous standby (synchronous_standby_names is "
@@ -45,7 +45,7 @@ Advices synchronous_standby_is_missing(const Cluster_View& view) {
                        .with_value(primary.notes.synchronous)};
   const auto& standbys = primary.replication.standbys;
   const auto next = std::ranges::find(standbys, "potential", &Attached_Standby::sync);
-  const Told_Node* returning = find_returning_standby(view);
+  const Node_Status* returning = find_returning_standby(view);
   if (next != standbys.end() || (returning && returning->server == Server::starting)) {
     return or_else(
         {Advice(Repair::wait, primary, "Wait: commits resume when {value} has caught up.")
@@ -60,7 +60,7 @@ Advices synchronous_standby_is_missing(const Cluster_View& view) {
 
 Advices clients_cannot_write(const Cluster_View& view) {
   if (!view.primary) return {};
-  const Told_Node& primary = *view.primary;
+  const Node_Status& primary = *view.primary;
   if (primary.conf.no_space) {
     return or_else({{Repair::by_hand, primary,
                      "The disk of {node} is full. Free some space, but delete nothing in pg_wal."}},

@@ -9,9 +9,9 @@
 
 namespace primgr {
 
-Cluster_View::Cluster_View(const std::vector<Told_Node>& nodes)
+Cluster_View::Cluster_View(const std::vector<Node_Status>& nodes)
     : all(nodes), last(find_last_primary(nodes)) {
-  for (const Told_Node& node : all) {
+  for (const Node_Status& node : all) {
     up_first.push_back(&node);
     if (node.is_standby()) standbys.push_back(&node);
     if (node.is_primary()) primaries.push_back(&node);
@@ -20,10 +20,11 @@ Cluster_View::Cluster_View(const std::vector<Told_Node>& nodes)
     const auto ago = node.reigned();
     if (ago && (!former_primary || ago < former_primary->reigned())) former_primary = &node;
   }
-  std::stable_partition(up_first.begin(), up_first.end(), std::mem_fn(&Told_Node::is_up));
+  std::stable_partition(up_first.begin(), up_first.end(), std::mem_fn(&Node_Status::is_up));
   if (primaries.size() == 1) last = primary = primaries.front();
-  for (const Told_Node& node : all) {
-    const Told_Node* lost = find(node.has_diverged() ? node.failed_repair->target : node.lost_wal);
+  for (const Node_Status& node : all) {
+    const Node_Status* lost =
+        find(node.has_diverged() ? node.failed_repair->target : node.lost_wal);
     if (lost && !lost->is_standby()) lacks_wal = lost;
   }
   // Nobody waits for that server. It can take a minute to stop, since its standbys are ahead.
@@ -31,45 +32,45 @@ Cluster_View::Cluster_View(const std::vector<Told_Node>& nodes)
   if (last) promotion = foresee_promotion(all, last->row);
 }
 
-bool Cluster_View::is_heard(const Told_Node& node) const {
+bool Cluster_View::is_heard(const Node_Status& node) const {
   // A standby sends a status message every 10 s.
-  return std::ranges::any_of(all, [&](const Told_Node& other) {
+  return std::ranges::any_of(all, [&](const Node_Status& other) {
     return std::ranges::any_of(other.replication.standbys, [&](const Attached_Standby& standby) {
       return names_equal(standby.name, node.row.name) && standby.silent.value_or(12s) < 12s;
     });
   });
 }
 
-bool Cluster_View::is_followed(const Told_Node& node) const {
+bool Cluster_View::is_followed(const Node_Status& node) const {
   // A delayed standby may still name this node, and already stream from another.
-  return std::ranges::any_of(all, [&](const Told_Node& standby) {
-    const bool from_another = std::ranges::any_of(all, [&](const Told_Node& other) {
+  return std::ranges::any_of(all, [&](const Node_Status& standby) {
+    const bool from_another = std::ranges::any_of(all, [&](const Node_Status& other) {
       return &other != &node && receives_from(standby, other);
     });
     return standby.lag.streaming && names_as_primary(standby, node) && !from_another;
   });
 }
 
-bool Cluster_View::is_delayed_on_purpose(const Told_Node& node) const {
+bool Cluster_View::is_delayed_on_purpose(const Node_Status& node) const {
   return is_delayed(node) && last && node.row.site != last->row.site;
 }
 
-Node_Pointers Cluster_View::standbys_that_would_replace(const Told_Node& node) const {
+Node_Pointers Cluster_View::standbys_that_would_replace(const Node_Status& node) const {
   Node_Pointers found;
-  std::ranges::copy_if(standbys, std::back_inserter(found), [&](const Told_Node* standby) {
+  std::ranges::copy_if(standbys, std::back_inserter(found), [&](const Node_Status* standby) {
     return names_as_primary(*standby, node) && standby->repmgrd_runs() == true &&
            standby->notes.repmgrd_paused == false && standby->conf.automatic == true;
   });
   return found;
 }
 
-const Told_Node* Cluster_View::best_standby() const {
+const Node_Status* Cluster_View::best_standby() const {
   if (standbys.empty()) return nullptr;
-  const auto wal_end = [](const Told_Node* node) {
+  const auto wal_end = [](const Node_Status* node) {
     return std::pair(timeline_of(*node), node->position.value_or(0));
   };
   const auto furthest = wal_end(std::ranges::max(standbys, {}, wal_end));
-  return std::ranges::max(standbys, {}, [&](const Told_Node* node) {
+  return std::ranges::max(standbys, {}, [&](const Node_Status* node) {
     const auto [timeline, position] = wal_end(node);
     const bool has_most =
         timeline == furthest.first && position + negligible_wal >= furthest.second;
@@ -81,33 +82,33 @@ const Told_Node* Cluster_View::best_standby() const {
   });
 }
 
-int timeline_of(const Told_Node& node) {
+int timeline_of(const Node_Status& node) {
   return node.replication.timeline.value_or(0);
 }
 
-bool names_as_primary(const Told_Node& node, const Told_Node& primary) {
+bool names_as_primary(const Node_Status& node, const Node_Status& primary) {
   return names_equal(node.primary, primary.row.name);
 }
 
-bool receives_from(const Told_Node& standby, const Told_Node& sender) {
+bool receives_from(const Node_Status& standby, const Node_Status& sender) {
   return !sender.row.host.empty() && sender.row.host == standby.replication.from;
 }
 
-bool is_attached(const Told_Node& standby, const Told_Node& sender) {
+bool is_attached(const Node_Status& standby, const Node_Status& sender) {
   return std::ranges::any_of(sender.replication.standbys, [&](const Attached_Standby& attached) {
     return names_equal(attached.name, standby.row.name);
   });
 }
 
-bool is_delayed(const Told_Node& node) {
+bool is_delayed(const Node_Status& node) {
   return node.replication.apply_delay > max_late_vote;
 }
 
-bool is_safe_to_start(const Told_Node& node) {
+bool is_safe_to_start(const Node_Status& node) {
   return node.server == Server::stopped && !node.wrote() && !node.conf.no_data;
 }
 
-bool has_all_wal_of(const Told_Node& node, const Told_Node& other) {
+bool has_all_wal_of(const Node_Status& node, const Node_Status& other) {
   const auto& end = other.last_position;
   const auto& own = node.in_recovery ? node.position : node.notes.promoted_at;
   return end && own && *own >= *end;

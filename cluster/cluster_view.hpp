@@ -5,62 +5,62 @@
 #include <string>
 #include <vector>
 
+#include "cluster/node_status.hpp"
 #include "cluster/outlook.hpp"
-#include "cluster/told.hpp"
 
 namespace primgr {
 
-using Node_Pointers = std::vector<const Told_Node*>;
+using Node_Pointers = std::vector<const Node_Status*>;
 
 // Refers to the nodes, which must outlive it.
 struct Cluster_View {
-  explicit Cluster_View(const std::vector<Told_Node>& nodes);
+  explicit Cluster_View(const std::vector<Node_Status>& nodes);
 
   // Null: there is no such node.
-  const Told_Node* find(const std::string& name) const { return find_told(all, name); }
+  const Node_Status* find(const std::string& name) const { return find_status(all, name); }
   // Whether another server has recently heard from this standby, which is therefore running.
-  bool is_heard(const Told_Node& node) const;
+  bool is_heard(const Node_Status& node) const;
   // Whether a standby streams from the node.
-  bool is_followed(const Told_Node& node) const;
+  bool is_followed(const Node_Status& node) const;
   // Whether the node is delayed on purpose, in a location of its own.
-  bool is_delayed_on_purpose(const Told_Node& node) const;
+  bool is_delayed_on_purpose(const Node_Status& node) const;
   // The standbys that repmgrd might promote if this server stopped.
-  Node_Pointers standbys_that_would_replace(const Told_Node& node) const;
+  Node_Pointers standbys_that_would_replace(const Node_Status& node) const;
   // The standby to promote; null: there is none. It is never one that lacks much WAL of another
   // standby, whatever its location and priority.
-  const Told_Node* best_standby() const;
+  const Node_Status* best_standby() const;
 
-  const std::vector<Told_Node>& all;
+  const std::vector<Node_Status>& all;
   // Nodes whose server is up come first. So standbys follow the primary before an old primary
   // rejoins, which they might otherwise keep streaming from.
   Node_Pointers up_first;
   Node_Pointers standbys;
-  Node_Pointers primaries;                    // with a quorum
-  Node_Pointers writers;                      // not in recovery, with or without a quorum
-  const Told_Node* primary = nullptr;         // the only primary with a quorum
-  const Told_Node* last = nullptr;            // `primary`, or else the node that was it last
-  const Told_Node* former_primary = nullptr;  // the most recent one, by the nodes' histories
-  const Told_Node* starting = nullptr;
-  const Told_Node* lacks_wal = nullptr;  // a primary that has lost WAL which a standby has
-  Promotion promotion;                   // what repmgrd does when `last` fails
+  Node_Pointers primaries;                      // with a quorum
+  Node_Pointers writers;                        // not in recovery, with or without a quorum
+  const Node_Status* primary = nullptr;         // the only primary with a quorum
+  const Node_Status* last = nullptr;            // `primary`, or else the node that was it last
+  const Node_Status* former_primary = nullptr;  // the most recent one, by the nodes' histories
+  const Node_Status* starting = nullptr;
+  const Node_Status* lacks_wal = nullptr;  // a primary that has lost WAL which a standby has
+  Promotion promotion;                     // what repmgrd does when `last` fails
 };
 
 // With less WAL than this between two standbys, location and priority decide which is promoted.
 constexpr Lsn negligible_wal = 16 << 20;
 
 // 0: not known.
-int timeline_of(const Told_Node& node);
+int timeline_of(const Node_Status& node);
 // Whether repmgr.nodes on `node` names `primary` as the primary.
-bool names_as_primary(const Told_Node& node, const Told_Node& primary);
+bool names_as_primary(const Node_Status& node, const Node_Status& primary);
 // Whether the standby's WAL receiver is connected to the host of `sender`.
-bool receives_from(const Told_Node& standby, const Told_Node& sender);
+bool receives_from(const Node_Status& standby, const Node_Status& sender);
 // Whether pg_stat_replication on `sender` lists the standby.
-bool is_attached(const Told_Node& standby, const Told_Node& sender);
+bool is_attached(const Node_Status& standby, const Node_Status& sender);
 // Whether recovery_min_apply_delay makes the node vote for a new primary too late.
-bool is_delayed(const Told_Node& node);
+bool is_delayed(const Node_Status& node);
 // Whether the node's server is stopped, and would start as a standby.
-bool is_safe_to_start(const Told_Node& node);
+bool is_safe_to_start(const Node_Status& node);
 // Whether `node` has all WAL that `other` is known to have had.
-bool has_all_wal_of(const Told_Node& node, const Told_Node& other);
+bool has_all_wal_of(const Node_Status& node, const Node_Status& other);
 
 }  // namespace primgr

@@ -53,7 +53,7 @@ bool has_just_failed(const Advice& advice) {
   if (!failed || !repair || failed->name != repair->name) return false;
   if (advice.targets().empty()) return true;
   if (repair->targets == Targets::slot) return failed->target == advice.value;
-  const Told_Node& target = *advice.other;
+  const Node_Status& target = *advice.other;
   const bool target_has_changed = (target.answered && target.time_in_state < failed->ago) ||
                                   target.notes.configured.value_or(1e9) < in_seconds(failed->ago);
   return names_equal(failed->target, target.row.name) && !target_has_changed;
@@ -78,7 +78,7 @@ Advices report_failure(const Advice& advice) {
 
 }  // namespace
 
-Advices diagnose(const std::vector<Told_Node>& nodes) {
+Advices diagnose(const std::vector<Node_Status>& nodes) {
   Advices advices;
   for (const Advice& advice : most_urgent(Cluster_View(nodes))) {
     const Advices shown = has_just_failed(advice) ? report_failure(advice) : Advices{advice};
@@ -87,7 +87,7 @@ Advices diagnose(const std::vector<Told_Node>& nodes) {
   return advices;
 }
 
-Advices find_repairs_for(const Cluster_View& view, const Told_Node& node) {
+Advices find_repairs_for(const Cluster_View& view, const Node_Status& node) {
   Advices repairs;
   const auto add = [&](const Advices& advices) {
     for (const Advice& advice : advices) {

@@ -13,15 +13,15 @@ Verdict refuse(std::string why) {
   return {std::nullopt, std::move(why)};
 }
 
-bool is_vote_needed(const Told_Node& voter, const Told_Node& primary) {
+bool is_vote_needed(const Node_Status& voter, const Node_Status& primary) {
   return primary.votes.spare() == 0 && std::ranges::any_of(primary.voters, [&](const Voter& vote) {
            return vote.counts && names_equal(vote.name, voter.row.name);
          });
 }
 
 // Why `self` may not be made a standby of `target` unless the diagnosis says so; empty: it may.
-std::string why_not_attach(const Cluster_View& view, const Told_Node& self, const Told_Node& target,
-                           Repair repair) {
+std::string why_not_attach(const Cluster_View& view, const Node_Status& self,
+                           const Node_Status& target, Repair repair) {
   const std::string& name = self.row.name;
   const std::string& other = target.row.name;
   if (self.is_primary()) return name + " is the primary and has a quorum";
@@ -48,7 +48,7 @@ std::string describe_next_step(const Cluster_View& view) {
 }
 
 // The command of version 2.3.0 names no slot. It is accepted while it can mean only one.
-Verdict judge_slot_removal(const Cluster_View& view, const Told_Node& self,
+Verdict judge_slot_removal(const Cluster_View& view, const Node_Status& self,
                            const std::string& slot) {
   Advices due = find_repairs_for(view, self);
   std::erase_if(due, [&](const Advice& advice) {
@@ -65,15 +65,15 @@ Verdict judge_slot_removal(const Cluster_View& view, const Told_Node& self,
 
 bool is_repmgrd_paused(const Cluster_View& view) {
   return std::ranges::any_of(
-      view.all, [](const Told_Node& node) { return node.notes.repmgrd_paused == true; });
+      view.all, [](const Node_Status& node) { return node.notes.repmgrd_paused == true; });
 }
 
 }  // namespace
 
-Verdict judge_repair(const Cluster_View& view, const Told_Node& self, Repair repair,
+Verdict judge_repair(const Cluster_View& view, const Node_Status& self, Repair repair,
                      const std::string& target) {
   if (repair == Repair::drop_slots) return judge_slot_removal(view, self, target);
-  const Told_Node* other = target.empty() ? nullptr : view.find(target);
+  const Node_Status* other = target.empty() ? nullptr : view.find(target);
   if (!target.empty() && !other) return refuse("the cluster has no node named " + target + ".");
   for (const Advice& advice : find_repairs_for(view, self)) {
     if (advice.repair == repair && (!other || advice.other == other)) return {advice, {}};
@@ -86,9 +86,9 @@ Verdict judge_repair(const Cluster_View& view, const Told_Node& self, Repair rep
   return refuse(why + ". " + describe_next_step(view));
 }
 
-Verdict judge_fallback(const Cluster_View& view, const Told_Node& self, Repair repair,
+Verdict judge_fallback(const Cluster_View& view, const Node_Status& self, Repair repair,
                        const std::string& target) {
-  const Told_Node* other = view.find(target);
+  const Node_Status* other = view.find(target);
   const bool is_only_writer = view.writers == Node_Pointers{other};
   if (!other || other == &self || (other != view.primary && !is_only_writer) ||
       other == view.lacks_wal) {
@@ -97,12 +97,12 @@ Verdict judge_fallback(const Cluster_View& view, const Told_Node& self, Repair r
   return {Advice(repair, self, *other, "Make {node} a standby of {other}."), {}};
 }
 
-Verdict find_unattended_repair(const Cluster_View& view, const Told_Node& self) {
+Verdict find_unattended_repair(const Cluster_View& view, const Node_Status& self) {
   if (!self.authentication || !self.authentication->enforced) {
     return refuse("the nodes do not authenticate each other");
   }
   if (!view.primary || !view.primary->answered) return refuse("no single primary has a quorum");
-  const Told_Node& primary = *view.primary;
+  const Node_Status& primary = *view.primary;
   if (is_repmgrd_paused(view)) return refuse("repmgrd is paused");
   if (primary.promotes_itself() && !primary.notes.repmgrd_paused) {
     return refuse("it is not known whether repmgrd is paused");

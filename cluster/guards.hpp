@@ -23,13 +23,13 @@ struct Verdict {
 // stream may always follow, rejoin or be cloned from a primary with a quorum, provided that this
 // primary does not need its vote and has not lost WAL. Such a primary has every acknowledged commit
 // that the cluster still counts, and it keeps its quorum meanwhile.
-Verdict judge_repair(const Cluster_View& view, const Told_Node& self, Repair repair,
+Verdict judge_repair(const Cluster_View& view, const Node_Status& self, Repair repair,
                      const std::string& target);
 
 // Judges a more drastic repair towards `target`, after the named one has turned out not to work.
 // That may have stopped the server, so the diagnosis need not have it. The target must still be the
 // primary, or the only server that accepts writes.
-Verdict judge_fallback(const Cluster_View& view, const Told_Node& self, Repair repair,
+Verdict judge_fallback(const Cluster_View& view, const Node_Status& self, Repair repair,
                        const std::string& target);
 
 // The repair that may run without an operator: an old primary rejoins, or a standby follows, and
@@ -45,6 +45,6 @@ Verdict judge_fallback(const Cluster_View& view, const Told_Node& self, Repair r
 //    at once, as after --lost during a network partition, and neither has replaced the other.
 // Only the daemons know the times of 3, so they must authenticate each other. The servers confirm 1
 // and 2.
-Verdict find_unattended_repair(const Cluster_View& view, const Told_Node& self);
+Verdict find_unattended_repair(const Cluster_View& view, const Node_Status& self);
 
 }  // namespace primgr

@@ -14,10 +14,6 @@ namespace {
 
 // A longer value is not from HAProxy: it has a few names of at most some dozen bytes each.
 constexpr std::size_t max_field = 512;
-// An answer that has been the same for so long has its effect at every load balancer.
-constexpr Time settled_time = 3s;
-// Who has not checked for so long has stopped doing so, and his place is free after `kept`.
-constexpr Time max_silence = 1min, kept = 1h;
 // Load balancers that do not say that they are one ask at least this often. Monitoring and scripts
 // do not.
 constexpr Time often = 5s;
@@ -33,15 +29,6 @@ bool is_name(std::string_view text) {
   return text.find_first_not_of(
              "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
              "-_.:/") == text.npos;
-}
-
-// Whether the User-Agent is that of a person, a script or a monitoring plugin. HAProxy sends none.
-bool is_interactive_or_script(std::string_view user_agent) {
-  constexpr std::string_view programs[] = {"curl/",    "Wget",       "HTTPie/",
-                                           "Mozilla/", "python-",    "Python-",
-                                           "Blackbox", "check_http", "check_curl"};
-  return std::ranges::any_of(programs,
-                             [&](std::string_view name) { return user_agent.starts_with(name); });
 }
 
 // Two load balancers may have the same name, so a node may report a section twice.
@@ -132,113 +119,6 @@ std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>
     }
   }
   return problems;
-}
-
-std::optional<Load_Balancer> Load_Balancers::checked(const Request& check, Check_For purpose,
-                                                     int status, Time now) {
-  std::string request = std::string(check.method) + " " + std::string(check.path);
-  auto state = parse_server_state(check.server_state);
-  if (!state && is_interactive_or_script(check.user_agent)) return std::nullopt;
-  const Key key{check.client_address, state ? state->balancer + " " + state->server : request};
-  const Mutex_Lock lock(mutex_);
-  if (!entries_.contains(key) && !make_room(check.client_address, now)) return std::nullopt;
-  Entry& entry = entries_[key];
-  entry.address = check.client_address;
-  const bool first = entry.checks == 0 || now - entry.last_check > max_silence;
-  if (first) entry.first_check = now;
-  if (!first) count_interval(entry, now);
-  entry.checks = first ? 1 : entry.checks + 1;
-  if (entry.status != status) entry.status_since = now;
-  entry.status = status;
-  entry.request = std::move(request);
-  entry.purpose = purpose;
-  std::optional<Load_Balancer> changed;
-  if (state && take_state(entry, std::move(*state), now)) changed = entry;
-  entry.last_check = now;
-  return counts(entry, now) ? changed : std::nullopt;
-}
-
-void Load_Balancers::count_interval(Entry& entry, Time now) {
-  const Time interval = now - entry.last_check;
-  if (!entry.interval || now - entry.minute_began >= 1min) {
-    entry.longest_before = entry.interval ? entry.longest_now : Time::zero();
-    entry.longest_now = Time::zero();
-    entry.minute_began = now;
-  }
-  // One long interval is a pause of either side, and not how often it checks.
-  const Time average = entry.interval.value_or(interval);
-  entry.interval = (7 * average + std::min(interval, 2 * average)) / 8;
-  entry.longest_now = std::max(entry.longest_now, interval);
-  entry.longest_interval = std::max(entry.longest_now, entry.longest_before);
-}
-
-// The state is that before this check. So a load balancer that does not use the node any more has
-// stopped at the check before, when that failed.
-bool Load_Balancers::take_state(Entry& entry, Server_State state, Time now) {
-  const bool up = state.up, used = state.is_used(), first = !entry.state;
-  const bool changed = !first && entry.state->is_used() != used;
-  entry.state = std::move(state);
-  if (changed) entry.interval = entry.longest_interval = std::nullopt;
-  if (changed || first) entry.down_since = used ? std::nullopt : std::optional(now);
-  if (first || entry.purpose != Check_For::writes) {
-    entry.for_writes = entry.purpose == Check_For::writes;
-  } else if (now - entry.status_since >= settled_time) {
-    // A check of /state may want 200, or 202 for reads from standbys. The first states do not show
-    // which: at its start HAProxy takes each server for up.
-    if (entry.status == 200) entry.for_writes = up;
-    if (entry.status == 202) entry.for_writes = !up;
-  }
-  if (used && entry.status == 200) {
-    entry.last_200 = now;
-    if (!entry.stopped_at) entry.used_for.reset();
-    // Once for each time that this node began to answer 200: what comes later has another reason.
-    return changed && std::exchange(entry.told, entry.status_since) != entry.status_since;
-  }
-  if (!entry.last_200) return false;
-  if (used) {
-    entry.stopped_at.reset();
-    entry.used_for = now - *entry.last_200;
-    return false;
-  }
-  const Time last_200 = *std::exchange(entry.last_200, std::nullopt);
-  if (entry.status == 200) return false;  // it has another reason
-  entry.stopped_at = entry.last_check;
-  entry.used_for = entry.last_check - last_200;
-  return true;
-}
-
-// Whether there is room for another name of this address, by the rule at the head of the header.
-bool Load_Balancers::make_room(const std::string& address, Time now) {
-  std::erase_if(entries_, [now](const auto& e) { return now - e.second.last_check > kept; });
-  std::map<std::string, std::size_t> names{{address, 0}};  // how many each address has
-  for (const auto& [key, entry] : entries_) ++names[key.first];
-  const std::size_t own = names[address];
-  if (own >= max_of_address) return false;
-  if (entries_.size() < max_balancers) return true;
-  const auto most = std::ranges::max_element(names, {}, [](const auto& n) { return n.second; });
-  if (most->second < own + 2) return false;
-  const auto first = entries_.lower_bound({most->first, ""});
-  entries_.erase(std::ranges::min_element(first, std::next(first, most->second), {},
-                                          [](const auto& e) { return e.second.checks; }));
-  return true;
-}
-
-bool Load_Balancers::counts(const Entry& entry, Time now) const {
-  return entry.checks >= 10 && entry.last_check - entry.first_check >= least_time_ &&
-         now - entry.last_check <= max_silence;
-}
-
-std::vector<Load_Balancer> Load_Balancers::list(Time now) const {
-  const Mutex_Lock lock(mutex_);
-  std::vector<Load_Balancer> known;
-  for (const auto& [key, entry] : entries_) {
-    if (!counts(entry, now)) continue;
-    Load_Balancer& balancer = known.emplace_back(entry);
-    balancer.age = now - balancer.last_check;
-    if (balancer.stopped_at) balancer.stopped = now - *balancer.stopped_at;
-  }
-  std::ranges::stable_sort(known, {}, &Load_Balancer::first_check);
-  return known;
 }
 
 void Balancer_Sections::add(const std::string& node, const std::vector<Load_Balancer>& balancers) {

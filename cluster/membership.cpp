@@ -8,8 +8,8 @@ namespace primgr::situations {
 
 namespace {
 
-Advices wrong_row_of(const Cluster_View& view, const Told_Node& node) {
-  const Told_Node& primary = *view.primary;
+Advices wrong_row_of(const Cluster_View& view, const Node_Status& node) {
+  const Node_Status& primary = *view.primary;
   const auto register_again = [&](std::string_view why) {
     return Advices{{Repair::register_node, node, primary, why}};
   };
@@ -33,7 +33,7 @@ Advices wrong_row_of(const Cluster_View& view, const Told_Node& node) {
   }
   // A primary withdraws such a declaration by itself.
   for (const std::string& name : node.lost) {
-    const Told_Node* lost = view.find(name);
+    const Node_Status* lost = view.find(name);
     if (!lost || !lost->answered) continue;
     return {
         {Repair::withdraw_lost, node, *lost, "{other} is declared lost on {node}, but answers."}};
@@ -43,13 +43,13 @@ Advices wrong_row_of(const Cluster_View& view, const Told_Node& node) {
 
 // A registered node that no other node reaches. `declared_lost`: one that --lost has named, or one
 // that it has not. Null: there is none.
-const Told_Node* find_gone_node(const Cluster_View& view, bool declared_lost) {
-  const Told_Node& primary = *view.primary;
-  const Told_Node* gone = nullptr;
-  for (const Told_Node& node : view.all) {
+const Node_Status* find_gone_node(const Cluster_View& view, bool declared_lost) {
+  const Node_Status& primary = *view.primary;
+  const Node_Status* gone = nullptr;
+  for (const Node_Status& node : view.all) {
     const bool is_lost = std::ranges::count(primary.lost, node.row.name) > 0;
     if (node.answered || is_lost != declared_lost) continue;
-    const bool is_reached = std::ranges::any_of(view.all, [&](const Told_Node& other) {
+    const bool is_reached = std::ranges::any_of(view.all, [&](const Node_Status& other) {
       return other.is_up() &&
              std::ranges::count(other.unanswered, node.row.name, &Missing_Vote::name) == 0;
     });
@@ -64,14 +64,14 @@ const Told_Node* find_gone_node(const Cluster_View& view, bool declared_lost) {
 
 std::string common_consensus(const Cluster_View& view) {
   // With `cluster`, there is never more than one primary.
-  const auto for_cluster = std::ranges::count_if(view.all, &Told_Node::votes_for_cluster);
+  const auto for_cluster = std::ranges::count_if(view.all, &Node_Status::votes_for_cluster);
   const auto known = std::ranges::count_if(
-      view.all, [](const Told_Node& node) { return !node.consensus.empty(); });
+      view.all, [](const Node_Status& node) { return !node.consensus.empty(); });
   return view.primary->votes_for_cluster() || 2 * for_cluster > known ? "cluster" : "site";
 }
 
 Advices nodes_table_is_locked(const Cluster_View& view) {
-  for (const Told_Node* node : view.up_first) {
+  for (const Node_Status* node : view.up_first) {
     if (node->nodes_problem.cause() != Cause::locked &&
         node->decision.reason.cause() != Cause::locked) {
       continue;
@@ -89,14 +89,14 @@ Advices wrong_rows(const Cluster_View& view) {
   if (view.primary->nodes_problem.cause() == Cause::no_primary_row) {
     return {register_as_primary(*view.primary)};
   }
-  for (const Told_Node& node : view.all) {
+  for (const Node_Status& node : view.all) {
     if (Advices advices = wrong_row_of(view, node); !advices.empty()) return advices;
   }
   return {};
 }
 
 Advices lost_node_is_registered(const Cluster_View& view) {
-  const Told_Node* gone = view.primary ? find_gone_node(view, true) : nullptr;
+  const Node_Status* gone = view.primary ? find_gone_node(view, true) : nullptr;
   if (!gone) return {};
   return {{Repair::unregister_node, *view.primary, *gone,
            "Unregister {other}: it was declared lost, and would count as a voter again if it "
@@ -104,7 +104,7 @@ Advices lost_node_is_registered(const Cluster_View& view) {
 }
 
 Advices node_is_gone(const Cluster_View& view) {
-  const Told_Node* gone = view.primary ? find_gone_node(view, false) : nullptr;
+  const Node_Status* gone = view.primary ? find_gone_node(view, false) : nullptr;
   if (!gone) return {};
   return or_else(
       {{Repair::by_hand, *gone, "Start the host of {node}, or repair the network to it."}},

@@ -14,7 +14,7 @@ constexpr std::string_view promote_instead =
     "Promote {node}. {other} must then not be started before it has rejoined.";
 
 Advice start_last_primary(const Cluster_View& view) {
-  for (const Told_Node* standby : view.standbys) {
+  for (const Node_Status* standby : view.standbys) {
     if (standby->notes.promotion_pending.has_value()) continue;
     return {Repair::start, *view.last, *standby,
             "Start PostgreSQL on {node}, the last primary. {other} does not report whether it is "
@@ -26,7 +26,7 @@ Advice start_last_primary(const Cluster_View& view) {
 
 // Starts the last primary if it is stopped, or else a server that may have more WAL than the rest.
 Advices start_a_server(const Cluster_View& view) {
-  const Told_Node* last = view.last;
+  const Node_Status* last = view.last;
   if (last && last->server == Server::silent) {
     return {{Repair::restart, *last, "Restart PostgreSQL on {node}, the last primary: it hangs."}};
   }
@@ -34,7 +34,7 @@ Advices start_a_server(const Cluster_View& view) {
     if (last->conf.no_data) return {mount_last_primary(*last)};
     if (last != view.lacks_wal) return {start_last_primary(view)};
   }
-  for (const Told_Node& node : view.all) {
+  for (const Node_Status& node : view.all) {
     if (last && node.row.type == "standby" && node.server == Server::silent) {
       return {{Repair::restart, node, *last,
                "Restart PostgreSQL on {node}: it hangs, and may have more WAL than the other "
@@ -56,10 +56,10 @@ Advices start_a_server(const Cluster_View& view) {
 }
 
 // Whether the last primary may still have a quorum on the other side of a network partition.
-bool may_run_elsewhere(const Cluster_View& view, const Told_Node& best) {
+bool may_run_elsewhere(const Cluster_View& view, const Node_Status& best) {
   std::size_t voters = 0;
   std::size_t answering = 0;
-  for (const Told_Node& node : view.all) {
+  for (const Node_Status& node : view.all) {
     if (!best.votes_for_cluster() && node.row.site != view.last->row.site) continue;
     ++voters;
     if (node.answered) ++answering;
@@ -68,10 +68,10 @@ bool may_run_elsewhere(const Cluster_View& view, const Told_Node& best) {
 }
 
 // Waits while repmgrd can still be expected to promote a standby.
-Advices await_repmgrd(const Cluster_View& view, const Told_Node& best) {
-  const Told_Node& last = *view.last;
+Advices await_repmgrd(const Cluster_View& view, const Node_Status& best) {
+  const Node_Status& last = *view.last;
   const Promotion& promotion = view.promotion;
-  const Told_Node* candidate = view.find(promotion.by);
+  const Node_Status* candidate = view.find(promotion.by);
   if (!candidate) return {};
   // Its timeouts are not known if repmgr.conf was changed after repmgrd had read it.
   const double expected = last.answered && promotion.after_crash
@@ -91,7 +91,7 @@ Advices no_standby_runs(const Cluster_View& view, Advices start) {
     return {{Repair::by_hand, *view.last,
              "Start the host of {node}, the last primary: no running server has its data."}};
   }
-  for (const Told_Node& node : view.all) {
+  for (const Node_Status& node : view.all) {
     if (&node == view.last || &node == start.front().on || !is_safe_to_start(node)) continue;
     return or_else(start, "If it does not start",
                    {{Repair::start, node, "Start the standby {node}, which is always safe."}});
@@ -99,8 +99,8 @@ Advices no_standby_runs(const Cluster_View& view, Advices start) {
   return start;
 }
 
-Advices start_or_promote(const Cluster_View& view, const Advices& start, const Told_Node& best) {
-  const Told_Node& last = *view.last;
+Advices start_or_promote(const Cluster_View& view, const Advices& start, const Node_Status& best) {
+  const Node_Status& last = *view.last;
   // After this time, a start has been tried already or nobody is in a hurry.
   constexpr Time long_stopped = 30s;
   const bool has_all = !start.empty() && start.front().on == &last && has_all_wal_of(best, last);
@@ -142,7 +142,7 @@ Advices start_or_promote(const Cluster_View& view, const Advices& start, const T
 
 }  // namespace
 
-Advice mount_last_primary(const Told_Node& node) {
+Advice mount_last_primary(const Node_Status& node) {
   return {Repair::by_hand, node,
           "The data directory of {node}, the last primary, is empty. If its disk is not mounted, "
           "mount it and start the server; no commits are lost then."};
@@ -150,9 +150,9 @@ Advice mount_last_primary(const Told_Node& node) {
 
 // A request to promote cannot be withdrawn, but a restart forgets it.
 Advices promotion_is_pending(const Cluster_View& view) {
-  const auto found = std::ranges::find_if(view.standbys, &Told_Node::is_promoting);
+  const auto found = std::ranges::find_if(view.standbys, &Node_Status::is_promoting);
   if (found == view.standbys.end()) return {};
-  const Told_Node& node = **found;
+  const Node_Status& node = **found;
   const std::string& cause = node.notes.promotion_waits_for;
   if (view.primary) {
     return {
@@ -178,12 +178,12 @@ Advices failover_under_way(const Cluster_View& view) {
   if (view.primary) return {};
   if (view.starting && (!view.last || view.starting == view.last)) {
     Advices wait = {{Repair::wait, *view.starting, "Wait: PostgreSQL on {node} is starting."}};
-    const Told_Node* best = view.starting->time_in_state > 5min ? view.best_standby() : nullptr;
+    const Node_Status* best = view.starting->time_in_state > 5min ? view.best_standby() : nullptr;
     if (!best || !view.last) return wait;
     return or_else(wait, if_clients_cannot_wait,
                    {{Repair::promote, *best, *view.last, promote_instead}});
   }
-  for (const Told_Node* writer : view.writers) {
+  for (const Node_Status* writer : view.writers) {
     if (writer->time_in_state >= 6s) continue;
     return {{Repair::wait, *writer, "Wait: {node} is asking the other nodes for their votes."}};
   }
@@ -194,7 +194,7 @@ Advices no_writer(const Cluster_View& view) {
   if (view.primary || !view.writers.empty()) return {};
   Advices start = start_a_server(view);
   if (!view.last) return start;  // no primgr has read repmgr.nodes since it started
-  const Told_Node& last = *view.last;
+  const Node_Status& last = *view.last;
   if (last.is_standby() && !last.notes.recovery_target.empty()) {
     return {Advice(Repair::by_hand, last,
                    "{node}, the last primary, is being restored and has stopped at its {value}. "
@@ -202,7 +202,7 @@ Advices no_writer(const Cluster_View& view) {
                    "and make the other nodes its standbys.")
                 .with_value(last.notes.recovery_target)};
   }
-  const Told_Node* best = view.best_standby();
+  const Node_Status* best = view.best_standby();
   if (!best) return no_standby_runs(view, start);
   if (Advices wait = await_repmgrd(view, *best); !wait.empty()) return wait;
   return start_or_promote(view, start, *best);

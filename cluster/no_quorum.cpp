@@ -9,7 +9,7 @@ namespace primgr::situations {
 namespace {
 
 // Null: the voter's vote counts.
-const Voter* find_missing_vote(const Told_Node& writer, const std::string& name) {
+const Voter* find_missing_vote(const Node_Status& writer, const std::string& name) {
   const auto found = std::ranges::find_if(writer.voters, [&](const Voter& voter) {
     return !voter.counts && names_equal(voter.name, name);
   });
@@ -21,14 +21,14 @@ bool knows_newer_timeline(const Voter& voter) {
 }
 
 // Voters remember a timeline that no server has any more. This is certain only if all are up.
-Advices restored_from_backup(const Cluster_View& view, const Told_Node& writer) {
-  const bool none_is_newer = std::ranges::all_of(view.all, [&](const Told_Node& node) {
+Advices restored_from_backup(const Cluster_View& view, const Node_Status& writer) {
+  const bool none_is_newer = std::ranges::all_of(view.all, [&](const Node_Status& node) {
     return std::ranges::count(writer.lost, node.row.name) > 0 ||
            (node.is_up() && timeline_of(node) <= timeline_of(writer));
   });
   if (!none_is_newer) return {};
   for (const Voter& voter : writer.voters) {
-    const Told_Node* node = view.find(voter.name);
+    const Node_Status* node = view.find(voter.name);
     if (!node || !knows_newer_timeline(voter)) continue;
     return {{Repair::forget_timeline, *node, writer,
              "{node} has voted for a primary on a newer timeline that no server has any more, as "
@@ -38,8 +38,8 @@ Advices restored_from_backup(const Cluster_View& view, const Told_Node& writer) 
 }
 
 // `newer`: an unreachable node that was the primary after the writer; null: there is none.
-Advices voters_are_unreachable(const Cluster_View& view, const Told_Node& writer,
-                               const std::vector<std::string>& silent, const Told_Node* newer) {
+Advices voters_are_unreachable(const Cluster_View& view, const Node_Status& writer,
+                               const std::vector<std::string>& silent, const Node_Status* newer) {
   Advice give_up =
       Advice(Repair::declare_lost, writer, "Continue without {value}.").with_value(listed(silent));
   give_up.lost = silent;
@@ -67,19 +67,19 @@ Advices voters_are_unreachable(const Cluster_View& view, const Told_Node& writer
 }
 
 // The writer is the right primary. Gets it the missing votes.
-Advices win_quorum(const Cluster_View& view, const Told_Node& writer) {
+Advices win_quorum(const Cluster_View& view, const Node_Status& writer) {
   if (Advices advices = nodes_table_is_locked(view); !advices.empty()) return advices;
   if (!names_as_primary(writer, writer)) return {register_as_primary(writer)};
   if (writer.votes.of == 0) return {};
   if (Advices advices = restored_from_backup(view, writer); !advices.empty()) return advices;
 
   std::vector<std::string> silent;
-  const Told_Node* newer = nullptr;
-  for (const Told_Node* voter : view.up_first) {
+  const Node_Status* newer = nullptr;
+  for (const Node_Status* voter : view.up_first) {
     const Voter* missing = find_missing_vote(writer, voter->row.name);
     if (!missing || voter == &writer) continue;
     if (!voter->answered) silent.push_back(voter->row.name);
-    const Told_Node* named = view.find(voter->primary);
+    const Node_Status* named = view.find(voter->primary);
     const bool names_newer = writer.reigned() && named && !named->answered &&
                              std::ranges::count(writer.lost, named->row.name) == 0;
     if (names_newer) newer = named;
@@ -104,27 +104,27 @@ Advices win_quorum(const Cluster_View& view, const Told_Node& writer) {
 
 }  // namespace
 
-Advice register_as_primary(const Told_Node& node) {
+Advice register_as_primary(const Node_Status& node) {
   return {Repair::register_node, node,
           "Register {node}: it accepts writes, but repmgr.nodes does not name it as the primary."};
 }
 
 Advices no_quorum(const Cluster_View& view) {
   if (view.primary || view.writers.size() != 1) return {};
-  const Told_Node& writer = *view.writers.front();
-  const Told_Node* later = view.former_primary;
+  const Node_Status& writer = *view.writers.front();
+  const Node_Status* later = view.former_primary;
   if (later && later != &writer && writer.reigned()) {
     return {stop_in_favour_of(writer, *later,
                               "Stop {node}, an old primary: {other} was the primary after it.")};
   }
-  for (const Told_Node* standby : view.standbys) {
+  for (const Node_Status* standby : view.standbys) {
     const bool is_newer = timeline_of(writer) != 0 && timeline_of(*standby) > timeline_of(writer);
     if (!is_newer || names_as_primary(*standby, writer)) continue;
     return {stop_in_favour_of(
         writer, *standby,
         "Stop {node}, an old primary: {other} follows a node that was promoted after it.")};
   }
-  const Told_Node* better = find_better_primary(view, writer);
+  const Node_Status* better = find_better_primary(view, writer);
   if (!better) return win_quorum(view, writer);
   const Advice step_back =
       better->conf.no_data

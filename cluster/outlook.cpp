@@ -38,7 +38,7 @@ namespace {
 
 // synchronous_standby_names of a server.
 struct Synchronous {
-  explicit Synchronous(const Told_Node& primary) {
+  explicit Synchronous(const Node_Status& primary) {
     const std::string& text = primary.notes.synchronous;
     if (text.empty() || primary.notes.synchronous_commit == false) return;
     // ANY 2 (n2, n3), FIRST 1 (…), 1 (…), or names alone, which mean one of them.
@@ -61,11 +61,11 @@ struct Synchronous {
 };
 
 // Whether commits on `primary` wait for ever without that node.
-bool waits_without(const std::vector<Told_Node>& nodes, const Told_Node& primary,
+bool waits_without(const std::vector<Node_Status>& nodes, const Node_Status& primary,
                    const std::string& lost) {
   const Synchronous synchronous(primary);
   if (synchronous.needed == 0) return false;  // most are so, and a cluster may have 1,000 nodes
-  return std::ranges::count_if(nodes, [&](const Told_Node& node) {
+  return std::ranges::count_if(nodes, [&](const Node_Status& node) {
            return node.is_up() && !node.is_witness() && &node != &primary &&
                   !names_equal(node.row.name, lost) && synchronous.has(node.row.name);
          }) < synchronous.needed;
@@ -73,11 +73,11 @@ bool waits_without(const std::vector<Told_Node>& nodes, const Told_Node& primary
 
 }  // namespace
 
-bool is_waited_for(const Told_Node& primary, const std::string& standby) {
+bool is_waited_for(const Node_Status& primary, const std::string& standby) {
   return Synchronous(primary).has(standby);
 }
 
-bool commits_wait(const Told_Node& primary) {
+bool commits_wait(const Node_Status& primary) {
   return primary.replication.known &&
          std::ranges::count_if(primary.replication.standbys, [](const Attached_Standby& standby) {
            return standby.sync != "async" && standby.sync != "potential";
@@ -87,11 +87,11 @@ bool commits_wait(const Told_Node& primary) {
 namespace {
 
 // What ends commits when a node is lost, the primary or another one.
-void find_waits(const std::vector<Told_Node>& nodes, const Node& primary, Promotion& promotion) {
+void find_waits(const std::vector<Node_Status>& nodes, const Node& primary, Promotion& promotion) {
   std::vector<std::string> needed, all, waiting;
   std::vector<std::string>& problems = promotion.problems;
-  const Told_Node* const now = find_told(nodes, primary.name);
-  for (const Told_Node& member : nodes) {
+  const Node_Status* const now = find_status(nodes, primary.name);
+  for (const Node_Status& member : nodes) {
     if (member.is_witness()) continue;
     all.push_back(member.row.name);
     if (member.is_standby() && waits_without(nodes, member, primary.name)) {
@@ -139,10 +139,10 @@ std::size_t count_losses(const Vote_Count& now, std::vector<std::size_t> spare) 
 }
 
 // Reports nodes with different values.
-void compare(const std::vector<Told_Node>& nodes, std::vector<std::string>& problems,
-             std::string Told_Node::*value, const std::string& what) {
+void compare(const std::vector<Node_Status>& nodes, std::vector<std::string>& problems,
+             std::string Node_Status::*value, const std::string& what) {
   std::map<std::string, std::vector<std::string>> by_value;
-  for (const Told_Node& member : nodes) {
+  for (const Node_Status& member : nodes) {
     if (!(member.*value).empty()) by_value[member.*value].push_back(member.row.name);
   }
   if (by_value.size() < 2) return;
@@ -152,18 +152,18 @@ void compare(const std::vector<Told_Node>& nodes, std::vector<std::string>& prob
 }
 
 // Mistakes of the set-up that no node sees alone.
-void find_mistakes(const std::vector<Told_Node>& nodes, std::vector<std::string>& problems) {
-  compare(nodes, problems, &Told_Node::consensus, "consensus");
-  compare(nodes, problems, &Told_Node::version, "the version of primgr");
-  for (const Told_Node& member : nodes) {
+void find_mistakes(const std::vector<Node_Status>& nodes, std::vector<std::string>& problems) {
+  compare(nodes, problems, &Node_Status::consensus, "consensus");
+  compare(nodes, problems, &Node_Status::version, "the version of primgr");
+  for (const Node_Status& member : nodes) {
     if (member.is_primary() && commits_wait(member)) {
       problems.push_back("commits on " + member.row.name + " wait for a standby that is not " +
                          "streaming: synchronous_standby_names is " + member.notes.synchronous);
     }
   }
 
-  const bool whole_cluster = std::ranges::any_of(nodes, &Told_Node::votes_for_cluster);
-  if (!whole_cluster && std::ranges::all_of(nodes, &Told_Node::is_witness)) {
+  const bool whole_cluster = std::ranges::any_of(nodes, &Node_Status::votes_for_cluster);
+  if (!whole_cluster && std::ranges::all_of(nodes, &Node_Status::is_witness)) {
     problems.push_back(
         "this location has only witnesses, so their votes count for no node: give them the "
         "location of the nodes that they are to vote for (location in repmgr.conf, then repmgr "
@@ -171,7 +171,7 @@ void find_mistakes(const std::vector<Told_Node>& nodes, std::vector<std::string>
   }
 
   std::map<std::string, std::vector<std::string>> by_address;
-  for (const Told_Node& member : nodes) {
+  for (const Node_Status& member : nodes) {
     const std::string& address =
         member.row.hostaddr.empty() ? member.row.host : member.row.hostaddr;
     if (!address.empty()) by_address[address].push_back(member.row.name);
@@ -185,12 +185,12 @@ void find_mistakes(const std::vector<Told_Node>& nodes, std::vector<std::string>
 }
 
 // The voters that would go on naming the old primary, as no repmgrd lets them follow the new one.
-std::vector<std::string> left_behind(const std::vector<Told_Node>& nodes, const Node& primary,
-                                     const Told_Node& promoted) {
+std::vector<std::string> left_behind(const std::vector<Node_Status>& nodes, const Node& primary,
+                                     const Node_Status& promoted) {
   std::vector<std::string> names;
   if (!promoted.failover) return names;
   const Failover_Votes& counted = *promoted.failover;
-  for (const Told_Node& member : nodes) {
+  for (const Node_Status& member : nodes) {
     const bool votes = member.votes_for_cluster() || member.row.site == promoted.row.site;
     // The repmgrd of a witness always does. A standby of another one learns it from that.
     const bool is_told = member.is_witness() || member.row.upstream != primary.id ||
@@ -208,8 +208,8 @@ std::vector<std::string> left_behind(const std::vector<Told_Node>& nodes, const 
 
 // The times that decide the write downtime if repmgrd promotes `chosen`. `attached`: the nodes
 // that are up and attached to the primary.
-Repmgrd_Times deciding_times(const std::vector<const Told_Node*>& attached, const Node& primary,
-                             const Told_Node& chosen) {
+Repmgrd_Times deciding_times(const std::vector<const Node_Status*>& attached, const Node& primary,
+                             const Node_Status& chosen) {
   const auto with_limits = [&](Repmgrd_Times times) {
     times.connect_timeout = from_seconds(primary.connect_timeout.value_or(0));
     times.user_timeout = from_seconds(primary.user_timeout.value_or(0));
@@ -218,7 +218,7 @@ Repmgrd_Times deciding_times(const std::vector<const Told_Node*>& attached, cons
   Repmgrd_Times times = with_limits(chosen.conf.times);
   times.standbys = 0;
   // A standby stops its attempts when the winner notifies it, but finishes its election first.
-  for (const Told_Node* member : attached) {
+  for (const Node_Status* member : attached) {
     if (!member->is_standby() || member->repmgrd_runs() == false) continue;
     const Repmgrd_Times& other = member->conf.times;
     ++times.standbys;
@@ -235,7 +235,7 @@ Repmgrd_Times deciding_times(const std::vector<const Told_Node*>& attached, cons
   const auto longest = [](const Repmgrd_Times& of) {
     return of.after_lost_host().value_or(of.after_crash());
   };
-  for (const Told_Node* member : attached) {
+  for (const Node_Status* member : attached) {
     if (!needs_all_votes || !member->is_witness() || member->conf.user.empty()) continue;
     const Repmgrd_Times& own = member->conf.times;
     Repmgrd_Times witness = with_limits({own.attempts, own.interval, own.monitor});
@@ -248,13 +248,13 @@ Repmgrd_Times deciding_times(const std::vector<const Told_Node*>& attached, cons
 
 // How many more child nodes the primary may lose before its repmgrd runs
 // child_nodes_disconnect_command. None: it runs no such command.
-std::optional<std::size_t> spare_child_nodes(const std::vector<Told_Node>& nodes,
+std::optional<std::size_t> spare_child_nodes(const std::vector<Node_Status>& nodes,
                                              const Node& primary) {
-  const Told_Node* const status = find_told(nodes, primary.name);
+  const Node_Status* const status = find_status(nodes, primary.name);
   if (!status || !status->conf.child_nodes || status->repmgrd_runs() == false) return std::nullopt;
   const Child_Node_Limits& limits = *status->conf.child_nodes;
   int registered = 0, connected = 0;
-  for (const Told_Node& node : nodes) {
+  for (const Node_Status& node : nodes) {
     if (node.row.upstream != primary.id || (node.is_witness() && !limits.include_witness)) continue;
     ++registered;
     if (node.is_witness() ? node.is_up() : node.lag.streaming) ++connected;
@@ -264,17 +264,17 @@ std::optional<std::size_t> spare_child_nodes(const std::vector<Told_Node>& nodes
 
 }  // namespace
 
-Promotion foresee_promotion(const std::vector<Told_Node>& nodes, const Node& primary) {
+Promotion foresee_promotion(const std::vector<Node_Status>& nodes, const Node& primary) {
   Promotion promotion;
   find_waits(nodes, primary, promotion);
   promotion.spare_child_nodes = spare_child_nodes(nodes, primary);
   std::size_t attached = 0;
-  std::vector<const Told_Node*> visible;
+  std::vector<const Node_Status*> visible;
   bool automatic = false;   // somewhere
   bool seen_there = false;  // a node in the location of the primary
-  std::vector<const Told_Node*> candidates;
+  std::vector<const Node_Status*> candidates;
   std::vector<std::string> stopped, excluded;
-  for (const Told_Node& member : nodes) {
+  for (const Node_Status& member : nodes) {
     const bool counts = member.row.active && member.row.upstream == primary.id &&
                         !names_equal(member.row.name, primary.name);
     if (!counts) continue;
@@ -294,19 +294,19 @@ Promotion foresee_promotion(const std::vector<Told_Node>& nodes, const Node& pri
   // Each repmgrd finds the same node: that with the most WAL, then by priority, then by node_id. It
   // skips a node whose repmgrd was stopped cleanly, but not one whose repmgrd was killed.
   // A standby that streams has received all that matters.
-  const auto worth = [](const Told_Node* m) {
+  const auto worth = [](const Node_Status* m) {
     const Lsn received = m->lag.streaming ? 0 : m->position.value_or(0);
     return std::tuple(m->lag.streaming, received, m->row.priority, -m->row.id);
   };
   const bool none_runs = stopped.size() == candidates.size() + excluded.size();
   const bool has_candidates = !candidates.empty();
-  std::erase_if(candidates, std::mem_fn(&Told_Node::repmgrd_has_left));
+  std::erase_if(candidates, std::mem_fn(&Node_Status::repmgrd_has_left));
   if (none_runs || candidates.empty()) {
     promotion.why_not = none_runs || has_candidates ? "repmgrd does not run on " + listed(stopped)
                                                     : "priority = 0 is set on " + listed(excluded);
     return promotion;
   }
-  const Told_Node& chosen = *std::ranges::max(candidates, {}, worth);
+  const Node_Status& chosen = *std::ranges::max(candidates, {}, worth);
   if (chosen.conf.automatic == false) {
     promotion.why_not = "failover = manual is set on " + chosen.row.name;
   } else if (chosen.repmgrd_runs() != true || chosen.notes.repmgrd_paused == true ||
@@ -340,16 +340,16 @@ Promotion foresee_promotion(const std::vector<Told_Node>& nodes, const Node& pri
   return promotion;
 }
 
-Outlook find_outlook(const std::vector<Told_Node>& nodes, const Told_Node* primary,
+Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* primary,
                      const Promotion& promotion) {
   Outlook outlook;
   std::vector<std::size_t> spare;
   const Vote_Count* now = nullptr;
   std::vector<std::string> silent, able;
   const bool by_repmgrd = promotion.known && !promotion.manual;
-  for (const Told_Node& member : nodes) {
+  for (const Node_Status& member : nodes) {
     const auto& promoted = member.failover;
-    const bool is_lost = std::ranges::any_of(nodes, [&](const Told_Node& other) {
+    const bool is_lost = std::ranges::any_of(nodes, [&](const Node_Status& other) {
       return std::ranges::count(other.lost, member.row.name) > 0;
     });
     if (!member.answered && !is_lost) silent.push_back(member.row.name);

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "cluster/told.hpp"
+#include "cluster/node_status.hpp"
 
 namespace primgr {
 
@@ -28,12 +28,12 @@ struct Promotion {
   bool manual = false;  // a person promotes: failover = manual
   // Somebody reported what this rests on. If not, nothing is known of it.
   bool known = false;
-  std::vector<std::string> problems;         // commits that would wait for a lost standby
-  std::vector<const Told_Node*> would_wait;  // standbys on which they would
-  std::string anybody;                       // synchronous_standby_names with which they would not
+  std::vector<std::string> problems;           // commits that would wait for a lost standby
+  std::vector<const Node_Status*> would_wait;  // standbys on which they would
+  std::string anybody;  // synchronous_standby_names with which they would not
 };
 // `nodes`: all nodes of the cluster.
-Promotion foresee_promotion(const std::vector<Told_Node>& nodes, const Node& primary);
+Promotion foresee_promotion(const std::vector<Node_Status>& nodes, const Node& primary);
 
 // What would happen to a site if the present Primary of the cluster failed.
 struct Outlook {
@@ -49,14 +49,14 @@ struct Outlook {
 
 // `nodes`: the nodes of the site. `primary`: the cluster's Primary; null: there is none, or more
 // than one. `promotion`: what repmgrd would do; unknown for a site without the Primary.
-Outlook find_outlook(const std::vector<Told_Node>& nodes, const Told_Node* primary,
+Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* primary,
                      const Promotion& promotion = {});
 
 // Whether commits on this node wait for a synchronous standby that does not stream.
-bool commits_wait(const Told_Node& primary);
+bool commits_wait(const Node_Status& primary);
 
 // Whether synchronous_standby_names of that node has the standby.
-bool is_waited_for(const Told_Node& primary, const std::string& standby);
+bool is_waited_for(const Node_Status& primary, const std::string& standby);
 
 // A value of synchronous_standby_names that lists these nodes, in quotes where PostgreSQL needs
 // them.

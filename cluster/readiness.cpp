@@ -11,41 +11,46 @@ namespace primgr {
 namespace {
 
 struct Prerequisite {
-  bool (*is_missing)(const Told_Node&);
+  bool (*is_missing)(const Node_Status&);
   Repair repair;
   std::string_view problem;
   bool only_for_repmgrd = true;  // a manual failover does not need it
 };
 
 constexpr Prerequisite prerequisites[] = {
-    {[](const Told_Node& n) { return !n.row.active && !n.nodes.empty() && n.is_up(); },
+    {[](const Node_Status& n) { return !n.row.active && !n.nodes.empty() && n.is_up(); },
      Repair::register_node, "repmgr.nodes has {node} as inactive, so repmgrd does not count it.",
      false},
-    {[](const Told_Node& n) { return n.repmgrd_runs() == false || n.repmgrd_hangs(); },
+    {[](const Node_Status& n) { return n.repmgrd_runs() == false || n.repmgrd_hangs(); },
      Repair::restart_repmgrd, "repmgrd is not running on {node}."},
-    {[](const Told_Node& n) { return n.is_standby() && n.notes.started && !n.notes.repmgrd_runs; },
+    {[](const Node_Status& n) {
+       return n.is_standby() && n.notes.started && !n.notes.repmgrd_runs;
+     },
      Repair::set_up,
      "repmgrd cannot run, because shared_preload_libraries lacks repmgr on {node}."},
-    {[](const Told_Node& n) { return n.notes.repmgrd_paused == true; }, Repair::unpause_repmgrd,
+    {[](const Node_Status& n) { return n.notes.repmgrd_paused == true; }, Repair::unpause_repmgrd,
      "repmgrd is paused on {node}."},
-    {[](const Told_Node& n) { return n.repmgrd_is_outdated() && n.repmgrd_runs() == true; },
+    {[](const Node_Status& n) { return n.repmgrd_is_outdated() && n.repmgrd_runs() == true; },
      Repair::restart_repmgrd, "repmgr.conf was changed after repmgrd had read it on {node}."},
-    {[](const Told_Node& n) { return n.conf.visibility == true && !n.conf.times.fits_consensus(); },
+    {[](const Node_Status& n) {
+       return n.conf.visibility == true && !n.conf.times.fits_consensus();
+     },
      Repair::set_outage,
      "repmgrd may promote no standby, because reconnect_interval is too short for "
      "primary_visibility_consensus on {node}."},
-    {[](const Told_Node& n) { return n.row.user_timeout == 0 && !n.is_witness(); }, Repair::set_up,
+    {[](const Node_Status& n) { return n.row.user_timeout == 0 && !n.is_witness(); },
+     Repair::set_up,
      "repmgrd may wait 15 minutes for a lost host, because conninfo has no tcp_user_timeout on "
      "{node}."},
-    {[](const Told_Node& n) { return n.conf.unit.starts_with("postgresql@") && !n.is_witness(); },
+    {[](const Node_Status& n) { return n.conf.unit.starts_with("postgresql@") && !n.is_witness(); },
      Repair::set_up,
      "repmgr cannot start PostgreSQL, because there is no service_start_command on {node}.", false},
-    {[](const Told_Node& n) { return n.conf.finds_rewind == false && !n.is_witness(); },
+    {[](const Node_Status& n) { return n.conf.finds_rewind == false && !n.is_witness(); },
      Repair::set_up,
      "A crashed primary cannot be rewound, because repmgr finds no pg_rewind (pg_bindir) on "
      "{node}.",
      false},
-    {[](const Told_Node& n) { return n.notes.rewindable == false && !n.is_witness(); },
+    {[](const Node_Status& n) { return n.notes.rewindable == false && !n.is_witness(); },
      Repair::by_hand,
      "A crashed primary cannot be rewound, because wal_log_hints is off on {node}. Turn it on, and "
      "restart PostgreSQL.",
@@ -53,11 +58,12 @@ constexpr Prerequisite prerequisites[] = {
 };
 
 Node_Pointers find_nodes_lacking(const Prerequisite& prerequisite,
-                                 const std::vector<Told_Node>& nodes, bool has_primary) {
-  const bool is_automatic = has_primary && std::ranges::any_of(nodes, &Told_Node::promotes_itself);
+                                 const std::vector<Node_Status>& nodes, bool has_primary) {
+  const bool is_automatic =
+      has_primary && std::ranges::any_of(nodes, &Node_Status::promotes_itself);
   if (prerequisite.only_for_repmgrd && !is_automatic) return {};
   Node_Pointers found;
-  for (const Told_Node& node : nodes) {
+  for (const Node_Status& node : nodes) {
     // An old primary has to stop or to rejoin, and so have all but one during split brain. Its row
     // is inactive, but it must not register.
     const bool must_step_down = node.writes() && !(has_primary && node.is_primary());
@@ -69,7 +75,7 @@ Node_Pointers find_nodes_lacking(const Prerequisite& prerequisite,
 
 Advices repeat_on_each(Repair repair, const Node_Pointers& nodes, std::string_view why) {
   Advices advices;
-  for (const Told_Node* node : nodes) {
+  for (const Node_Status* node : nodes) {
     advices.emplace_back(repair, *node, why);
     if (advices.size() > 1) advices.back().when = "The same on {node}";
   }
@@ -88,7 +94,7 @@ Advices situations::commits_would_wait(const Cluster_View& view) {
 
 Advices situations::missing_prerequisite(const Cluster_View& view) {
   if (!view.primary) return {};
-  for (const Told_Node& node : view.all) {
+  for (const Node_Status& node : view.all) {
     if (node.notes.repmgrd_runs != false || node.conf.refused.empty()) continue;
     return {Advice(Repair::remove_invalid_setting, node,
                    "repmgrd does not start on {node}, because {value} in repmgr.conf has an "
@@ -105,7 +111,7 @@ Advices situations::missing_prerequisite(const Cluster_View& view) {
   }
   const Promotion& promotion = view.promotion;
   if (!promotion.known || promotion.manual || !promotion.by.empty()) return {};
-  for (const Told_Node* standby : view.standbys) {
+  for (const Node_Status* standby : view.standbys) {
     if (standby->conf.automatic != false || standby->row.priority <= 0) continue;
     return {{Repair::enable_failover, *standby,
              "failover = manual is set on {node} but not on all nodes, so no standby is promoted "
@@ -114,14 +120,14 @@ Advices situations::missing_prerequisite(const Cluster_View& view) {
   return {};
 }
 
-std::vector<std::string> describe_lacks(const std::vector<Told_Node>& nodes, bool has_primary) {
+std::vector<std::string> describe_lacks(const std::vector<Node_Status>& nodes, bool has_primary) {
   std::vector<std::string> texts;
   for (const Prerequisite& prerequisite : prerequisites) {
     const Node_Pointers found = find_nodes_lacking(prerequisite, nodes, has_primary);
     if (found.empty()) continue;
     std::vector<std::string> names;
-    for (const Told_Node* node : found) names.push_back(node->row.name);
-    Told_Node all;
+    for (const Node_Status* node : found) names.push_back(node->row.name);
+    Node_Status all;
     all.row.name = listed(names);
     std::string text = Advice(prerequisite.repair, all, "").fill(prerequisite.problem);
     text.pop_back();  // the full stop

@@ -20,21 +20,21 @@ Advices two_primaries(const Cluster_View& view);
 Advices primary_lost_wal(const Cluster_View& view);
 Advices two_writers(const Cluster_View& view);
 // Stops `node`, because `other` is to be the primary.
-Advice stop_in_favour_of(const Told_Node& node, const Told_Node& other, std::string_view why);
+Advice stop_in_favour_of(const Node_Status& node, const Node_Status& other, std::string_view why);
 // A node that has commits which `writer` lacks, and can replace it; null: there is none.
-const Told_Node* find_better_primary(const Cluster_View& view, const Told_Node& writer);
+const Node_Status* find_better_primary(const Cluster_View& view, const Node_Status& writer);
 
 // ---- no_quorum.cpp: one server accepts writes, and lacks votes
 
 Advices no_quorum(const Cluster_View& view);
-Advice register_as_primary(const Told_Node& node);
+Advice register_as_primary(const Node_Status& node);
 
 // ---- no_primary.cpp: no server accepts writes
 
 Advices promotion_is_pending(const Cluster_View& view);
 Advices failover_under_way(const Cluster_View& view);
 Advices no_writer(const Cluster_View& view);
-Advice mount_last_primary(const Told_Node& node);
+Advice mount_last_primary(const Node_Status& node);
 
 // ---- agent.cpp: primgr itself cannot do its work on a node
 
@@ -50,11 +50,11 @@ Advices delayed_voter(const Cluster_View& view);
 Advices standby_is_starting(const Cluster_View& view);
 Advices unexpected_standby(const Cluster_View& view);
 // What one node needs in order to follow view.primary.
-Advices reattach(const Cluster_View& view, const Told_Node& node);
+Advices reattach(const Cluster_View& view, const Node_Status& node);
 // What a voter needs in order to name `writer` as the primary.
-Advices win_vote(const Cluster_View& view, const Told_Node& voter, const Told_Node& writer);
+Advices win_vote(const Cluster_View& view, const Node_Status& voter, const Node_Status& writer);
 // Waits for view.starting, which may need WAL that only `writer` has.
-Advices await_start(const Cluster_View& view, const Told_Node& writer);
+Advices await_start(const Cluster_View& view, const Node_Status& writer);
 
 // ---- blocked_writes.cpp: there is a primary, but clients cannot write
 

@@ -6,7 +6,7 @@
 namespace primgr::situations {
 
 Advices slot_retains_wal(const Cluster_View& view) {
-  for (const Told_Node* node : view.up_first) {
+  for (const Node_Status* node : view.up_first) {
     std::vector<std::string> slots;
     Advices advices;
     for (const Replication_Slot& slot : node->notes.slot_details) {

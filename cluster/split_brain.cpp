@@ -11,8 +11,8 @@ namespace {
 
 // The node that had a quorum last. Without a history, only the timeline shows which node was
 // promoted last. On a single timeline, a standby may have been started as a primary.
-const Told_Node* writer_to_keep(const Node_Pointers& nodes) {
-  return std::ranges::max(nodes, {}, [](const Told_Node* node) {
+const Node_Status* writer_to_keep(const Node_Pointers& nodes) {
+  return std::ranges::max(nodes, {}, [](const Node_Status* node) {
     // Between two nodes that have a quorum now, it does not matter which had one before.
     const auto ago = node->is_primary() ? std::nullopt : node->reigned();
     return std::tuple(node->is_primary(), ago.has_value(), -ago.value_or(0), timeline_of(*node),
@@ -21,13 +21,13 @@ const Told_Node* writer_to_keep(const Node_Pointers& nodes) {
 }
 
 // Whether repmgr.nodes on `observer` has the node as a failed primary.
-bool is_listed_as_failed(const Told_Node& observer, const Told_Node& node) {
+bool is_listed_as_failed(const Node_Status& observer, const Node_Status& node) {
   const Node* row = find_node(observer.nodes, node.row.name);
   return row && row->type == "primary" && !row->active;
 }
 
 // Whether the former primary can start again, and no unreachable node may have succeeded it.
-bool can_resume(const Cluster_View& view, const Told_Node& former, const Told_Node& writer) {
+bool can_resume(const Cluster_View& view, const Node_Status& former, const Node_Status& writer) {
   if (&former == &writer || &former == view.lacks_wal || former.conf.no_space) return false;
   if (former.server != Server::stopped && former.server != Server::silent) return false;
   // The operator has promoted the writer because that server does not start.
@@ -36,14 +36,14 @@ bool can_resume(const Cluster_View& view, const Told_Node& former, const Told_No
   const bool writer_came_next =
       former.reigned().value_or(0) < in_seconds(writer.time_in_state) + 600;
   // A failed primary that `former` already knew of came before it.
-  return writer_came_next || std::ranges::none_of(view.all, [&](const Told_Node& node) {
+  return writer_came_next || std::ranges::none_of(view.all, [&](const Node_Status& node) {
            return !node.answered && is_listed_as_failed(writer, node) &&
                   !is_listed_as_failed(former, node);
          });
 }
 
 // Whether the standby received WAL of the old primary beyond the writer's promotion.
-bool is_ahead_of_promotion(const Told_Node& standby, const Told_Node& writer) {
+bool is_ahead_of_promotion(const Node_Status& standby, const Node_Status& writer) {
   constexpr Lsn page = 8192;
   const Lsn fork = writer.notes.promoted_at.value_or(0);
   const Lsn end = standby.position.value_or(0);
@@ -57,8 +57,8 @@ bool is_ahead_of_promotion(const Told_Node& standby, const Told_Node& writer) {
 
 // The primary wrote past the end of its lost WAL before any voter noticed; a repair has found that
 // on a standby. Each side now has commits of its own, so only the operator can choose.
-Advices histories_have_forked(const Cluster_View& view, const Told_Node& primary) {
-  const auto standby = std::ranges::find_if(view.standbys, &Told_Node::has_diverged);
+Advices histories_have_forked(const Cluster_View& view, const Node_Status& primary) {
+  const auto standby = std::ranges::find_if(view.standbys, &Node_Status::has_diverged);
   if (!primary.writes() || standby == view.standbys.end()) return {};
   const Advices choose = {{Repair::by_hand, primary, **standby,
                            "{node} has lost its last WAL, as after a power failure, and has "
@@ -73,21 +73,21 @@ Advices histories_have_forked(const Cluster_View& view, const Told_Node& primary
 
 }  // namespace
 
-Advice stop_in_favour_of(const Told_Node& node, const Told_Node& other, std::string_view why) {
+Advice stop_in_favour_of(const Node_Status& node, const Node_Status& other, std::string_view why) {
   return Advice(Repair::stop, node, other, why)
       .with_warning(
           "Commits that exist only on {node} are no longer part of the cluster. If they matter, "
           "copy its data directory before it rejoins.");
 }
 
-const Told_Node* find_better_primary(const Cluster_View& view, const Told_Node& writer) {
+const Node_Status* find_better_primary(const Cluster_View& view, const Node_Status& writer) {
   // A writer that never had a quorum has no acknowledged commits of its own.
   if (writer.reigned()) return nullptr;
-  const Told_Node* former = view.former_primary;
+  const Node_Status* former = view.former_primary;
   if (former && can_resume(view, *former, writer) && !has_all_wal_of(writer, *former)) {
     return former;
   }
-  const auto ahead = std::ranges::find_if(view.standbys, [&](const Told_Node* standby) {
+  const auto ahead = std::ranges::find_if(view.standbys, [&](const Node_Status* standby) {
     return is_ahead_of_promotion(*standby, writer);
   });
   return ahead == view.standbys.end() ? nullptr : *ahead;
@@ -96,18 +96,18 @@ const Told_Node* find_better_primary(const Cluster_View& view, const Told_Node& 
 Advices two_primaries(const Cluster_View& view) {
   const Node_Pointers& primaries = view.primaries;
   if (primaries.size() < 2) return {};
-  for (const Told_Node* node : primaries) {
+  for (const Node_Status* node : primaries) {
     if (node->answered) continue;
     return {{Repair::by_hand, *node,
              "Two nodes accept writes (split brain), and {node} does not answer here. Run primgr "
              "--status on a host that reaches both."}};
   }
-  const auto declared_other_lost = std::ranges::find_if(primaries, [&](const Told_Node* node) {
-    return std::ranges::any_of(primaries, [&](const Told_Node* other) {
+  const auto declared_other_lost = std::ranges::find_if(primaries, [&](const Node_Status* node) {
+    return std::ranges::any_of(primaries, [&](const Node_Status* other) {
       return std::ranges::count(node->lost, other->row.name) > 0;
     });
   });
-  const Told_Node* keep =
+  const Node_Status* keep =
       declared_other_lost == primaries.end() ? writer_to_keep(primaries) : *declared_other_lost;
   return {stop_in_favour_of(*primaries[primaries[0] == keep ? 1 : 0], *keep,
                             "Two nodes accept writes (split brain). Stop {node}; {other} remains "
@@ -115,17 +115,18 @@ Advices two_primaries(const Cluster_View& view) {
 }
 
 Advices primary_lost_wal(const Cluster_View& view) {
-  const Told_Node* lost = view.lacks_wal;
+  const Node_Status* lost = view.lacks_wal;
   if (!lost || (view.primary && view.primary != lost)) return {};
-  const auto voter = std::ranges::find_if(
-      view.all, [&](const Told_Node& node) { return names_equal(node.lost_wal, lost->row.name); });
+  const auto voter = std::ranges::find_if(view.all, [&](const Node_Status& node) {
+    return names_equal(node.lost_wal, lost->row.name);
+  });
   if (voter == view.all.end()) return histories_have_forked(view, *lost);
   Advices accept = {Advice(Repair::forget_timeline, *voter, *lost,
                            "Let {node} vote for {other} again, although {other} has lost commits.")
                         .with_warning("Commits that exist only on the standbys are lost, and each "
                                       "standby has to be cloned again.")};
   if (view.primary) return accept;
-  const Told_Node* best = view.best_standby();
+  const Node_Status* best = view.best_standby();
   if (!lost->writes() || !best) return {};
   return or_else({stop_in_favour_of(*lost, *best,
                                     "{node} has lost commits that {other} still has, as after a "
@@ -136,8 +137,8 @@ Advices primary_lost_wal(const Cluster_View& view) {
 
 Advices two_writers(const Cluster_View& view) {
   if (view.primary || view.writers.size() < 2) return {};
-  const Told_Node& keep = *writer_to_keep(view.writers);
-  const Told_Node& other = *view.writers[view.writers[0] == &keep ? 1 : 0];
+  const Node_Status& keep = *writer_to_keep(view.writers);
+  const Node_Status& other = *view.writers[view.writers[0] == &keep ? 1 : 0];
   if (timeline_of(other) != timeline_of(keep) || find_better_primary(view, keep)) {
     if (other.reigned()) {
       return {stop_in_favour_of(other, keep,

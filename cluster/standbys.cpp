@@ -9,22 +9,22 @@ namespace primgr::situations {
 
 namespace {
 
-Advice follow(const Told_Node& standby, const Told_Node& primary) {
+Advice follow(const Node_Status& standby, const Node_Status& primary) {
   return {Repair::follow, standby, primary, "Make {node} stream from {other}."};
 }
 
-Advice clear_apply_delay(const Told_Node& standby) {
+Advice clear_apply_delay(const Node_Status& standby) {
   return {Repair::clear_apply_delay, standby,
           "{node} is a delayed standby (recovery_min_apply_delay), so it votes late in a failover. "
           "If the delay is intended, give it a location of its own instead."};
 }
 
-Advice cancel_queries(const Told_Node& standby) {
+Advice cancel_queries(const Node_Status& standby) {
   return {Repair::cancel_queries, standby, "Long transactions on {node} block WAL replay."};
 }
 
 // Makes a standby continue to replay WAL.
-Advices resume_replay(const Cluster_View& view, const Told_Node& node) {
+Advices resume_replay(const Cluster_View& view, const Node_Status& node) {
   if (view.is_delayed_on_purpose(node)) return {};
   // Resuming at a recovery target would promote the standby.
   if (const std::string& target = node.notes.recovery_target; !target.empty()) {
@@ -48,7 +48,7 @@ Advices resume_replay(const Cluster_View& view, const Told_Node& node) {
 }
 
 // The standby receives no WAL from the writer, or does not name it as the primary.
-Advices restore_streaming(const Told_Node& standby, const Told_Node& writer) {
+Advices restore_streaming(const Node_Status& standby, const Node_Status& writer) {
   if (!standby.lag.streaming &&
       std::ranges::count(standby.unanswered, writer.row.name, &Missing_Vote::name) > 0) {
     return or_else({{Repair::by_hand, standby, writer,
@@ -89,8 +89,8 @@ Advices restore_streaming(const Told_Node& standby, const Told_Node& writer) {
            "pg_hba.conf, and shows the server log."}};
 }
 
-Advices attach_standby(const Cluster_View& view, const Told_Node& standby,
-                       const Told_Node& writer) {
+Advices attach_standby(const Cluster_View& view, const Node_Status& standby,
+                       const Node_Status& writer) {
   if (Advices advices = resume_replay(view, standby); !advices.empty()) return advices;
   const bool votes = standby.row.site == writer.row.site || standby.votes_for_cluster();
   if (votes && is_delayed(standby)) return {clear_apply_delay(standby)};
@@ -103,7 +103,7 @@ Advices attach_standby(const Cluster_View& view, const Told_Node& standby,
 }
 
 // Brings a stopped server back as a standby.
-Advices bring_back(const Cluster_View& view, const Told_Node& node, const Told_Node& writer) {
+Advices bring_back(const Cluster_View& view, const Node_Status& node, const Node_Status& writer) {
   if (&node == view.lacks_wal) {
     return {{Repair::clone, node, writer,
              "Clone {node} from {other}: {node} has lost WAL, which pg_rewind would not notice."}};
@@ -129,7 +129,7 @@ Advices bring_back(const Cluster_View& view, const Told_Node& node, const Told_N
                  {{Repair::clone, node, writer, "Clone {node} from {other}."}});
 }
 
-Advices attach_witness(const Told_Node& witness, const Told_Node& writer) {
+Advices attach_witness(const Node_Status& witness, const Node_Status& writer) {
   if (witness.is_up()) {
     return {{Repair::register_node, witness, writer,
              "Register the witness {node} again: it does not know that {other} is the primary."}};
@@ -147,11 +147,11 @@ Advices attach_witness(const Told_Node& witness, const Told_Node& writer) {
 }
 
 // Whether the primary would lose its quorum without the vote of this second writer.
-bool is_needed_writer(const Told_Node& node, const Told_Node& primary) {
+bool is_needed_writer(const Node_Status& node, const Node_Status& primary) {
   return node.writes() && primary.votes.spare() == 0 && names_as_primary(node, primary);
 }
 
-Advices demote(const Told_Node& writer, const Told_Node& primary) {
+Advices demote(const Node_Status& writer, const Node_Status& primary) {
   if (timeline_of(writer) == timeline_of(primary)) {
     return {{Repair::clone, writer, primary,
              "Clone {node} from {other}, the primary: {node} was started without standby.signal, "
@@ -163,8 +163,8 @@ Advices demote(const Told_Node& writer, const Told_Node& primary) {
 }
 
 // One repair does all of it, so that the node votes again as soon as possible.
-Advices demote_needed_writer(const Cluster_View& view, const Told_Node& writer) {
-  const Told_Node& primary = *view.primary;
+Advices demote_needed_writer(const Cluster_View& view, const Node_Status& writer) {
+  const Node_Status& primary = *view.primary;
   if (timeline_of(writer) != timeline_of(primary)) {
     return {{Repair::rejoin, writer, primary,
              "Rejoin {node} as a standby of {other}, the primary. Its vote is needed, so writes "
@@ -173,7 +173,7 @@ Advices demote_needed_writer(const Cluster_View& view, const Told_Node& writer) 
   Advices clone = {{Repair::clone, writer, primary,
                     "Clone {node} from {other}: it was started without standby.signal. Its vote is "
                     "needed, so writes stop until the copy is complete."}};
-  const auto silent = std::ranges::find(view.all, false, &Told_Node::answered);
+  const auto silent = std::ranges::find(view.all, false, &Node_Status::answered);
   if (silent == view.all.end()) return clone;
   return or_else(
       {{Repair::by_hand, *silent, "Start the host of {node}, or repair the network to it."}},
@@ -182,8 +182,8 @@ Advices demote_needed_writer(const Cluster_View& view, const Told_Node& writer) 
 
 // A standby that streams from the primary, although repmgr.nodes has no node of its name.
 Advices unregistered_standby(const Cluster_View& view, const Attached_Standby& standby) {
-  const Told_Node& primary = *view.primary;
-  for (const Told_Node* node : view.standbys) {
+  const Node_Status& primary = *view.primary;
+  for (const Node_Status* node : view.standbys) {
     if (node->lag.streaming && node->row.upstream == primary.row.id &&
         !is_attached(*node, primary)) {
       return {Advice(Repair::follow, *node, primary,
@@ -193,7 +193,7 @@ Advices unregistered_standby(const Cluster_View& view, const Attached_Standby& s
   }
   // pg_basebackup -R sets no application_name, and such a standby is no node of repmgr.
   if (standby.name == "walreceiver" || !is_plain_name(standby.name)) return {};
-  const auto node = std::make_shared<Told_Node>();
+  const auto node = std::make_shared<Node_Status>();
   node->row.name = standby.name;
   node->row.type = "standby";
   Advice advice(Repair::register_node, *node, primary,
@@ -205,7 +205,7 @@ Advices unregistered_standby(const Cluster_View& view, const Attached_Standby& s
 
 }  // namespace
 
-Advices win_vote(const Cluster_View& view, const Told_Node& voter, const Told_Node& writer) {
+Advices win_vote(const Cluster_View& view, const Node_Status& voter, const Node_Status& writer) {
   if (voter.is_witness()) return attach_witness(voter, writer);
   if (voter.is_standby()) return attach_standby(view, voter, writer);
   if (voter.server == Server::silent) {
@@ -226,7 +226,7 @@ Advices win_vote(const Cluster_View& view, const Told_Node& voter, const Told_No
                  "If that backup is not for {node}", back);
 }
 
-Advices await_start(const Cluster_View& view, const Told_Node& writer) {
+Advices await_start(const Cluster_View& view, const Node_Status& writer) {
   if (!view.starting) return {};
   return or_else(
       {{Repair::wait, *view.starting, writer, "Wait: PostgreSQL on {node} is starting."}},
@@ -234,8 +234,8 @@ Advices await_start(const Cluster_View& view, const Told_Node& writer) {
       {{Repair::clone, *view.starting, writer, "Clone {node} from {other}."}});
 }
 
-Advices reattach(const Cluster_View& view, const Told_Node& node) {
-  const Told_Node& primary = *view.primary;
+Advices reattach(const Cluster_View& view, const Node_Status& node) {
+  const Node_Status& primary = *view.primary;
   if (&node == &primary || !node.answered || is_needed_writer(node, primary)) return {};
   if (node.writes()) return demote(node, primary);
   // A delayed standby names the old primary until it has replayed the change, and receives nothing
@@ -254,18 +254,18 @@ Advices reattach(const Cluster_View& view, const Told_Node& node) {
 Advices detached_node(const Cluster_View& view) {
   if (!view.primary) return {};
   for (const Node_Pointers* nodes : {&view.writers, &view.up_first}) {
-    for (const Told_Node* node : *nodes) {
+    for (const Node_Status* node : *nodes) {
       if (Advices advices = reattach(view, *node); !advices.empty()) return advices;
     }
   }
-  for (const Told_Node* writer : view.writers) {
+  for (const Node_Status* writer : view.writers) {
     if (writer != view.primary) return demote_needed_writer(view, *writer);
   }
   return {};
 }
 
 Advices no_reads(const Cluster_View& view) {
-  for (const Told_Node& node : view.all) {
+  for (const Node_Status& node : view.all) {
     if (view.is_delayed_on_purpose(node)) continue;
     if (node.replication.paused) return resume_replay(view, node);
     if (node.notes.replay_blocked && node.lag.delay > 10s) return {cancel_queries(node)};
@@ -280,7 +280,7 @@ Advices no_reads(const Cluster_View& view) {
 
 Advices delayed_voter(const Cluster_View& view) {
   if (!view.primary) return {};
-  for (const Told_Node* standby : view.standbys) {
+  for (const Node_Status* standby : view.standbys) {
     if (standby->row.site == view.primary->row.site && is_delayed(*standby)) {
       return {clear_apply_delay(*standby)};
     }
@@ -294,11 +294,11 @@ Advices standby_is_starting(const Cluster_View& view) {
 
 Advices unexpected_standby(const Cluster_View& view) {
   if (!view.primary) return {};
-  const Told_Node& primary = *view.primary;
-  for (const Told_Node* node : view.standbys) {
+  const Node_Status& primary = *view.primary;
+  for (const Node_Status* node : view.standbys) {
     if (!node->lag.streaming || is_attached(*node, primary)) continue;
     const auto sender = std::ranges::find_if(
-        view.all, [&](const Told_Node& other) { return receives_from(*node, other); });
+        view.all, [&](const Node_Status& other) { return receives_from(*node, other); });
     if (sender == view.all.end() || &*sender == &primary) continue;
     // Cascading replication is intended, unless it runs through an old primary.
     if (node->row.upstream == primary.row.id || sender->reigned()) return {follow(*node, primary)};

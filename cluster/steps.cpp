@@ -66,7 +66,7 @@ Step make_step(const Advice& advice) {
   const Repair_Definition* repair = find_repair(advice.repair);
   if (!repair) return step;
 
-  const Told_Node& node = *advice.on;
+  const Node_Status& node = *advice.on;
   const auto add_sentence = [&](std::string_view sentence) {
     step.why += " " + advice.fill(sentence);
   };

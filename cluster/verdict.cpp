@@ -15,8 +15,8 @@ namespace {
 class Subject {
  public:
   template <class Condition>
-  Subject(const std::vector<Told_Node>& nodes, Condition condition) {
-    for (const Told_Node& node : nodes) {
+  Subject(const std::vector<Node_Status>& nodes, Condition condition) {
+    for (const Node_Status& node : nodes) {
       if (condition(node)) names_.push_back(node.row.name);
     }
   }
@@ -35,23 +35,23 @@ class Subject {
 };
 
 Subject writers_without_quorum(const Cluster_View& view) {
-  return {view.all, [](const Told_Node& node) { return node.writes() && !node.is_primary(); }};
+  return {view.all, [](const Node_Status& node) { return node.writes() && !node.is_primary(); }};
 }
 
-bool is_old_primary(const Cluster_View& view, const Told_Node& node) {
+bool is_old_primary(const Cluster_View& view, const Node_Status& node) {
   const bool is_replaced = view.last && view.last != &node && !node.is_primary();
   return is_replaced && node.was_primary() && !node.is_standby();
 }
 
 std::string describe_split_brain(const Cluster_View& view) {
-  const Subject primaries(view.all, [](const Told_Node& node) { return node.is_primary(); });
+  const Subject primaries(view.all, [](const Node_Status& node) { return node.is_primary(); });
   return primaries.with("", "accept writes at the same time, so their data diverges.");
 }
 
 std::string describe_missing_primary(const Cluster_View& view) {
   // A witness cannot be the primary, so it does not matter here whether it answers.
-  const Subject unknown(view.all,
-                        [](const Told_Node& node) { return !node.answered && !node.is_witness(); });
+  const Subject unknown(
+      view.all, [](const Node_Status& node) { return !node.answered && !node.is_witness(); });
   const std::string unreachable =
       unknown.empty() ? "" : " " + unknown.with("is unreachable.", "are unreachable.");
   if (const Subject writers = writers_without_quorum(view); !writers.empty()) {
@@ -79,24 +79,25 @@ std::string find_danger_to_data(const Cluster_View& view) {
 
 std::string find_lack_of_redundancy(const Cluster_View& view, const Outlook& outlook) {
   if (outlook.losses != 0U) return {};
-  if (!std::ranges::all_of(view.all, &Told_Node::is_up)) return "one more failure could stop them";
+  if (!std::ranges::all_of(view.all, &Node_Status::is_up))
+    return "one more failure could stop them";
   if (!outlook.works || outlook.candidates.empty())
     return "no standby would take over if it failed";
   return "a single failure could stop them";
 }
 
 std::string find_node_in_trouble(const Cluster_View& view) {
-  const Subject unreachable(view.all, [](const Told_Node& node) { return !node.answered; });
+  const Subject unreachable(view.all, [](const Node_Status& node) { return !node.answered; });
   if (!unreachable.empty()) return unreachable.with("is unreachable", "are unreachable");
-  const Subject down(view.all, [](const Told_Node& node) { return !node.is_up(); });
+  const Subject down(view.all, [](const Node_Status& node) { return !node.is_up(); });
   if (!down.empty()) return down.with("is down", "are down");
-  const Subject others(view.all, [](const Told_Node& node) { return !node.problems.empty(); });
+  const Subject others(view.all, [](const Node_Status& node) { return !node.problems.empty(); });
   return others.empty() ? "" : others.with("reports a problem", "report problems");
 }
 
 std::string find_balancer_in_trouble(const Cluster_View& view) {
   Balancer_Sections sections;
-  for (const Told_Node& node : view.all) sections.add(node.row.name, node.balancers);
+  for (const Node_Status& node : view.all) sections.add(node.row.name, node.balancers);
   for (const Json& section : sections.list()) {
     if (!at(section, "problem").is_null()) return "a load balancer also sends them elsewhere";
   }
@@ -104,15 +105,15 @@ std::string find_balancer_in_trouble(const Cluster_View& view) {
 }
 
 bool is_failover_manual(const Cluster_View& view) {
-  return view.promotion.manual || std::ranges::all_of(view.standbys, [](const Told_Node* node) {
+  return view.promotion.manual || std::ranges::all_of(view.standbys, [](const Node_Status* node) {
            return node->conf.automatic == false;
          });
 }
 
 // By the name of the site.
 std::map<std::string, Outlook> find_outlooks(const Cluster_View& view) {
-  std::map<std::string, std::vector<Told_Node>> sites;
-  for (const Told_Node& node : view.all) sites[node.row.site].push_back(node);
+  std::map<std::string, std::vector<Node_Status>> sites;
+  for (const Node_Status& node : view.all) sites[node.row.site].push_back(node);
   std::map<std::string, Outlook> outlooks;
   for (const auto& [site, nodes] : sites) {
     const bool has_primary = site == view.primary->row.site;
@@ -140,7 +141,7 @@ std::string find_weakness(const Cluster_View& view) {
 }
 
 Cluster_Verdict judge_with_primary(const Cluster_View& view) {
-  const Told_Node& primary = *view.primary;
+  const Node_Status& primary = *view.primary;
   const auto degraded = [&](const std::string& predicate) {
     return Cluster_Verdict{Health::degraded, primary.row.name + " " + predicate + "."};
   };
@@ -168,17 +169,17 @@ std::string_view to_string(Health health) {
   return words[static_cast<std::size_t>(health)];
 }
 
-Cluster_Verdict find_verdict(const std::vector<Told_Node>& nodes) {
+Cluster_Verdict find_verdict(const std::vector<Node_Status>& nodes) {
   const Cluster_View view(nodes);
   if (view.primaries.size() > 1) return {Health::split_brain, describe_split_brain(view)};
   if (!view.primary) return {Health::no_primary, describe_missing_primary(view)};
   return judge_with_primary(view);
 }
 
-std::vector<std::string> find_old_primaries(const std::vector<Told_Node>& nodes) {
+std::vector<std::string> find_old_primaries(const std::vector<Node_Status>& nodes) {
   const Cluster_View view(nodes);
   std::vector<std::string> names;
-  for (const Told_Node& node : nodes) {
+  for (const Node_Status& node : nodes) {
     if (is_old_primary(view, node)) names.push_back(node.row.name);
   }
   return names;

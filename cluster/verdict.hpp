@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "cluster/told.hpp"
+#include "cluster/node_status.hpp"
 
 namespace primgr {
 
@@ -29,10 +29,10 @@ struct Cluster_Verdict {
 };
 
 // `nodes`: all nodes of the cluster.
-Cluster_Verdict find_verdict(const std::vector<Told_Node>& nodes);
+Cluster_Verdict find_verdict(const std::vector<Node_Status>& nodes);
 
 // The names of the former primaries that another node has replaced, and that have not become
 // standbys since.
-std::vector<std::string> find_old_primaries(const std::vector<Told_Node>& nodes);
+std::vector<std::string> find_old_primaries(const std::vector<Node_Status>& nodes);
 
 }  // namespace primgr

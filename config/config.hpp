@@ -9,12 +9,17 @@
 
 #include "base/address.hpp"
 #include "base/error.hpp"
-#include "daemon/http/http.hpp"
+#include "node/peers/places.hpp"
 #include "repmgr_node.hpp"
 
 namespace primgr {
 
 constexpr Time longest_lease = 1min;  // of vote_lease
+
+// PEM files; empty: not set.
+struct Tls_Files {
+  std::string cert, key, ca;
+};
 
 struct Config {
   Node_Settings node;

@@ -23,9 +23,9 @@
 #include "cluster/load_balancers.hpp"
 #include "cluster/outlook.hpp"
 #include "cluster/steps.hpp"
-#include "cluster/told.hpp"
 #include "cluster/verdict.hpp"
 #include "config/config.hpp"
+#include "daemon/api/node_document.hpp"
 #include "daemon/run/daemon.hpp"
 #include "daemon/state/grant_file.hpp"
 #include "node/auth/authenticator.hpp"
@@ -121,7 +121,7 @@ void node(const std::string& bytes) {
     require_harmless(print_status(cluster, terminal) + print_changes(cluster, terminal), true);
   }
   Balancer_Sections balancers;
-  const std::vector<Told_Node> members = {read_told(peer, document)};
+  const std::vector<Node_Status> members = {read_node_status(peer, document)};
   require_harmless(find_verdict(members).summary, false);
   balancers.add("n1", members[0].balancers);
   const Outlook found = find_outlook(members, &members[0], foresee_promotion(members, peer));

@@ -45,9 +45,9 @@ unsigned most_rows(const Cluster& cluster) {
 // Runs on each host what may run there out of order: the unattended repair, and every rejoin and
 // clone that the host accepts. Returns what is wrong; empty: nothing.
 std::string run_out_of_order(const Cluster& cluster, const Known& known) {
-  const std::vector<Told_Node> told = model::tell(cluster, known);
+  const std::vector<Node_Status> told = model::tell(cluster, known);
   const Cluster_View view(told);
-  for (const Told_Node& node : told) {
+  for (const Node_Status& node : told) {
     if (!node.answered) continue;
     const Verdict unattended = find_unattended_repair(view, node);
     if (cluster.primary() < 0) {
@@ -78,7 +78,7 @@ std::string operate(Cluster cluster, const Known& known, std::string& story) {
       return had & ~primary.rows ? "rows are lost that another order keeps" : "";
     }
     if (!seen.insert(cluster).second) return "it does not come to an end";
-    const std::vector<Told_Node> told = model::tell(cluster, known);
+    const std::vector<Node_Status> told = model::tell(cluster, known);
     const std::vector<Advice> advices = diagnose(told);
     if (advices.empty()) return "nothing is offered";
     const Advice& advice = advices[0];
@@ -137,7 +137,7 @@ using Command = std::pair<Advice, Invocation>;
 // The timer, and every repair that a host accepts from a script without --yes.
 std::vector<Command> accepted_commands(const Cluster_View& view) {
   std::vector<Command> commands;
-  for (const Told_Node& node : view.all) {
+  for (const Node_Status& node : view.all) {
     if (const Verdict timer = find_unattended_repair(view, node); timer.approved) {
       commands.push_back({*timer.approved, {.named = timer.approved->repair, .unattended = true}});
     }
@@ -184,7 +184,7 @@ Operator_Result search_losses(int events, Layout layout, Known known, std::size_
         fault.happens(next);
         add(next, fault.what);
       }
-      const std::vector<Told_Node> told = model::tell(state, known);
+      const std::vector<Node_Status> told = model::tell(state, known);
       const Cluster_View view(told);
       for (const auto& [advice, invocation] : accepted_commands(view)) {
         Cluster next = state;
@@ -222,7 +222,7 @@ Drawn_Faults draw_faults(unsigned seed) {
     if (cluster.is_healthy() || !cluster.is_answered()) continue;
     for (Host& host : cluster.hosts) host.repmgrd = false;  // as in that lab
     for (int step = 0; step < most_steps && drawn.first.empty(); ++step) {
-      const std::vector<Told_Node> told = model::tell(cluster, {.since = 8s});
+      const std::vector<Node_Status> told = model::tell(cluster, {.since = 8s});
       const std::vector<Advice> advices = diagnose(told);
       if (advices.empty()) break;
       drawn.first = make_steps(advices)[0].command;

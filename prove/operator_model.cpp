@@ -223,11 +223,11 @@ std::vector<Node> rows_on(const Cluster& cluster, int i) {
   return rows;
 }
 
-std::vector<Told_Change> history_of(const Cluster& cluster, int i, const Known& known) {
+std::vector<Reported_Change> history_of(const Cluster& cluster, int i, const Known& known) {
   const Host& host = cluster.hosts[i];
-  std::vector<Told_Change> history;
+  std::vector<Reported_Change> history;
   const auto add = [&](State from, State to, int clock) {
-    Told_Change& change = history.emplace_back();
+    Reported_Change& change = history.emplace_back();
     change.from = from;
     change.to = to;
     if (clock != 0) change.ago = from_seconds(1000 - 10 * clock);
@@ -246,11 +246,11 @@ std::vector<Told_Change> history_of(const Cluster& cluster, int i, const Known& 
 
 }  // namespace
 
-std::vector<Told_Node> tell(const Cluster& cluster, const Known& known) {
-  std::vector<Told_Node> nodes;
+std::vector<Node_Status> tell(const Cluster& cluster, const Known& known) {
+  std::vector<Node_Status> nodes;
   for (int i = 0; i < size; ++i) {
     const Host& host = cluster.hosts[i];
-    Told_Node& told = nodes.emplace_back();
+    Node_Status& told = nodes.emplace_back();
     told.row = row_of(cluster, i);
     told.answered = host.on && host.primgr;
     if (!told.answered) {
@@ -483,7 +483,7 @@ std::string run(Cluster& cluster, const Advice& advice, const Invocation& invoca
   Invocation agreed = invocation;
   if (repair == Repair::follow && host.lineage != peer.lineage && !cluster.fits(on, other) &&
       cluster.is_up(other) && peer.lets_in) {
-    const std::vector<Told_Node> told = tell(cluster, known);
+    const std::vector<Node_Status> told = tell(cluster, known);
     repair = Repair::rejoin;
     if (invocation.unattended ||
         !judge_fallback(Cluster_View(told), told[on], repair, target).approved) {

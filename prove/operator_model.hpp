@@ -105,7 +105,7 @@ std::string name_of(int i);
 std::string describe(const Cluster& cluster);
 
 // What the daemons report.
-std::vector<Told_Node> tell(const Cluster& cluster, const Known& known);
+std::vector<Node_Status> tell(const Cluster& cluster, const Known& known);
 
 // Does what the advice says. A repair runs as on a host: with its evidence, its fallback, and the
 // consent that `invocation` gives. Nobody answers a question. Returns why the servers contradict

@@ -108,13 +108,13 @@ struct Nodes {
   }
 
   // The nodes as the diagnosis gets them.
-  std::vector<Told_Node> told() const {
-    std::vector<Told_Node> members;
+  std::vector<Node_Status> told() const {
+    std::vector<Node_Status> members;
     for (int i = 1; i <= 3; ++i) {
       const Json& document = documents[static_cast<std::size_t>(i - 1)];
       Node node = make_node(i, "n" + std::to_string(i));
       node.host = node.name;
-      members.push_back(read_told(node, document));
+      members.push_back(read_node_status(node, document));
       if (document.is_null()) members.back().error = errors.at(i);
       members.back().is_claimant = claimed.contains(i);
     }
@@ -123,7 +123,7 @@ struct Nodes {
   }
   // What --status offers first, and then.
   std::vector<std::string> steps() const {
-    const std::vector<Told_Node> members = told();
+    const std::vector<Node_Status> members = told();
     std::vector<std::string> texts;
     for (const Step& step : make_steps(diagnose(members))) {
       CAPTURE(step.why);

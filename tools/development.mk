@@ -7,7 +7,7 @@
 
 # ---- compiling the tests ------------------------------------------------------------------------
 
-TEST_FOLDERS = tests $(patsubst %/,%,$(wildcard tests/*/))
+TEST_FOLDERS = tests $(patsubst %/,%,$(sort $(dir $(wildcard tests/*/*.cpp))))
 TESTS_OF     = $(TEST_FOLDERS:=/all) tests
 # The tests that need no cluster. Only these are built with the sanitizers.
 ALONE        = $(filter-out tests/lab/%,$(TESTS_OF))

@@ -19,10 +19,10 @@
 
 namespace primgr {
 
-void Outage_Finder::add(const std::string& name, const std::vector<Told_Change>& history) {
+void Outage_Finder::add(const std::string& name, const std::vector<Reported_Change>& history) {
   double known_for = 0;
   for (std::size_t i = 0; i < history.size(); ++i) {
-    const Told_Change& change = history[i];
+    const Reported_Change& change = history[i];
     if (change.ago < 0s) continue;
     const double ago = in_seconds(change.ago), before = in_seconds(change.lasted);
     // The first change also shows the state before it, which has no change of its own in the list.
@@ -75,7 +75,7 @@ class Document {
   // Adds a node with its `document`. If both have a key, the value of `node` is used. `error`: why
   // it gave no usable answer; empty: it did.
   void add(const Node& node, Json document, const Reason& error = {}) {
-    Told_Node& told = nodes_.emplace_back(read_told(node, document));
+    Node_Status& told = nodes_.emplace_back(read_node_status(node, document));
     told.error = error;
     if (told.is_primary()) claimants_.push_back(node.name);
     balancers_.add(node.name, told.balancers);
@@ -101,15 +101,15 @@ class Document {
   std::string text(const std::string& from, const std::vector<Node>& own) {
     // A node that does not answer here may be Primary all the same: others know.
     std::set<std::string> claimed;
-    for (const Told_Node& node : nodes_) {
+    for (const Node_Status& node : nodes_) {
       claimed.insert(node.claimants.begin(), node.claimants.end());
     }
-    for (Told_Node& node : nodes_) {
+    for (Node_Status& node : nodes_) {
       node.is_claimant = !node.answered && claimed.contains(node.row.name);
       if (node.is_claimant) claimants_.push_back(node.row.name);
     }
     use_newest_rows(nodes_, own);
-    const Told_Node* primary = claimants_.size() == 1 ? find_last_primary(nodes_) : nullptr;
+    const Node_Status* primary = claimants_.size() == 1 ? find_last_primary(nodes_) : nullptr;
     const Promotion promotion = primary ? foresee_promotion(nodes_, primary->row) : Promotion();
     Json head = {{"from", from},
                  {"at", print_time()},
@@ -128,8 +128,8 @@ class Document {
     text.back() = ',';
     text += R"("sites":[)";
     for (const auto& [name, site] : sites_) {
-      std::vector<Told_Node> nodes;
-      for (const Told_Node& node : nodes_) {
+      std::vector<Node_Status> nodes;
+      for (const Node_Status& node : nodes_) {
         if (node.row.site == name) nodes.push_back(node);
       }
       const bool is_there = primary && primary->row.site == name;
@@ -164,7 +164,7 @@ class Document {
   };
   std::map<std::string, Site> sites_;
   std::vector<std::string> claimants_;
-  std::vector<Told_Node> nodes_;
+  std::vector<Node_Status> nodes_;
   Balancer_Sections balancers_;
 };
 
@@ -239,7 +239,7 @@ Answer Cluster::collect() const {
   // The others know what it did not save.
   for (std::size_t i = 0; is_saved && i < replies.size(); ++i) {
     Reason error;
-    for (const Node& row : read_told({}, parse_node_document({}, replies[i], error)).nodes) {
+    for (const Node& row : read_node_status({}, parse_node_document({}, replies[i], error)).nodes) {
       for (Node& node : nodes) {
         if (node.id != row.id) continue;
         node.site = row.site;

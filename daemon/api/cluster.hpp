@@ -9,7 +9,7 @@
 
 #include "base/json.hpp"
 #include "base/mutex.hpp"
-#include "cluster/told.hpp"
+#include "daemon/api/node_document.hpp"
 #include "daemon/http/http.hpp"
 
 namespace primgr {
@@ -50,7 +50,7 @@ class Cluster {
 class Outage_Finder {
  public:
   // Adds a node with its changes of state.
-  void add(const std::string& name, const std::vector<Told_Change>& history);
+  void add(const std::string& name, const std::vector<Reported_Change>& history);
 
   // `withoutPrimary` of /cluster, oldest first: the 64 newest times at most. One is left out if its
   // beginning is not known. That is so if the new Primary does not report how long the handover

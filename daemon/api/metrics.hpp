@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "base/time.hpp"
-#include "cluster/told.hpp"
+#include "daemon/api/node_document.hpp"
 #include "node/rules/model.hpp"
 #include "node/rules/report.hpp"
 

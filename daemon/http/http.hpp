@@ -12,6 +12,7 @@
 
 #include "base/address.hpp"
 #include "base/file.hpp"
+#include "config/config.hpp"
 #include "node/auth/authenticator.hpp"
 #include "node/peers/places.hpp"
 #include "node/peers/wire.hpp"
@@ -21,11 +22,6 @@ namespace primgr {
 class Stderr_Log;
 class Tls;
 struct Connection_Limits;
-
-// PEM files; empty: not set.
-struct Tls_Files {
-  std::string cert, key, ca;
-};
 
 // Sends requests to peers in parallel. Each has its own time limit, which the others do not affect.
 // Thread-safe.

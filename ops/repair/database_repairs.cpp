@@ -148,7 +148,7 @@ void plan_allow_writes(const Repair_Context& context, Repair_Plan& plan) {
 
 void plan_commit_without_standby(const Repair_Context& context, Repair_Plan& plan) {
   const Login login = local_login(context.host);
-  Told_Node self;
+  Node_Status self;
   self.notes.synchronous = run_query({login, "SHOW synchronous_standby_names"}).at(0).at(0);
   self.replication.known = true;
   for (const Strings& row : run_query({login, "SELECT sync_state FROM pg_stat_replication"})) {

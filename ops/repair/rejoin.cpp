@@ -23,7 +23,7 @@ void with_work_directory(const Host& host, const std::function<void(const Work_D
 
 // pg_rewind finds the point of divergence in the timeline histories. It reports success, and leaves
 // a corrupt standby, if this server wrote on a timeline that the upstream has too.
-bool may_have_diverged_unnoticed(const Told_Node& self, int timeline, const Upstream& upstream) {
+bool may_have_diverged_unnoticed(const Node_Status& self, int timeline, const Upstream& upstream) {
   return timeline == upstream.timeline || (timeline < upstream.timeline && !self.was_primary());
 }
 
@@ -31,7 +31,7 @@ bool may_have_diverged_unnoticed(const Told_Node& self, int timeline, const Upst
 void check_rewindable(const Repair_Context& context, const Control_Data& control,
                       const Upstream& upstream, const Data_Areas& areas, Repair_Plan& plan) {
   const Host& host = context.host;
-  const Told_Node& self = *context.advice.on;
+  const Node_Status& self = *context.advice.on;
   const std::string impossible = "pg_rewind cannot be used, because ";
   const int timeline = std::max(control.timeline, timeline_of(self));
   if (&self == context.view.lacks_wal) {

@@ -62,7 +62,7 @@ void plan_register(const Repair_Context& context, Repair_Plan& plan) {
       arguments.push_back("--upstream-node-id=" + std::to_string(row->upstream));
     }
   } else if (advice.on->is_witness()) {
-    const Told_Node* primary = advice.other != advice.on ? advice.other : context.view.primary;
+    const Node_Status* primary = advice.other != advice.on ? advice.other : context.view.primary;
     if (!primary) throw Repair_Error("A witness can only be registered with a primary.");
     const Login login = login_to(context, *primary);
     arguments = {"-d", conninfo_argument(login), "witness", "register", "--force"};
@@ -100,7 +100,7 @@ void plan_unregister(const Repair_Context& context, Repair_Plan& plan) {
 
 void plan_unpause_repmgrd(const Repair_Context& context, Repair_Plan& plan) {
   // `repmgr service unpause` fails as a whole if any node is unreachable.
-  for (const Told_Node& node : context.view.all) {
+  for (const Node_Status& node : context.view.all) {
     if (node.notes.repmgrd_paused != true) continue;
     const bool is_self = &node == context.advice.on;
     const Login login = is_self ? local_login(context.host) : login_to(context, node);

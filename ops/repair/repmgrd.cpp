@@ -33,9 +33,9 @@ void add_repmgrd_restart(const Host& host, Repair_Plan& plan) {
 }
 
 void add_pause_if_replaceable(const Repair_Context& context, Repair_Plan& plan) {
-  const Told_Node& self = *context.advice.on;
+  const Node_Status& self = *context.advice.on;
   if (!self.writes()) return;
-  for (const Told_Node* standby : context.view.standbys_that_would_replace(self)) {
+  for (const Node_Status* standby : context.view.standbys_that_would_replace(self)) {
     plan.steps.emplace_back(
         Action{"Pause repmgrd on " + standby->row.name + ", which would promote that standby",
                context.host.postgres.owner,

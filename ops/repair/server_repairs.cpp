@@ -22,7 +22,7 @@ void check_startable(const Repair_Context& context, Repair_Plan& plan) {
   check_configuration(host, plan);
 
   // The daemon cannot see into the data directory, and may take an old primary for a standby.
-  const Told_Node& self = *context.advice.on;
+  const Node_Status& self = *context.advice.on;
   const Cluster_View& view = context.view;
   if (host.postgres.has_standby_signal || self.is_witness() || &self == view.last) return;
   const std::string cause =

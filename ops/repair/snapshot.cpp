@@ -15,7 +15,7 @@ bool is_named_as_primary(const Json& cluster, const std::string& name) {
          std::find(claimants.begin(), claimants.end(), Json(name)) != claimants.end();
 }
 
-void describe_from_host(Told_Node& self, const Host& host) {
+void describe_from_host(Node_Status& self, const Host& host) {
   const Postgres& postgres = host.postgres;
   self.answered = self.can_repair = true;
   self.error = {};
@@ -25,7 +25,7 @@ void describe_from_host(Told_Node& self, const Host& host) {
   self.decision.state = !postgres.database ? State::down
                         : self.in_recovery ? State::standby
                                            : State::unknown;
-  Told_Change change;
+  Reported_Change change;
   change.from = postgres.has_standby_signal ? State::standby : State::unknown;
   change.to = self.decision.state;
   self.history = {change};
@@ -41,8 +41,8 @@ void describe_from_host(Told_Node& self, const Host& host) {
 
 }  // namespace
 
-std::vector<Told_Node> read_cluster_nodes(const Json& cluster) {
-  std::vector<Told_Node> nodes;
+std::vector<Node_Status> read_cluster_nodes(const Json& cluster) {
+  std::vector<Node_Status> nodes;
   std::vector<Node> own_rows;
   for (const Json& site : list_at(cluster, "sites")) {
     for (const Json& entry : list_at(site, "nodes")) {
@@ -51,7 +51,7 @@ std::vector<Told_Node> read_cluster_nodes(const Json& cluster) {
       row.name = text_at(entry, "name");
       row.site = text_at(entry, "site");
       row.type = text_at(entry, "role");
-      Told_Node& node = nodes.emplace_back(read_told(row, entry));
+      Node_Status& node = nodes.emplace_back(read_node_status(row, entry));
       if (at(entry, "reachable") != true) {
         node.error = Reason{text_at(entry, "error"), parse_cause(text_at(entry, "cause"))};
       }
@@ -61,15 +61,15 @@ std::vector<Told_Node> read_cluster_nodes(const Json& cluster) {
   }
   if (nodes.empty()) return nodes;
   use_newest_rows(nodes, own_rows);
-  for (Told_Node& node : nodes) node.row.host = conninfo_host(node.row.reached_by).host;
+  for (Node_Status& node : nodes) node.row.host = conninfo_host(node.row.reached_by).host;
   std::ranges::stable_sort(
-      nodes, {}, [](const Told_Node& node) { return std::pair(node.row.id == 0, node.row.id); });
+      nodes, {}, [](const Node_Status& node) { return std::pair(node.row.id == 0, node.row.id); });
   return nodes;
 }
 
-std::size_t locate_self(std::vector<Told_Node>& nodes, const Host& host, bool daemon_answered) {
+std::size_t locate_self(std::vector<Node_Status>& nodes, const Host& host, bool daemon_answered) {
   auto self = std::ranges::find_if(
-      nodes, [&](const Told_Node& node) { return names_equal(node.row.name, host.name()); });
+      nodes, [&](const Node_Status& node) { return names_equal(node.row.name, host.name()); });
   if (self == nodes.end()) {
     self = nodes.emplace(nodes.end());
     self->row.name = host.name();

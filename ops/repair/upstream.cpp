@@ -80,7 +80,7 @@ void add_sizes(const Upstream& upstream, Data_Areas& areas, Repair_Plan& plan) {
 
 }  // namespace
 
-Login login_to(const Repair_Context& context, const Told_Node& node) {
+Login login_to(const Repair_Context& context, const Node_Status& node) {
   const Host& host = context.host;
   if (const Server_Evidence* server = context.evidence.find(node.row.name)) {
     return login_at(host, server->node);
@@ -93,7 +93,7 @@ Login login_to(const Repair_Context& context, const Told_Node& node) {
 
 Upstream connect_upstream(const Repair_Context& context, Repair_Plan& plan) {
   const Host& host = context.host;
-  const Told_Node& node = *context.advice.other;
+  const Node_Status& node = *context.advice.other;
   Upstream upstream{node.row.name};
   const std::string& name = upstream.name;
   upstream.login = login_to(context, node);

@@ -23,7 +23,7 @@ struct Upstream {
 };
 
 // login_at() the address that the evidence has for that node. Throws Repair_Error if it has none.
-Login login_to(const Repair_Context& context, const Told_Node& node);
+Login login_to(const Repair_Context& context, const Node_Status& node);
 
 // Logs in to the node that the repair names, as repmgr and for replication, and verifies that it is
 // the primary. Throws Repair_Error.

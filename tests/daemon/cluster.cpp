@@ -7,7 +7,7 @@
 #include "base/json.hpp"
 #include "base/time.hpp"
 #include "cli/status.hpp"
-#include "cluster/told.hpp"
+#include "daemon/api/node_document.hpp"
 #include "tests/served.hpp"
 
 using namespace primgr;

@@ -15,7 +15,7 @@ TEST_CASE("nothing is to be done while all is well") {
 }
 
 TEST_CASE("no command has an address that another node tells, if this one knows any") {
-  std::vector<Told_Node> nodes(2);
+  std::vector<Node_Status> nodes(2);
   std::vector<Node> rows = {make_node(1, "n1"), make_node(2, "n2")};
   for (std::size_t i = 0; i < 2; ++i) {
     nodes[i].row = rows[i];
@@ -24,9 +24,9 @@ TEST_CASE("no command has an address that another node tells, if this one knows 
   nodes[1].nodes = rows;
   auto told = nodes;
   use_newest_rows(told, {make_node(1, "n1")});
-  for (const Told_Node& node : told) CHECK(node.row.reached_by == "");
+  for (const Node_Status& node : told) CHECK(node.row.reached_by == "");
   use_newest_rows(nodes, {});
-  for (const Told_Node& node : nodes) CHECK(node.row.reached_by == "host=elsewhere");
+  for (const Node_Status& node : nodes) CHECK(node.row.reached_by == "host=elsewhere");
 }
 
 TEST_CASE("nobody is promoted while the last primary may take writes") {

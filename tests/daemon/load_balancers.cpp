@@ -1,5 +1,5 @@
 #include "cluster/load_balancers.hpp"
-#include "cluster/told.hpp"
+#include "daemon/api/node_document.hpp"
 
 #include <doctest/doctest.h>
 
@@ -354,8 +354,8 @@ TEST_CASE("a section of a load balancer over all nodes") {
   };
   const auto section = [](const Json& n1, const Json& n2) {
     Balancer_Sections sections;
-    sections.add("n1", read_told({}, {{"loadBalancers", {n1}}}).balancers);
-    sections.add("n2", read_told({}, {{"loadBalancers", {n2}}}).balancers);
+    sections.add("n1", read_node_status({}, {{"loadBalancers", {n1}}}).balancers);
+    sections.add("n2", read_node_status({}, {{"loadBalancers", {n2}}}).balancers);
     const Json list = sections.list();
     REQUIRE(list.size() == 1);
     return list[0];
@@ -395,22 +395,22 @@ TEST_CASE("a section of a load balancer over all nodes") {
   // Two load balancers may have the same name.
   Balancer_Sections twins;
   const Json up = balancer("w/n1", true, 200, true);
-  twins.add("n1", read_told({}, {{"loadBalancers", {up, up}}}).balancers);
+  twins.add("n1", read_node_status({}, {{"loadBalancers", {up, up}}}).balancers);
   CHECK(twins.list()[0]["problem"].is_null());
   // An HAProxy that reports its name in one section only is one all the same.
   Json silent = balancer("", true, 200, false);
   silent["name"] = nullptr;
   Balancer_Sections one_name;
   one_name.add(
-      "n1",
-      read_told({}, {{"loadBalancers", {silent, balancer("w/n1", true, 200, true)}}}).balancers);
+      "n1", read_node_status({}, {{"loadBalancers", {silent, balancer("w/n1", true, 200, true)}}})
+                .balancers);
   REQUIRE(one_name.list().size() == 2);
   for (const Json& row : one_name.list()) CHECK(row["name"] == "lb1");
   // A section for reads has several.
   CHECK(problem(balancer("r/n1", true, 202, false), balancer("r/n2", true, 202, false)) == "null");
   for (const Json& odd : {Json(), Json(1), Json::array({1, nullptr}), Json{{"up", 3}}}) {
     Balancer_Sections sections;
-    sections.add("n1", read_told({}, {{"loadBalancers", odd}}).balancers);
+    sections.add("n1", read_node_status({}, {{"loadBalancers", odd}}).balancers);
     CHECK(sections.list().size() <= 1);
   }
 }

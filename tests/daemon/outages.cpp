@@ -3,8 +3,8 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/status.hpp"
-#include "cluster/told.hpp"
 #include "daemon/api/cluster.hpp"
+#include "daemon/api/node_document.hpp"
 #include "daemon/state/file_texts.hpp"
 #include "tests/support.hpp"
 
@@ -39,7 +39,7 @@ Json new_primary(const Json& handover) {
 
 struct Finder : Outage_Finder {
   void add(const std::string& name, const Json& document) {
-    Outage_Finder::add(name, read_told({}, document).history);
+    Outage_Finder::add(name, read_node_status({}, document).history);
   }
 };
 

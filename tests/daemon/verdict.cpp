@@ -27,11 +27,11 @@ struct Judged_Nodes : Nodes {
     at(3)["failover"]["counted"] = 1;
   }
 
-  std::vector<Told_Node> reports() const {
-    std::vector<Told_Node> nodes;
+  std::vector<Node_Status> reports() const {
+    std::vector<Node_Status> nodes;
     for (const Json& document : documents) {
       const int id = static_cast<int>(nodes.size()) + 1;
-      nodes.push_back(read_told(make_node(id, "n" + std::to_string(id)), document));
+      nodes.push_back(read_node_status(make_node(id, "n" + std::to_string(id)), document));
       nodes.back().row.host = nodes.back().row.name;
       nodes.back().is_claimant = claimed.contains(id);
     }
@@ -149,7 +149,7 @@ TEST_CASE("verdict: no primary, and whether that is certain") {
   CHECK(nodes.verdict() ==
         "noPrimary: No reachable node accepts writes. n1 and n3 are unreachable.");
 
-  const Told_Node alone = read_told(make_node(0, "n2"), {{"state", "Down"}});
+  const Node_Status alone = read_node_status(make_node(0, "n2"), {{"state", "Down"}});
   CHECK(find_verdict({alone}).summary.ends_with("has not read the list of the other nodes."));
 }
 

@@ -478,7 +478,7 @@ TEST_CASE("doc/http.md has each field of each endpoint, with its type, and when 
   reference.check("/cluster", Json::parse(situations.ask("/cluster", {}, 0)));
   // Only root can record a failed repair, and only a real server can be promoted.
   Json after_failure = Json::parse(situations.ask("/node"));
-  Told_Node told = read_told({}, after_failure);
+  Node_Status told = read_node_status({}, after_failure);
   told.config_file = "/etc/primgr/other.conf";
   for (const char* target : {"", "n2"}) {
     told.notes.promotion_pending = told.in_recovery = true;
@@ -491,7 +491,7 @@ TEST_CASE("doc/http.md has each field of each endpoint, with its type, and when 
     reference.check("/node", after_failure);
   }
   Json with_alternative = Json::parse(situations.ask("/cluster"));
-  Told_Node primary;
+  Node_Status primary;
   primary.row.name = "n2";
   told.row.name = "n1";
   write_steps(make_steps(or_else({{Repair::start, told, "Start it."}}, "If it does not start",

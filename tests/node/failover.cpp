@@ -186,9 +186,9 @@ struct Site {
     }
   }
   Outlook outlook() const {
-    std::vector<Told_Node> members;
+    std::vector<Node_Status> members;
     for (std::size_t i = 0; i < nodes.size(); ++i) {
-      members.push_back(read_told(nodes[i], documents[i]));
+      members.push_back(read_node_status(nodes[i], documents[i]));
     }
     return find_outlook(members, &members[0]);
   }
@@ -268,7 +268,7 @@ TEST_CASE("mistakes of a set-up that no node sees alone") {
   CHECK(problems(site).empty());
 
   const Node witness = make_node(9, "w", "witness", "elsewhere");
-  const auto alone = {read_told(witness, {{"state", "Unknown"}, {"consensus", "site"}})};
+  const auto alone = {read_node_status(witness, {{"state", "Unknown"}, {"consensus", "site"}})};
   CHECK(joined(find_outlook(alone, nullptr).problems).find("only witnesses") != std::string::npos);
 }
 
@@ -291,10 +291,10 @@ struct Guarded : Site {
   void set(const char* key, const Json& value) {
     for (Json& document : documents) document["repmgr"][key] = value;
   }
-  std::vector<Told_Node> members() const {
-    std::vector<Told_Node> read;
+  std::vector<Node_Status> members() const {
+    std::vector<Node_Status> read;
     for (std::size_t i = 0; i < nodes.size(); ++i)
-      read.push_back(read_told(nodes[i], documents[i]));
+      read.push_back(read_node_status(nodes[i], documents[i]));
     return read;
   }
   Promotion promotion() const { return foresee_promotion(members(), nodes[0]); }
@@ -461,15 +461,15 @@ TEST_CASE("synchronous_standby_names with which a lost node ends all commits") {
 
 TEST_CASE("repmgrd is not said to hang or to be off while it waits") {
   const auto read = [](int seen, int monitor, const Json& running = true, int started = 1000) {
-    return read_told({}, {{"state", "Standby"},
-                          {"startedSeconds", started},
-                          {"replication", {{"streaming", true}}},
-                          {"repmgr",
-                           {{"running", running},
-                            {"primarySeenSeconds", seen},
-                            {"monitorInterval", monitor},
-                            {"reconnectAttempts", 2},
-                            {"reconnectInterval", 1}}}});
+    return read_node_status({}, {{"state", "Standby"},
+                                 {"startedSeconds", started},
+                                 {"replication", {{"streaming", true}}},
+                                 {"repmgr",
+                                  {{"running", running},
+                                   {"primarySeenSeconds", seen},
+                                   {"monitorInterval", monitor},
+                                   {"reconnectAttempts", 2},
+                                   {"reconnectInterval", 1}}}});
   };
   CHECK_FALSE(read(20, 20).repmgrd_hangs());
   CHECK_FALSE(read(15, 2).repmgrd_hangs());

@@ -6,9 +6,9 @@
 #include <memory>
 #include <set>
 
-#include "cluster/told.hpp"
 #include "daemon/api/endpoints.hpp"
 #include "daemon/api/metrics.hpp"
+#include "daemon/api/node_document.hpp"
 #include "node/rules/promise.hpp"
 #include "tests/world.hpp"
 

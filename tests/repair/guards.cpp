@@ -11,7 +11,7 @@ namespace {
 // "approved", or the reason for the refusal.
 std::string judged(const Nodes& nodes, const std::string& host, Repair repair,
                    const std::string& target = "") {
-  const std::vector<Told_Node> told = nodes.told();
+  const std::vector<Node_Status> told = nodes.told();
   const Cluster_View view(told);
   const auto verdict = judge_repair(view, *view.find(host), repair, target);
   return verdict.approved ? "approved" : verdict.refusal;
@@ -19,8 +19,8 @@ std::string judged(const Nodes& nodes, const std::string& host, Repair repair,
 
 // The command that would run unattended on that host, or the reason why none does.
 std::string unattended(const Nodes& nodes, const std::string& host) {
-  std::vector<Told_Node> told = nodes.told();
-  for (Told_Node& node : told) {
+  std::vector<Node_Status> told = nodes.told();
+  for (Node_Status& node : told) {
     if (!node.authentication) node.authentication = Authentication{.enforced = true};
   }
   const Cluster_View view(told);

@@ -6,19 +6,9 @@
 #include <optional>
 #include <string>
 
-#include "base/time.hpp"
+#include "cluster/node_status.hpp"
 
 namespace primgr {
-
-struct Failed_Repair {
-  std::string name;
-  std::string target;  // the node that the command named; empty: none
-  std::string cause;   // complete sentences; public, so never a part of a log
-  // The target has lost WAL that this standby has replayed.
-  bool wal_diverged = false;
-  Time ago{};
-  bool needs_yes = false;  // it was refused, because it would lose what `cause` says
-};
 
 // After this time, the repair is suggested again.
 constexpr Time failed_repair_lifetime = 10min;

@@ -8,15 +8,9 @@
 #include <vector>
 
 #include "base/json.hpp"
-#include "base/threads.hpp"
-#include "cluster/failed_repair.hpp"
 #include "cluster/load_balancers.hpp"
-#include "config/config.hpp"
 #include "config/repmgrd_times.hpp"
-#include "node/database/conninfo.hpp"
-#include "node/peers/wire.hpp"
 #include "node/rules/report.hpp"
-#include "repmgr_node.hpp"
 
 namespace primgr {
 
@@ -35,7 +29,18 @@ struct Conf_Notes {
   std::string stale_pid_file;              // as Repmgr_Conf::stale_pid_file()
 };
 
-struct Told_Change : State_Change {
+// The last `primgr --repair` on its host, if that has failed recently.
+struct Failed_Repair {
+  std::string name;
+  std::string target;  // the node that the command named; empty: none
+  std::string cause;   // complete sentences; public, so never a part of a log
+  // The target has lost WAL that this standby has replayed.
+  bool wal_diverged = false;
+  Time ago{};
+  bool needs_yes = false;  // it was refused, because it would lose what `cause` says
+};
+
+struct Reported_Change : State_Change {
   Time ago = -1s;  // negative: not known
 };
 
@@ -44,7 +49,7 @@ struct Former_List : Vote_Count {
   std::vector<std::string> missing;
 };
 
-struct Told_Node : Report {
+struct Node_Status : Report {
   // What others know of it: its row of repmgr.nodes; why its primgr gave no answer; that it says to
   // be Primary, though it gave none.
   Node row;
@@ -56,7 +61,7 @@ struct Told_Node : Report {
   std::vector<Former_List> former_lists;
   std::string conf_path;
   Conf_Notes conf;
-  std::vector<Told_Change> history;
+  std::vector<Reported_Change> history;
   std::vector<Load_Balancer> balancers;
   std::string state_file, state_directory, consensus, version;
   std::size_t most_connections = 0;
@@ -104,53 +109,22 @@ struct Told_Node : Report {
 };
 
 // The one list of the fields of /node. doc/http.md describes each.
-void fields(Fields& fields, Told_Node& told);
+void fields(Fields& fields, Node_Status& status);
 
 // Reads an answer to /node. It is not trusted: parts that do not match doc/http.md are ignored.
-Told_Node read_told(const Node& row, const Json& document);
-
-// What this process knows besides its Repmgr_Node.
-struct Process {
-  const Config& config;  // as at the start
-  const Load_Balancers& balancers;
-  Time started = boottime();
-  mutable Look_Ups<Conf_Notes> repmgr_confs = {};
-  const Conninfo_Values login = conninfo_values(config.node.conninfo);
-};
-
-// What the repmgr.conf of this host says. It is read every three seconds at most, in a detached
-// thread: its disk may hang, and so may name service, which knows the owner of the server. Then
-// what was known before is used. Without `user`: its path is empty, this user may not read it, or
-// that takes longer than 100 ms the first time. Blocks for that time at most. Thread-safe.
-Conf_Notes look_up_conf(Look_Ups<Conf_Notes>& known, const std::string& path, Time now);
-std::string conf_path(const Report& report, const Process& process);
-
-// The last changes of state, oldest first: `most` at most, and only as many as fit into
-// max_history_size, in bytes.
-inline constexpr std::size_t max_history_size = 32 * 1024;
-std::vector<Told_Change> last_changes(const History& history, std::size_t most);
-
-// What this node tells, with the last `changes` changes of state. Thread-safe; reads the cache, and
-// blocks as look_up_conf() does.
-Json make_node_document(const Repmgr_Node& node, const Process& process,
-                        std::size_t changes = max_changes);
-
-// Parses the answer of the node of that name to /node. Returns null, with the reason in `why`, if
-// it is not the document of this node. Without a name, the document of any node is accepted. The
-// answer is not trusted: values nested deeper than 5 are left out, and only `name` is checked.
-Json parse_node_document(const std::string& node, const Http_Reply& reply, Reason& why);
+Node_Status read_node_status(const Node& row, const Json& document);
 
 // The node of that name; null: there is none.
-const Told_Node* find_told(const std::vector<Told_Node>& nodes, const std::string& name);
+const Node_Status* find_status(const std::vector<Node_Status>& nodes, const std::string& name);
 
 // The one Primary. If there is none, the node that was Primary last: that which the database on the
 // newest timeline names, or, while no server is up, the one that remembers it. Null: neither is
 // known.
-const Told_Node* find_last_primary(const std::vector<Told_Node>& nodes);
+const Node_Status* find_last_primary(const std::vector<Node_Status>& nodes);
 
 // Gives each node its row of repmgr.nodes as the newest database has it. The address, by which
 // commands reach it, is that of `own`, the rows of the node that answers here: another one may not
 // be trusted. Only if it has none yet, it is that of the others.
-void use_newest_rows(std::vector<Told_Node>& nodes, const std::vector<Node>& own);
+void use_newest_rows(std::vector<Node_Status>& nodes, const std::vector<Node>& own);
 
 }  // namespace primgr

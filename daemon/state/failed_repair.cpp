@@ -1,4 +1,4 @@
-#include "cluster/failed_repair.hpp"
+#include "daemon/state/failed_repair.hpp"
 
 #include <filesystem>
 #include <fstream>

@@ -1,0 +1,14 @@
+// `primgr --check-config`.
+
+#pragma once
+
+#include "base/log.hpp"
+#include "config/config.hpp"
+
+namespace primgr {
+
+// Checks the files, folders and programs that the configuration names, and prints the
+// configuration. Root checks them with the rights of the daemon's user.
+int run_check_config(const Config& config, const Stderr_Log& log);
+
+}  // namespace primgr

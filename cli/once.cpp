@@ -1,0 +1,91 @@
+#include "cli/once.hpp"
+
+#include <cstdlib>
+#include <iostream>
+#include <nlohmann/json.hpp>
+#include <optional>
+
+#include "cli/client.hpp"
+#include "cli/output.hpp"
+#include "daemon/api/endpoints.hpp"
+#include "daemon/run/daemon.hpp"
+#include "node/database/conninfo.hpp"
+
+namespace primgr {
+
+namespace {
+
+// The answer of the daemon of this host to --once. The daemon holds the votes, and may still know
+// the nodes that it read before the database went down. None if there is no daemon, or if it is the
+// daemon of another node.
+std::optional<Answer> ask_own_daemon(const Config& config, const Tls& tls, const Stderr_Log& log,
+                                     const std::string& subject) {
+  const Own_Daemon daemon = ask_own_node(config, tls);
+  const std::optional<State> state = parse_state(text_at(daemon.node, "state"));
+  log(Log_Level::info, state ? "the daemon of this host answers: " + text_at(daemon.node, "reason")
+                             : "no daemon answers on this host: " + daemon.why);
+  if (!state) return std::nullopt;
+  if (subject == "state") return Answer{0, state_answer(*state).body};
+  if (subject == "primary") {
+    const Json& primary = at(daemon.node, "primary");
+    if (primary.is_string()) return Answer{200, dump(name_body("Primary", primary))};
+    return Answer{503, state_answer(*state == State::down ? State::down : State::unknown).body};
+  }
+  const Http_Reply reply =
+      ask_daemon(tls, own_daemon_url(config), true, "/realPrimary", answer_limit);
+  const Json answer = parse_json(reply.body, 2);
+  const bool is_valid = reply.status == 200 ? at(answer, "realPrimary").is_string()
+                                            : answer.is_object() && answer.contains("realPrimary");
+  return is_valid ? std::optional(Answer{reply.status, reply.body}) : std::nullopt;
+}
+
+// The answer to --once from this process's own look at the database.
+Answer look(Repmgr_Node& node, const std::string& subject) {
+  if (subject == "state") return get_reported_state(node);
+  return subject == "primary" ? get_reported_primary(node, {}) : get_reported_real_primary(node);
+}
+
+// Prints on standard error why the server is up but did not return the information: a permission, a
+// role or a password is missing. Prints nothing if the server is down.
+void explain_refusal(const Repmgr_Node& node, const std::string& conninfo) {
+  const Report report = node.get_report();
+  const bool refused = report.decision.state == State::down && is_server_up(conninfo);
+  const bool unreadable =
+      report.decision.state == State::unknown && !node.get_real_primary().nodes_known;
+  if (!refused && !unreadable) return;
+  report_error((refused ? "the server is up, but primgr cannot query it: " : "") +
+               report.decision.reason);
+}
+
+// Prints an answer to --once as one word, or as JSON. Returns the exit status.
+int print_once(const Answer& answer, const Options& options) {
+  const Json body = parse_json(answer.body, 3);
+  std::string word;
+  for (const char* key : {"node", "Primary", "realPrimary", "state"}) {
+    if (word.empty()) word = text_at(body, key);
+  }
+  if (word.empty()) word = "Unknown";  // several nodes claim to be Primary
+  std::cout << (options.json ? answer.body : word) << '\n';
+  if (options.subject == "state") return static_cast<int>(parse_state(word).value());
+  return answer.status == 200 ? 0 : word == "Down" ? 3 : 2;
+}
+
+}  // namespace
+
+int run_once(Config config, const Tls& tls, const Options& options, const Stderr_Log& log) {
+  if (const auto answer = ask_own_daemon(config, tls, log, options.subject)) {
+    return print_once(*answer, options);
+  }
+  with_context("no daemon answers on this host, and this process cannot query the database: ",
+               [&] { complete_node_name(config); });
+  config.node.asks_for_votes = false;
+  Connected_Node connected(config, tls, log);
+  connected.node.run([&] { return connected.node.settled(options.subject == "real-primary"); });
+  explain_refusal(connected.node, config.node.conninfo);
+  const int status = print_once(look(connected.node, options.subject), options);
+  flush_output();
+  // The answer is final. A normal exit would wait for peers that have not answered.
+  std::_Exit(status);
+}
+
+}  // namespace primgr

@@ -1,0 +1,191 @@
+#include "daemon/api/node_document.hpp"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <nlohmann/json.hpp>
+#include <system_error>
+#include <utility>
+
+#include "base/text.hpp"
+#include "cluster/fields.hpp"
+#include "config/repmgr_conf.hpp"
+#include "daemon/state/failed_repair.hpp"
+#include "node/rules/voting.hpp"
+
+namespace primgr {
+
+// ---- the host -----------------------------------------------------------------------------------
+
+namespace {
+
+Conf_Notes read_notes(const std::string& path, const Repmgr_Conf& conf) {
+  Conf_Notes notes;
+  notes.user = conf.owner();
+  notes.unit = conf.unit();
+  notes.stale_pid_file = conf.stale_pid_file();
+  notes.automatic = conf.value("failover") == "automatic";
+  notes.times = read_times(conf.settings);
+  notes.visibility = notes.times.consensus;
+  notes.child_nodes = read_child_node_limits(conf.settings);
+  for (const char* number : {"reconnect_attempts", "reconnect_interval", "monitor_interval_secs",
+                             "priority", "promote_check_timeout", "promote_check_interval",
+                             "log_status_interval", "degraded_monitoring_timeout"}) {
+    const std::string value = conf.value(number);
+    if (!value.empty() && !whole_number(value)) notes.refused = number;
+  }
+  // Without pg_bindir, repmgr looks in the PATH, which is that of systemd or of a login.
+  std::vector<std::string> folders = {conf.value("pg_bindir")};
+  if (folders[0].empty()) folders = {"/usr/local/bin", "/usr/bin", "/bin"};
+  std::error_code error;
+  notes.finds_rewind = std::ranges::any_of(folders, [&](const std::string& folder) {
+    return std::filesystem::exists(folder + "/pg_rewind", error) || error;
+  });
+  struct stat status {};
+  stat(path.c_str(), &status);
+  const std::chrono::duration<double> changed =
+      std::chrono::system_clock::now().time_since_epoch() - std::chrono::seconds(status.st_mtime);
+  notes.changed = std::max(changed.count(), 0.0);
+  if (const std::string& data = conf.data_directory; !data.empty()) {  // and if it can be seen
+    notes.no_data = !std::filesystem::exists(data + "/global/pg_control", error) && !error;
+    for (const char* folder : {"", "/pg_wal"}) {    // which may have a disk of its own
+      constexpr std::uintmax_t segment = 16 << 20;  // of WAL, without which no server starts
+      const auto space = std::filesystem::space(data + folder, error);
+      notes.no_space |= !error && space.available < segment;
+    }
+  }
+  return notes;
+}
+
+}  // namespace
+
+Conf_Notes look_up_conf(Look_Ups<Conf_Notes>& known, const std::string& path, Time now) {
+  const auto read = [](const std::string& file) {
+    Conf_Notes notes;
+    try {
+      notes = read_notes(file, read_repmgr_conf(file));
+    } catch (const std::exception&) {
+      // This user may not read it, or there is no memory.
+    }
+    return std::optional(std::move(notes));
+  };
+  if (path.empty()) return {};
+  return known.get(path, read, now, {.fresh = 3s, .patience = 100ms, .takes_old = false});
+}
+
+std::string conf_path(const Report& report, const Process& process) {
+  const std::string& configured = process.config.repmgr_conf;
+  return configured.empty() && report.self ? report.self->conf : configured;
+}
+
+// ---- the document -------------------------------------------------------------------------------
+
+std::vector<Reported_Change> last_changes(const History& history, std::size_t most) {
+  const Wall_Time now = std::chrono::system_clock::now();
+  std::vector<Reported_Change> changes;
+  std::size_t size = 0;
+  for (auto change = history.rbegin(); change != history.rend() && changes.size() < most;
+       ++change) {
+    changes.push_back({*change, std::max<Time>(now - change->at, 0s)});
+    constexpr std::size_t keys = 200;  // with the numbers
+    size += keys + dump(change->reason).size() + dump(change->primary).size();
+    if (size > max_history_size) break;
+  }
+  std::reverse(changes.begin(), changes.end());
+  return changes;
+}
+
+namespace {
+
+// Every row is listed, because the advice takes a node without a row for unregistered. To bound the
+// document, a row of an absurd size loses the values that only commands need.
+void shorten_rows(std::vector<Node>& rows) {
+  constexpr std::size_t longest = 2048;
+  for (Node& row : rows) {
+    if (dump({row.conf, row.reached_by}).size() > longest) row.conf = row.reached_by = "";
+  }
+}
+
+}  // namespace
+
+Json make_node_document(const Repmgr_Node& node, const Process& process, std::size_t changes) {
+  const Config& config = process.config;
+  const Time now = boottime();
+  Node_Status status;
+  static_cast<Report&>(status) = node.get_report();
+  status.answered = true;
+  status.row.name = status.name;
+  if (status.self) status.row = *status.self;
+  status.problems = find_problems(status);
+  status.balancers = process.balancers.list(now);
+  for (auto& problem : find_balancer_problems(status.balancers, config.node.check_delay, now)) {
+    status.problems.push_back(std::move(problem));
+  }
+  constexpr std::size_t most_balancers = 16;
+  if (status.balancers.size() > most_balancers) status.balancers.resize(most_balancers);
+  // In words, for people.
+  status.decision.reason = {describe_decision(status), status.decision.reason.cause()};
+  status.conf_path = conf_path(status, process);
+  status.conf = look_up_conf(process.repmgr_confs, status.conf_path, now);
+  shorten_rows(status.nodes);
+  // The lists of voters that count in addition to the list of repmgr.nodes.
+  for (const auto& voters : listed_lists(status.lists)) {
+    Former_List& list = status.former_lists.emplace_back(Former_List{count_votes(voters), {}});
+    for (const Voter& voter : voters) {
+      if (!voter.counts) list.missing.push_back(voter.name);
+    }
+  }
+  if (!status.former_lists.empty()) status.former_lists.erase(status.former_lists.begin());
+  for (Attached_Standby& standby : status.replication.standbys) {
+    const auto& written = status.replication.position;
+    if (standby.replayed && written) {
+      standby.behind = *written - std::min(*written, *standby.replayed);
+    }
+  }
+  status.history = last_changes(node.get_history(), changes);
+  // Absolute paths, null if they are not set.
+  const auto absolute = [](const std::string& path) {
+    std::error_code error;
+    const auto found = std::filesystem::absolute(path, error);
+    return path.empty() || error ? path : found.string();
+  };
+  status.state_file = absolute(config.state_file);
+  status.state_directory = absolute(config.state_directory);
+  status.most_connections = config.node.max_connections_in_pool;
+  const auto user = process.login.find("user"), host = process.login.find("host");
+  status.role = user == process.login.end() ? "primgr" : user->second;
+  status.uses_tcp = host != process.login.end() && is_tcp_host(host->second);
+  status.consensus = config.node.consensus_cluster ? "cluster" : "site";
+  status.version = PRIMGR_VERSION;
+  status.uptime = now - process.started;
+  status.can_repair = true;
+  if (config.file != "/etc/primgr.conf") status.config_file = absolute(config.file);
+  status.failed_repair =
+      read_failed_repair(failed_repair_path(status.row.name, config.listen.port));
+  Json document;
+  Fields written(document);
+  fields(written, status);
+  return document;
+}
+
+Json parse_node_document(const std::string& node, const Http_Reply& reply, Reason& why) {
+  constexpr int max_depth = 5;
+  Json document = reply.status == 200 ? parse_json(reply.body, max_depth) : Json();
+  const Json& name = at(document, "name");
+  if (reply.status == 0) {
+    why = reply.error;
+  } else if (reply.status != 200) {
+    why = Reason("HTTP status " + std::to_string(reply.status) +
+                 " for /node: it may run another version of primgr");
+  } else if (!name.is_string()) {
+    why = "its response to /node is not valid";
+  } else if (!node.empty() && !names_equal(name.get<std::string>(), node)) {
+    why = {Cause::another_node, name.get<std::string>()};
+  } else {
+    return document;
+  }
+  return nullptr;
+}
+
+}  // namespace primgr

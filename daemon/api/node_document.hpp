@@ -1,0 +1,50 @@
+// This node's answer to /node, and how that of another node is accepted.
+
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <vector>
+
+#include "base/threads.hpp"
+#include "cluster/node_status.hpp"
+#include "config/config.hpp"
+#include "daemon/api/balancer_tracker.hpp"
+#include "node/database/conninfo.hpp"
+#include "node/peers/wire.hpp"
+#include "repmgr_node.hpp"
+
+namespace primgr {
+
+// What this process knows besides its Repmgr_Node.
+struct Process {
+  const Config& config;  // as at the start
+  const Load_Balancers& balancers;
+  Time started = boottime();
+  mutable Look_Ups<Conf_Notes> repmgr_confs = {};
+  const Conninfo_Values login = conninfo_values(config.node.conninfo);
+};
+
+// What the repmgr.conf of this host says. It is read every three seconds at most, in a detached
+// thread: its disk may hang, and so may name service, which knows the owner of the server. Then
+// what was known before is used. Without `user`: its path is empty, this user may not read it, or
+// that takes longer than 100 ms the first time. Blocks for that time at most. Thread-safe.
+Conf_Notes look_up_conf(Look_Ups<Conf_Notes>& known, const std::string& path, Time now);
+std::string conf_path(const Report& report, const Process& process);
+
+// The last changes of state, oldest first: `most` at most, and only as many as fit into
+// max_history_size, in bytes.
+inline constexpr std::size_t max_history_size = 32 * 1024;
+std::vector<Reported_Change> last_changes(const History& history, std::size_t most);
+
+// What this node tells, with the last `changes` changes of state. Thread-safe; reads the cache, and
+// blocks as look_up_conf() does.
+Json make_node_document(const Repmgr_Node& node, const Process& process,
+                        std::size_t changes = max_changes);
+
+// Parses the answer of the node of that name to /node. Returns null, with the reason in `why`, if
+// it is not the document of this node. Without a name, the document of any node is accepted. The
+// answer is not trusted: values nested deeper than 5 are left out, and only `name` is checked.
+Json parse_node_document(const std::string& node, const Http_Reply& reply, Reason& why);
+
+}  // namespace primgr
