@@ -264,7 +264,7 @@ void read_repair(Options& options, int argc, char** argv) {
   const Repair_Definition* repair = find_repair(options.repair);
   if (!repair || !repair->is_planned_on_host()) {
     std::string names;
-    for (const Repair_Definition& known : repair_definitions()) {
+    for (const Repair_Definition& known : repair_definitions) {
       if (known.is_planned_on_host()) names += std::string(names.empty() ? "" : ", ") + known.name;
     }
     throw Input_Error("--repair " + options.repair + ": the repairs are " + names);

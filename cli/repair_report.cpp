@@ -5,24 +5,25 @@
 #include "base/error.hpp"
 #include "base/text.hpp"
 #include "cli/output.hpp"
+#include "ops/host/plan_output.hpp"
 
 namespace primgr {
 
 namespace {
 
-const char* name_of_outcome(Repair_Report::Outcome outcome) {
+const char* name_of_outcome(Outcome outcome) {
   switch (outcome) {
-    case Repair_Report::Outcome::done:
+    case Outcome::done:
       return "done";
-    case Repair_Report::Outcome::planned:
+    case Outcome::planned:
       return "planned";
-    case Repair_Report::Outcome::not_needed:
+    case Outcome::not_needed:
       return "notNeeded";
-    case Repair_Report::Outcome::refused:
+    case Outcome::refused:
       return "refused";
-    case Repair_Report::Outcome::declined:
+    case Outcome::declined:
       return "declined";
-    case Repair_Report::Outcome::failed:
+    case Outcome::failed:
       break;
   }
   return "failed";
@@ -49,44 +50,41 @@ void Repair_Report::print(const std::string& lines) const {
   if (!as_json_) std::cout << lines << std::flush;
 }
 
-void Repair_Report::show_plan(const Advice& advice, const ops::Repair_Plan& plan) {
-  const std::vector<std::string> targets = advice.targets();
+void Repair_Report::show_plan(const Advice& advice, const ops::Plan& plan) {
   json_["repair"] = find_repair(advice.repair)->name;
-  json_["target"] = targets.empty() ? Json() : Json(targets.front());
+  json_["target"] = or_null(advice.target());
   json_["checks"] = plan.checks;
-  json_["unchecked"] = plan.unchecked;
+  json_["unchecked"] = Json::array();
   json_["warnings"] = plan.warnings;
   json_["actions"] = Json::array();
 
   std::string text = printable(advice.fill(advice.why)) + "\n";
   for (const std::string& check : plan.checks) text += "ok   " + printable(check) + "\n";
-  for (const std::string& check : plan.unchecked) text += "not checked: " + printable(check) + "\n";
+  for (const ops::Unchecked& unchecked : plan.unchecked()) {
+    json_["unchecked"].push_back(unchecked.reason);
+    text += "not checked: " + printable(unchecked.reason) + "\n";
+  }
   text += "\n";
-  for (std::size_t i = 0; i < plan.steps.size(); ++i) {
-    json_["actions"].push_back(ops::step_json(plan.steps[i]));
-    text += ops::print_step(plan.steps[i], i + 1, advice.on->row.name);
+  for (const ops::Action& action : plan.actions()) {
+    json_["actions"].emplace_back(ops::action_json(action)).erase("requirement");
+    text += ops::print_action(action, json_["actions"].size(), advice.on->row.name);
   }
   text += "\n";
   for (const std::string& warning : plan.warnings) text += "Warning: " + printable(warning) + "\n";
   print(text);
   // As for --setup, a dry run reports whether a real one would change anything.
-  if (json_["dryRun"] == true) json_["changed"] = !plan.steps.empty();
+  if (json_["dryRun"] == true) json_["changed"] = !plan.actions().empty();
 }
 
-void Repair_Report::begin_step(const ops::Repair_Step& step, std::size_t number,
-                               std::size_t count) {
+void Repair_Report::begin_action(const ops::Plan& plan, std::size_t number) {
   json_["changed"] = true;
-  print("[" + std::to_string(number) + "/" + std::to_string(count) + "] " +
-        printable(ops::description_of(step)) + "\n");
+  print("[" + std::to_string(number) + "/" + std::to_string(plan.actions().size()) + "] " +
+        printable(plan.actions().at(number - 1).description) + "\n");
 }
 
-void Repair_Report::show_error(const ops::Repair_Error& error) {
+void Repair_Report::show_error(const ops::Plan_Error& error) {
   json_["errors"].push_back({{"cause", error.what()}, {"log", or_null(error.log)}});
-  std::string text;
-  if (!error.log.empty()) {
-    for (const std::string& line : split(error.log, '\n')) text += "  | " + line + "\n";
-  }
-  print(text);
+  print(ops::print_log(error.log));
 }
 
 void Repair_Report::show_note(const std::string& note) {

@@ -6,21 +6,21 @@
 #include <string>
 
 #include "base/json.hpp"
-#include "ops/repair/repair_plan.hpp"
+#include "cli/runner.hpp"
+#include "cluster/advice.hpp"
+#include "ops/host/plan_error.hpp"
 
 namespace primgr {
 
 // doc/repair.md describes the fields of the JSON object.
 class Repair_Report {
  public:
-  enum class Outcome { done, planned, not_needed, refused, declined, failed };
-
   Repair_Report(bool as_json, bool dry_run);
 
-  void show_plan(const Advice& advice, const ops::Repair_Plan& plan);
-  void begin_step(const ops::Repair_Step& step, std::size_t number, std::size_t count);
+  void show_plan(const Advice& advice, const ops::Plan& plan);
+  void begin_action(const ops::Plan& plan, std::size_t number);
   // Shows the cause and the log of a failure, after which another repair may still follow.
-  void show_error(const ops::Repair_Error& error);
+  void show_error(const ops::Plan_Error& error);
   void show_note(const std::string& note);
   // Returns the exit status.
   int finish(Outcome outcome, const std::string& message);

@@ -9,8 +9,11 @@
 #include "base/error.hpp"
 #include "base/json.hpp"
 #include "base/text.hpp"
+#include "cli/runner.hpp"
 #include "config/repmgrd_times.hpp"
 #include "ops/host/apply.hpp"
+#include "ops/host/lock.hpp"
+#include "ops/host/plan_error.hpp"
 #include "ops/host/plan_output.hpp"
 #include "ops/host/shell_words.hpp"
 #include "ops/setup/requirements.hpp"
@@ -48,33 +51,36 @@ std::string describe_unchecked(const ops::Unchecked& unchecked) {
   return "Could not check" + subject + ": " + unchecked.reason + ".";
 }
 
+std::vector<Descriptor> lock_for_setup(const Options& options) {
+  if (options.dry_run) return {};
+  return ops::lock_host(ops::inspect_configuration(options.config_file), ops::Lock_Scope::host, [] {
+    std::cerr << "Another command is changing this host. Waiting for it." << std::endl;
+  });
+}
+
 // One run of --setup. As text, each action is shown before it is applied; as JSON, all is printed
 // at the end.
-class Setup_Run {
+class Setup_Run : Reporter {
  public:
   Setup_Run(const Options& options, const std::function<Json(const Config&)>& ask_cluster)
       : options_(options), ask_cluster_(ask_cluster) {}
 
   void run() {
     if (geteuid() != 0) throw std::runtime_error("run this command as root");
-    const Descriptor lock = options_.dry_run ? Descriptor() : ops::lock_host([] {
-      std::cerr << "Another command is changing this host. Waiting for it." << std::endl;
-    });
+    const std::vector<Descriptor> locks = lock_for_setup(options_);
     inputs_.host = ops::inspect_host(options_.config_file);
-    const ops::Follow_Up_Log log(inputs_.host.agent.instance);
-    make_plan(log.pending());
-    for (const ops::Action& action : plan_->actions()) {
-      ++started_;
-      if (!options_.json)
-        std::cout << fit_action(terminal_, action, started_, node()) << std::flush;
-      if (options_.dry_run) continue;
-      try {
-        ops::apply_action(action, log);
-      } catch (const std::runtime_error& error) {
-        throw std::runtime_error("step " + std::to_string(started_) + " failed: " + error.what() +
-                                 ". Correct that, and run --setup again");
-      }
-      ++applied_;
+    make_plan(ops::Follow_Up_Log(inputs_.host.agent.instance).pending());
+    if (options_.dry_run) {
+      while (started_ < plan_->actions().size()) begin_action(*plan_, started_ + 1);
+      return;
+    }
+    try {
+      run_plan(*plan_, Consent::given, *this);
+      applied_ = started_;
+    } catch (const ops::Plan_Error& error) {
+      applied_ = started_ - 1;
+      std::cerr << ops::print_log(error.log);
+      throw std::runtime_error(error.what() + std::string(" Correct that, and run --setup again"));
     }
   }
 
@@ -120,6 +126,12 @@ class Setup_Run {
 
  private:
   const std::string& node() const { return inputs_.host.name(); }
+
+  void begin_action(const ops::Plan& plan, std::size_t number) override {
+    started_ = number;
+    if (options_.json) return;
+    std::cout << fit_action(terminal_, plan.actions().at(number - 1), number, node()) << std::flush;
+  }
 
   void make_plan(const ops::Follow_Ups& pending) {
     if (options_.remove) {

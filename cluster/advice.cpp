@@ -23,6 +23,11 @@ std::vector<std::string> Advice::targets() const {
   return {other->row.name};
 }
 
+std::string Advice::target() const {
+  const std::vector<std::string> names = targets();
+  return names.empty() ? "" : names.front();
+}
+
 std::string Advice::fill(std::string_view text) const {
   std::string result;
   while (true) {

@@ -28,6 +28,8 @@ struct Advice {
 
   // The names that follow the command. That of a slot is `value`.
   std::vector<std::string> targets() const;
+  // The first of them; empty: there is none.
+  std::string target() const;
   // Replaces the placeholders. Names come from other hosts, so placeholders in them are kept.
   std::string fill(std::string_view text) const;
   // What can be lost; empty: nothing.

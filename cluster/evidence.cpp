@@ -101,15 +101,6 @@ const Server_Evidence* Evidence::find(const std::string& name) const {
   return found == others.end() ? nullptr : &*found;
 }
 
-bool consults_servers(Repair repair) {
-  constexpr Repair consulting[] = {
-      Repair::start,           Repair::stop,          Repair::restart,
-      Repair::promote,         Repair::follow,        Repair::rejoin,
-      Repair::clone,           Repair::register_node, Repair::unregister_node,
-      Repair::unpause_repmgrd, Repair::raise_limits};
-  return std::ranges::count(consulting, repair) > 0;
-}
-
 std::string find_contradiction(const Evidence& evidence, Repair repair, const std::string& other) {
   const Server_Evidence& self = evidence.self;
   const Server_Evidence* named = evidence.find(other);

@@ -26,6 +26,15 @@ struct Timeline_End {
 
 std::vector<Timeline_End> parse_timeline_history(const std::string& text);
 
+// What pg_controldata reports.
+struct Control_Data {
+  enum class Shutdown { clean, unclean } shutdown = Shutdown::unclean;
+  bool was_in_recovery = false;
+  std::string system_identifier = {};
+  int timeline = 0;
+  bool can_be_rewound = false;  // wal_log_hints or data checksums were on
+};
+
 struct Server_Evidence {
   // Only the server of this host can be known to be stopped. A witness's server is a writer, with a
   // system identifier of its own.
@@ -41,6 +50,7 @@ struct Server_Evidence {
   bool is_streaming = false;
   std::optional<bool> is_promoting = {};
   std::vector<Node> rows = {};  // of its repmgr.nodes
+  Lsn replayed = 0;             // of a standby
 };
 
 struct Evidence {
@@ -48,13 +58,14 @@ struct Evidence {
   std::vector<Server_Evidence> others = {};
   bool has_standby_signal = false;
   bool votes_for_cluster = false;  // consensus = cluster, in this host's configuration
+  // Of this host's data directory:
+  std::optional<Control_Data> control = {};  // none: it has no readable control file
+  bool has_backup_label = false;             // pg_rewind leaves one, until the server starts
+  bool has_interrupted_rewind = false;
 
   // Null: this host has no address for that node.
   const Server_Evidence* find(const std::string& name) const;
 };
-
-// Whether the repair needs evidence, or the address of another node.
-bool consults_servers(Repair repair);
 
 // Why the servers contradict the repair; empty: they do not. `other`: the node towards which it
 // works, or in whose favour this server stops.

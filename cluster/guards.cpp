@@ -70,8 +70,28 @@ bool is_repmgrd_paused(const Cluster_View& view) {
 
 }  // namespace
 
+void describe_without_daemon(Node_Status& self, const Local_Server& server) {
+  self.answered = self.can_repair = true;
+  self.error = {};
+  self.time_in_state = 1min;
+  self.server = server.state;
+  self.in_recovery = server.in_recovery;
+  self.decision.state = server.state != Server::up ? State::down
+                        : server.in_recovery       ? State::standby
+                                                   : State::unknown;
+  Reported_Change change;
+  change.from = server.has_standby_signal ? State::standby : State::unknown;
+  change.to = self.decision.state;
+  self.history = {change};
+  self.primary = server.primary;
+  self.lag.streaming = server.is_streaming;
+}
+
 Verdict judge_repair(const Cluster_View& view, const Node_Status& self, Repair repair,
                      const std::string& target) {
+  if (self.lacks_daemon && !view.primary && repair != Repair::start && repair != Repair::follow) {
+    return refuse("no node has a quorum, and primgr is not running here. Start primgr first.");
+  }
   if (repair == Repair::drop_slots) return judge_slot_removal(view, self, target);
   const Node_Status* other = target.empty() ? nullptr : view.find(target);
   if (!target.empty() && !other) return refuse("the cluster has no node named " + target + ".");
@@ -79,15 +99,26 @@ Verdict judge_repair(const Cluster_View& view, const Node_Status& self, Repair r
     if (advice.repair == repair && (!other || advice.other == other)) return {advice, {}};
   }
   std::string why = self.row.name + " does not need this repair now";
-  if (other && (repair == Repair::follow || repair == Repair::rejoin || repair == Repair::clone)) {
+  if (other && makes_standby(repair)) {
     why = why_not_attach(view, self, *other, repair);
     if (why.empty()) return {Advice(repair, self, *other, "Make {node} a standby of {other}."), {}};
   }
   return refuse(why + ". " + describe_next_step(view));
 }
 
+std::optional<Advice> find_offer(const Cluster_View& view, const Node_Status& self) {
+  for (const Advice& advice : find_repairs_for(view, self)) {
+    if (advice.when.empty() && find_repair(advice.repair)->is_planned_on_host() &&
+        judge_repair(view, self, advice.repair, advice.target()).approved) {
+      return advice;
+    }
+  }
+  return std::nullopt;
+}
+
 Verdict judge_fallback(const Cluster_View& view, const Node_Status& self, Repair repair,
-                       const std::string& target) {
+                       const std::string& target, const Invocation& invocation) {
+  if (invocation.unattended) return refuse("a fallback needs an operator");
   const Node_Status* other = view.find(target);
   const bool is_only_writer = view.writers == Node_Pointers{other};
   if (!other || other == &self || (other != view.primary && !is_only_writer) ||
@@ -98,6 +129,7 @@ Verdict judge_fallback(const Cluster_View& view, const Node_Status& self, Repair
 }
 
 Verdict find_unattended_repair(const Cluster_View& view, const Node_Status& self) {
+  if (self.lacks_daemon) return refuse("primgr is not running on this host");
   if (!self.authentication || !self.authentication->enforced) {
     return refuse("the nodes do not authenticate each other");
   }
@@ -134,6 +166,7 @@ Verdict find_unattended_repair(const Cluster_View& view, const Node_Status& self
   if (self.writes() && !view.standbys_that_would_replace(self).empty()) {
     return refuse("repmgrd would promote a standby that still follows " + self.row.name);
   }
+  if (self.was_stopped_on_purpose) return refuse("PostgreSQL was stopped on purpose");
   return {Advice(Repair::rejoin, self, primary,
                  "Rejoin {node}, an old primary, as a standby of {other}."),
           {}};

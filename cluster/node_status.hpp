@@ -55,6 +55,9 @@ struct Node_Status : Report {
   Node row;
   Reason error;
   bool is_claimant = false;
+  // What `primgr --repair` knows of its own host. Its daemon does not answer, so the rest comes
+  // from describe_without_daemon(); its server is down, and has not crashed.
+  bool lacks_daemon = false, was_stopped_on_purpose = false;
 
   bool answered = false;  // it told its state
   std::vector<std::string> problems;

@@ -6,79 +6,6 @@ namespace primgr {
 
 namespace {
 
-constexpr const char* discards_commits =
-    "This discards any commits that exist only on {node}. If they matter, copy its data directory "
-    "first.";
-
-// web/page.html has the same names and commands; a test compares them.
-constexpr Repair_Definition definitions[] = {
-    {Repair::start, "start", Targets::none, "start PostgreSQL"},
-    {Repair::stop, "stop", Targets::none, "stop a server that must not accept writes"},
-    {Repair::restart, "restart", Targets::none, "restart a server that hangs"},
-    {Repair::promote, "promote", Targets::none, "promote this standby",
-     "Commits that {other} did not send to {node} are lost."},
-    {Repair::follow, "follow", Targets::one, "make this standby stream from NODE"},
-    {Repair::rejoin, "rejoin", Targets::one, "rewind this server and make it a standby of NODE",
-     discards_commits},
-    {Repair::clone, "clone", Targets::one, "replace this server's data with a copy of NODE's",
-     discards_commits},
-    {Repair::switchover, "switchover", Targets::none, "exchange roles with the primary"},
-    {Repair::register_node, "register", Targets::optional,
-     "write this node's row in repmgr.nodes on the primary NODE"},
-    {Repair::unregister_node, "unregister", Targets::one,
-     "remove NODE from repmgr.nodes, and drop its replication slot"},
-    {Repair::unpause_repmgrd, "unpause-repmgrd", Targets::none, "unpause repmgrd on all nodes"},
-    {Repair::restart_repmgrd, "restart-repmgrd", Targets::none, "start or restart repmgrd"},
-    {Repair::enable_failover, "enable-failover", Targets::none,
-     "set failover = automatic in repmgr.conf"},
-    {Repair::remove_invalid_setting, "remove-invalid-setting", Targets::none,
-     "remove settings from repmgr.conf that keep repmgrd from starting"},
-    {Repair::set_node_name, "set-node-name", Targets::none,
-     "give primgr the node_name of repmgr.conf"},
-    {Repair::set_consensus, "set-consensus", Targets::none,
-     "give primgr the consensus setting of the other nodes"},
-    {Repair::reset_conninfo, "reset-conninfo", Targets::none,
-     "remove conninfo from primgr's configuration"},
-    {Repair::grant_role, "grant-role", Targets::none,
-     "grant the role primgr to the role that primgr logs in as"},
-    {Repair::resume_replay, "resume-replay", Targets::none, "resume WAL replay"},
-    {Repair::raise_limits, "raise-limits", Targets::one,
-     "raise max_connections and similar limits to those of NODE"},
-    {Repair::clear_recovery_target, "clear-recovery-target", Targets::none,
-     "remove the recovery target of this standby"},
-    {Repair::clear_apply_delay, "clear-apply-delay", Targets::none,
-     "set recovery_min_apply_delay to 0"},
-    {Repair::cancel_queries, "cancel-queries", Targets::none,
-     "terminate the sessions that block WAL replay",
-     "This terminates the sessions on {node} that block WAL replay."},
-    {Repair::unlock_nodes, "unlock-nodes", Targets::none,
-     "terminate the session that has locked repmgr.nodes",
-     "That session's uncommitted work is lost."},
-    {Repair::allow_writes, "allow-writes", Targets::none, "turn default_transaction_read_only off"},
-    {Repair::commit_without_standby, "commit-without-standby", Targets::none,
-     "clear synchronous_standby_names",
-     "Until synchronous_standby_names is set again, a failover can lose acknowledged commits."},
-    {Repair::wait_for_any_standby, "wait-for-any-standby", Targets::none,
-     "list all other nodes in synchronous_standby_names",
-     "Each commit is then guaranteed to be on one standby only."},
-    {Repair::drop_slots, "drop-slots", Targets::slot,
-     "drop SLOT, an inactive replication slot that retains much WAL",
-     "The standby, subscriber or backup tool that uses the slot {value} has to be rebuilt."},
-
-    // The daemon there does not answer, so its version is unknown. The second command names a
-    // mistake in its configuration.
-    {Repair::restart_primgr, "restart-primgr", Targets::none, "", "",
-     "systemctl restart primgr || primgr --check-config"},
-    {Repair::set_up, "setup", Targets::none, "", "", "primgr --setup"},
-    {Repair::set_outage, "set-outage", Targets::none, "", "", "primgr --setup --outage 15s"},
-    {Repair::undrain, "undrain", Targets::none, "", "", "primgr --undrain"},
-    {Repair::declare_lost, "lost", Targets::several, "",
-     "If one of these nodes is still running, two nodes can accept writes (split brain).",
-     "primgr --lost"},
-    {Repair::withdraw_lost, "found", Targets::none, "", "", "primgr --found"},
-    {Repair::forget_timeline, "forget-timeline", Targets::none, "", "", "primgr --forget-timeline"},
-};
-
 bool accepts_count(Targets targets, std::size_t count) {
   switch (targets) {
     case Targets::none:
@@ -96,18 +23,14 @@ bool accepts_count(Targets targets, std::size_t count) {
 
 }  // namespace
 
-std::span<const Repair_Definition> repair_definitions() {
-  return definitions;
-}
-
 const Repair_Definition* find_repair(Repair repair) {
-  const auto* found = std::ranges::find(definitions, repair, &Repair_Definition::repair);
-  return found == std::end(definitions) ? nullptr : found;
+  const auto* found = std::ranges::find(repair_definitions, repair, &Repair_Definition::repair);
+  return found == std::end(repair_definitions) ? nullptr : found;
 }
 
 const Repair_Definition* find_repair(std::string_view name) {
-  const auto* found = std::ranges::find(definitions, name, &Repair_Definition::name);
-  return found == std::end(definitions) ? nullptr : found;
+  const auto* found = std::ranges::find(repair_definitions, name, &Repair_Definition::name);
+  return found == std::end(repair_definitions) ? nullptr : found;
 }
 
 bool is_word(std::string_view text, std::string_view others) {

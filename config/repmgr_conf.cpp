@@ -15,6 +15,7 @@
 #include "base/error.hpp"
 #include "base/file.hpp"
 #include "base/text.hpp"
+#include "config/pid_file.hpp"
 #include "node/database/conninfo.hpp"
 
 namespace primgr {
@@ -280,7 +281,7 @@ std::string Repmgr_Conf::stale_pid_file() const {
   int pid = 0;
   std::string name;
   try {
-    pid = whole_number(split(read_file(file), '\n').front()).value_or(0);
+    pid = parse_pid_file(read_file(file)).pid;
   } catch (const Input_Error&) {
     return {};
   }

@@ -42,6 +42,22 @@ unsigned most_rows(const Cluster& cluster) {
   return most;
 }
 
+// Runs what a bare --repair offers on each host whose daemon is off. Returns as the next one does.
+std::string run_without_daemon(const Cluster& cluster, const Known& known) {
+  for (int i = 0; i < model::size; ++i) {
+    if (!cluster.hosts[i].on || cluster.hosts[i].primgr) continue;
+    const std::vector<Node_Status> told = model::tell_host(cluster, i, known);
+    const std::optional<Advice> offer = find_offer(Cluster_View(told), told[i]);
+    if (!offer) continue;
+    Cluster after = cluster;
+    obey(after, *offer, known);
+    const std::string what = make_step(*offer).prompt_and_command() + " without a daemon ";
+    if (cluster.primary() >= 0 && after.primary() < 0) return what + "ended running writes";
+    if (cluster.primary() < 0 && after.forks != cluster.forks) return what + "chose a primary";
+  }
+  return "";
+}
+
 // Runs on each host what may run there out of order: the unattended repair, and every rejoin and
 // clone that the host accepts. Returns what is wrong; empty: nothing.
 std::string run_out_of_order(const Cluster& cluster, const Known& known) {
@@ -93,7 +109,7 @@ std::string operate(Cluster cluster, const Known& known, std::string& story) {
     const bool wrote = cluster.primary() >= 0;
     const Cluster before = cluster;
     if (const std::string why = obey(cluster, advice, known); !why.empty()) {
-      return "the servers contradict " + words.command + " on " + words.node + ": " + why;
+      return "the host refuses " + words.command + " on " + words.node + ": " + why;
     }
     // An operator who has waited in vain takes the alternatives.
     for (std::size_t i = 1; i < advices.size() && words.command.empty(); ++i) {
@@ -121,7 +137,9 @@ unsigned existing_batches(const Cluster& cluster) {
 
 // The batches whose loss the operator has accepted, in terms that no guard computes.
 unsigned accepted_loss(const Cluster& cluster, const Advice& advice, const Invocation& invocation) {
-  if (invocation.unattended) return cluster.left_behind;
+  if (invocation.unattended) {
+    return cluster.hosts[advice.on->row.id - 1].was_told_to_stop ? 0 : cluster.left_behind;
+  }
   if (advice.repair != Repair::rejoin && advice.repair != Repair::clone) return 0;
   // The warning speaks of an old primary's last commits, not of a history that is newer.
   const unsigned lineage = cluster.hosts[advice.other->row.id - 1].lineage;
@@ -255,6 +273,7 @@ Operator_Result search_cures(int faults, Layout layout, Known known, std::size_t
   for (const auto& [state, what] : states) {
     std::string story;
     std::string wrong = run_out_of_order(state, known);
+    if (wrong.empty()) wrong = run_without_daemon(state, known);
     if (wrong.empty()) wrong = operate(state, known, story);
     if (wrong.empty()) {
       ++result.healed;

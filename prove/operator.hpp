@@ -11,7 +11,7 @@
 
 namespace primgr::prove {
 
-// What the rules of cluster rest on. A search without one of these finds a violation.
+// What the rules in cluster/ rest on. A search without one of these finds a violation.
 struct Known {
   bool reigns = true;         // who was Primary last
   bool names = true;          // whom a database names as the primary
@@ -21,7 +21,9 @@ struct Known {
   bool order = true;          // it compares when one gained its quorum and the other lost its own
   bool promotions = true;     // a pending promotion is noticed
   bool fallbacks_ask = true;  // naming a repair does not agree to a more drastic one
-  bool older_histories = true;             // a rejoin towards an older history needs --yes
+  bool older_histories = true;  // a rejoin towards an older history needs --yes
+  bool intent = true;           // the timer leaves a server alone that was stopped on purpose
+  bool daemon = true;  // a host without its daemon gives up no commit while there is no primary
   Time since = std::chrono::seconds(100);  // how long each state has lasted
 };
 

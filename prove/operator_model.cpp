@@ -5,6 +5,7 @@
 
 #include "cluster/evidence.hpp"
 #include "cluster/guards.hpp"
+#include "cluster/objections.hpp"
 
 namespace primgr::prove::model {
 
@@ -114,7 +115,8 @@ void Cluster::promote(int i) {
   host.standby = host.paused = host.settled = host.is_stuck = false;
   host.promoted_with = static_cast<int>(host.rows);
   host.took_over = host.lost_quorum = 0;
-  host.lineage |= 1u << ++promotions;
+  forks.push_back(host.rows);
+  host.lineage |= 1u << forks.size();
   ++host.timeline;
 }
 
@@ -132,6 +134,7 @@ void Cluster::take_over(int i) {
 void Cluster::settle() {
   for (int i = 0; i < size; ++i) {
     Host& host = hosts[i];
+    host.was_told_to_stop &= !is_up(i);
     if (is_up(i)) continue;
     host.is_alone = host.is_stuck = false;
     if (host.standby) host.promoting = Host::no;
@@ -271,6 +274,7 @@ std::vector<Node_Status> tell(const Cluster& cluster, const Known& known) {
     told.conf.no_data = !host.has_data;
     told.consensus = "site";
     told.can_repair = true;
+    told.was_stopped_on_purpose = host.was_told_to_stop && known.intent;
     if (const Repair_Definition* failed = find_repair(host.failed)) {
       told.failed_repair = {failed->name, name_of(host.failed_towards), "pg_hba.conf refuses it."};
     }
@@ -323,6 +327,20 @@ std::vector<Node_Status> tell(const Cluster& cluster, const Known& known) {
   return nodes;
 }
 
+std::vector<Node_Status> tell_host(const Cluster& cluster, int i, const Known& known) {
+  std::vector<Node_Status> nodes = tell(cluster, known);
+  const Host& host = cluster.hosts[i];
+  if (host.primgr) return nodes;
+  const bool up = cluster.is_up(i);
+  const Server state = up                             ? Server::up
+                       : host.server == Host::stopped ? Server::stopped
+                                                      : Server::starting;
+  describe_without_daemon(nodes[i], {state, up && host.standby, host.standby, cluster.streams(i),
+                                     up ? name_of(host.named) : ""});
+  nodes[i].lacks_daemon = known.daemon;
+  return nodes;
+}
+
 // ---- what the servers show to a repair ----------------------------------------------------------
 
 namespace {
@@ -338,8 +356,9 @@ Server_Evidence examine(const Cluster& cluster, int i, bool is_local, const Know
     // Each promotion leaves the timeline before it at a position of its own.
     std::vector<Timeline_End>& ancestors = server.ancestors.emplace();
     for (unsigned later = host.lineage & ~1u; later != 0; later &= later - 1) {
-      ancestors.push_back(
-          {static_cast<int>(ancestors.size()) + 1, known.histories ? Lsn{later & -later} : 0});
+      const int promotion = std::countr_zero(later);
+      const Lsn fork = position_of(cluster.forks[promotion - 1]) + static_cast<Lsn>(promotion);
+      ancestors.push_back({static_cast<int>(ancestors.size()) + 1, known.histories ? fork : 0});
     }
   }
   if (!cluster.is_up(i)) {
@@ -347,7 +366,7 @@ Server_Evidence examine(const Cluster& cluster, int i, bool is_local, const Know
     return server;
   }
   server.role = host.standby ? Role::standby : Role::writer;
-  server.wal_end = position_of(host.rows);
+  server.replayed = server.wal_end = position_of(host.rows);
   server.is_streaming = cluster.streams(i);
   server.is_promoting = is_promoting(host) && known.promotions;
   server.rows = rows_on(cluster, i);
@@ -356,6 +375,10 @@ Server_Evidence examine(const Cluster& cluster, int i, bool is_local, const Know
 
 Evidence gather(const Cluster& cluster, int on, const Known& known) {
   Evidence evidence{examine(cluster, on, true, known), {}, cluster.hosts[on].standby};
+  if (const Host& host = cluster.hosts[on]; host.has_data) {
+    evidence.control = {Control_Data::Shutdown::clean, host.standby,
+                        evidence.self.system_identifier, host.timeline, true};
+  }
   for (int i = 0; i < size; ++i) {
     if (i != on) evidence.others.push_back(examine(cluster, i, false, known));
   }
@@ -413,8 +436,7 @@ void type(Cluster& cluster, Repair repair, int on, int other, const Known& known
     if (cluster.takes_writes(on)) host.name(on);
   }
   if (host.witness && (is(Repair::rejoin) || is(Repair::clone))) return;  // never that
-  const bool logs_in = is(Repair::follow) || is(Repair::rejoin) || is(Repair::clone);
-  if (logs_in && cluster.is_up(other) && !peer.lets_in) {
+  if (makes_standby(repair) && cluster.is_up(other) && !peer.lets_in) {
     if (!known.logs_in_first && !is(Repair::follow)) host.server = Host::stopped;
     host.failed = repair;
     host.failed_towards = other;
@@ -427,7 +449,7 @@ void type(Cluster& cluster, Repair repair, int on, int other, const Known& known
       each.promoting = Host::overtaken;
     }
   }
-  if (is(Repair::stop)) host.server = Host::stopped;
+  if (is(Repair::stop)) host.server = Host::stopped, host.was_told_to_stop = true;
   if (is(Repair::restart) && host.server != Host::stopped) {
     host.server = Host::running;
     host.promoting = Host::no;
@@ -479,16 +501,16 @@ std::string run(Cluster& cluster, const Advice& advice, const Invocation& invoca
     }
     if (!find_doubt(shown, repair, target).empty()) return {};
   }
-  // A standby with a history of its own falls back to a rewind.
   Invocation agreed = invocation;
-  if (repair == Repair::follow && host.lineage != peer.lineage && !cluster.fits(on, other) &&
-      cluster.is_up(other) && peer.lets_in) {
-    const std::vector<Node_Status> told = tell(cluster, known);
-    repair = Repair::rejoin;
-    if (invocation.unattended ||
-        !judge_fallback(Cluster_View(told), told[on], repair, target).approved) {
-      return {};
-    }
+  const std::vector<Node_Status> told = tell_host(cluster, on, known);
+  const Cluster_View view(told);
+  // A login that fails ends the repair before any objection.
+  while (!makes_standby(repair) || peer.lets_in) {
+    const auto objection = find_objection(view, {repair, told[on], told[other], ""}, evidence);
+    if (!objection) break;
+    if (!objection->instead) return objection->cause;
+    repair = *objection->instead;
+    if (!judge_fallback(view, told[on], repair, target, invocation).approved) return {};
     if (!known.fallbacks_ask) agreed.named = repair;
   }
   std::string contradiction = find_contradiction(evidence, repair, target);
@@ -596,7 +618,9 @@ std::vector<Fault> curable_faults() {
       faults.push_back({name + ": " + what, [i, change](Cluster& c) { change(c.hosts[i]); }, line});
     };
     add_common_faults(i, faults);
-    add("its server hangs", "", [](Host& h) { h.server = Host::hangs; });
+    add("its server hangs", "", [](Host& h) {
+      if (h.has_data) h.server = Host::hangs;
+    });
     add("its host is lost", "", [](Host& h) { h.on = false; });
     add("its primgr is off", root + "systemctl stop primgr", [](Host& h) { h.primgr = false; });
     add("its host was restarted, and its server was not",

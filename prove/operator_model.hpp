@@ -46,10 +46,11 @@ struct Host {
   bool is_stuck = false;  // its restore_command hangs, so it receives no WAL
   // Its promotion is pending. `overtaken`: since then, a repair has started another primary.
   enum { no, requested, overtaken } promoting = no;
-  bool wrote = false;            // its server took writes before it stopped
-  bool counts = true;            // it was not declared lost
-  unsigned rows = 1;             // a bit for each batch
-  Repair failed = Repair::wait;  // the repair that has just failed here; wait: none
+  bool was_told_to_stop = false;  // by a repair, and it has not been started since
+  bool wrote = false;             // its server took writes before it stopped
+  bool counts = true;             // it was not declared lost
+  unsigned rows = 1;              // a bit for each batch
+  Repair failed = Repair::wait;   // the repair that has just failed here; wait: none
   int failed_towards = 0;
 
   auto operator<=>(const Host&) const = default;
@@ -74,8 +75,8 @@ struct Cluster {
   // The batches that a failover has left behind: a node of their site lacked them when it gained
   // its first quorum, on a timeline that continues theirs. --auto-rejoin agrees to their loss.
   unsigned left_behind = 0;
-  int promotions = 0;
-  int clock = 1;  // advances when a quorum is gained or lost
+  std::vector<unsigned> forks;  // for each promotion, the batches that its node had
+  int clock = 1;                // advances when a quorum is gained or lost
 
   auto operator<=>(const Cluster&) const = default;
 
@@ -107,9 +108,12 @@ std::string describe(const Cluster& cluster);
 // What the daemons report.
 std::vector<Node_Status> tell(const Cluster& cluster, const Known& known);
 
+// The same as a repair on that host sees it, whose own daemon may be off.
+std::vector<Node_Status> tell_host(const Cluster& cluster, int i, const Known& known);
+
 // Does what the advice says. A repair runs as on a host: with its evidence, its fallback, and the
-// consent that `invocation` gives. Nobody answers a question. Returns why the servers contradict
-// the advice; empty: they do not.
+// consent that `invocation` gives. Nobody answers a question. Returns why the host refuses
+// the advice; empty: it does not.
 std::string run(Cluster& cluster, const Advice& advice, const Invocation& invocation,
                 const Known& known);
 

@@ -114,6 +114,28 @@ Operation_Summary describe(const End_Process& end) {
   return {"end-process", {}, {}, "kill " + std::to_string(end.pid)};
 }
 
+Operation_Summary describe(const Wait_For_Repmgrd& /*wait*/) {
+  return {"wait"};
+}
+
+Operation_Summary describe(const One_Of<Start_Server, Recover_Server> auto& run) {
+  return describe(Run_Program{run.command});
+}
+
+Operation_Summary describe(const One_Of<Rewind_Data, Take_Base_Backup> auto& copy) {
+  return describe(copy.run);
+}
+
+Operation_Summary describe(const Remove_Pid_File& remove) {
+  return describe(Run_Program{{"rm", remove.path}});
+}
+
+Operation_Summary describe(
+    const One_Of<Stop_Server, Wait_For_Streaming, End_Replay_Conflicts, Restore_Own_Files,
+                 Delete_Old_Data, Install_Copy> auto& /*procedure*/) {
+  return {"procedure"};
+}
+
 }  // namespace
 
 Operation_Summary summarize(const Operation& operation) {

@@ -12,6 +12,7 @@
 #include <variant>
 #include <vector>
 
+#include "ops/host/data_files.hpp"
 #include "ops/host/edits.hpp"
 #include "ops/host/files.hpp"
 #include "ops/host/sql.hpp"
@@ -68,9 +69,13 @@ struct Remove_Path {
 
 // ---- operations on the database
 
+// A statement may wait for a lock, and its commit for a synchronous standby.
+constexpr Time statement_limit = 1min;
+
 // The statement is shown, its parameters are not: they may be secrets.
 struct Run_Sql {
   Query query;
+  Time limit = statement_limit;
 };
 
 // Runs `to` with the one value that `from` returns as its parameter. The value may be a secret: it
@@ -103,6 +108,8 @@ struct Run_Program {
   Strings arguments;
   Environment environment = {};
   Time limit = 2min;
+  // If this is not empty, it is the cause of a failure, and the output is only its log.
+  std::string failure = {};
 };
 
 // Sends SIGTERM, and waits until the process has ended.
@@ -110,10 +117,78 @@ struct End_Process {
   int pid;
 };
 
+// Waits until the server knows the process of repmgrd.
+struct Wait_For_Repmgrd {};
+
+// ---- operations on this host's server, as its owner
+
+// Escalates to an immediate shutdown, and then to SIGKILL.
+struct Stop_Server {
+  Time patience;              // with the first shutdown
+  bool is_immediate = false;  // the server must not write any more WAL
+};
+
+// Waits until it accepts connections.
+struct Start_Server {
+  Strings command;
+  bool by_root;
+};
+
+struct Remove_Pid_File {
+  std::string path;
+};
+
+// Waits until this standby has caught up. Creates the slot that it asks for, if that is missing.
+struct Wait_For_Streaming {
+  std::string upstream;
+  Login login;
+};
+
+// Terminates the sessions for which WAL replay waits, until there are none.
+struct End_Replay_Conflicts {};
+
+// ---- operations on its data, while it is stopped
+
+// Runs the command unless the shutdown was clean.
+struct Recover_Server {
+  Strings command;
+};
+
+// Saves this node's own files, and runs pg_rewind.
+struct Rewind_Data {
+  Run_Program run;
+};
+
+// Also creates standby.signal.
+struct Restore_Own_Files {};
+
+struct Delete_Old_Data {
+  Data_Areas areas;
+};
+
+// Runs pg_basebackup, which fills the staging directories of the areas.
+struct Take_Base_Backup {
+  Run_Program run;
+  Data_Areas areas;
+};
+
+struct Install_Copy {
+  Data_Areas areas;
+};
+
 using Operation =
     std::variant<Set_Keys, Remove_Key, Add_Peer_Rule, Remove_Peer_Rule, Allow_Unit_Control,
                  Write_File, Install_Program, Make_Link, Remove_Path, Run_Sql, Copy_Value,
-                 Alter_System, Wait_For_Sql, Control_Unit, Run_Program, End_Process>;
+                 Alter_System, Wait_For_Sql, Control_Unit, Run_Program, End_Process,
+                 Wait_For_Repmgrd, Stop_Server, Start_Server, Remove_Pid_File, Wait_For_Streaming,
+                 End_Replay_Conflicts, Recover_Server, Rewind_Data, Restore_Own_Files,
+                 Delete_Old_Data, Take_Base_Backup, Install_Copy>;
+
+template <class Type, class... Types>
+concept One_Of = (std::is_same_v<Type, Types> || ...);
+
+// The time limit of a program that may copy a whole database.
+constexpr Time no_limit = 24h * 365;
 
 // What a change needs in order to take effect.
 enum class Follow_Up { reload_systemd, reload_postgres, restart_primgr, restart_repmgrd };

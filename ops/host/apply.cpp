@@ -2,23 +2,23 @@
 
 #include <fcntl.h>
 #include <signal.h>
-#include <sys/file.h>
 
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
 #include <stdexcept>
-#include <thread>
 
+#include "base/file.hpp"
 #include "base/text.hpp"
+#include "ops/host/logins.hpp"
+#include "ops/host/logs.hpp"
+#include "ops/host/perform.hpp"
+#include "ops/host/plan_error.hpp"
 #include "ops/host/units.hpp"
 
 namespace primgr::ops {
 
 namespace {
-
-// A statement may wait for a lock, and its commit for a synchronous standby.
-constexpr Time statement_limit = 1min;
 
 // Stopping PostgreSQL includes a checkpoint.
 constexpr Time unit_limit = 1h;
@@ -29,30 +29,9 @@ constexpr std::pair<Follow_Up, const char*> follow_up_names[] = {
     {Follow_Up::restart_primgr, "primgr"},
     {Follow_Up::restart_repmgrd, "repmgrd"}};
 
-void must_run(const User& user, const Run_Program& run) {
-  const Program_Result result = run_program(user, run.arguments, run.environment, run.limit);
-  if (result.succeeded()) return;
-  constexpr std::size_t most_shown = 1000;
-  std::string output = one_line(without_passwords(result.output));
-  if (output.size() > most_shown) output.replace(0, output.size() - most_shown, "...");
-  throw std::runtime_error(run.arguments.at(0) + ": " + result.error +
-                           (output.empty() ? "" : ": " + output));
-}
-
-void wait_until(const std::function<bool()>& condition, Time limit, const std::string& failure) {
-  const Deadline deadline = std::chrono::steady_clock::now() + limit;
-  while (!condition()) {
-    if (std::chrono::steady_clock::now() > deadline) throw std::runtime_error(failure);
-    std::this_thread::sleep_for(50ms);
-  }
-}
-
-template <class Text_Edit>
-concept Edits_Text = std::is_same_v<Text_Edit, Set_Keys> || std::is_same_v<Text_Edit, Remove_Key> ||
-    std::is_same_v<Text_Edit, Add_Peer_Rule> || std::is_same_v<Text_Edit, Remove_Peer_Rule> ||
-    std::is_same_v<Text_Edit, Write_File>;
-
-void perform(const User& user, const Edits_Text auto& edit) {
+void perform(
+    const User& user,
+    const One_Of<Set_Keys, Remove_Key, Add_Peer_Rule, Remove_Peer_Rule, Write_File> auto& edit) {
   replace_file(user, edit.path, edit_of(edit));
 }
 
@@ -91,7 +70,7 @@ void perform(const User& /*root*/, const Remove_Path& remove) {
 }
 
 void perform(const User& /*of the login*/, const Run_Sql& run) {
-  run_query(run.query, statement_limit);
+  run_query(run.query, run.limit);
 }
 
 void perform(const User& /*of the logins*/, const Copy_Value& copy) {
@@ -110,19 +89,15 @@ void perform(const User& /*of the login*/, const Alter_System& alter) {
 }
 
 void perform(const User& /*of the login*/, const Wait_For_Sql& wait) {
-  wait_until([&] { return run_queries({wait.query}).front().rows == Rows{{"t"}}; }, wait.limit,
-             wait.failure);
+  const auto is_true = [&] { return run_queries({wait.query}).front().rows == Rows{{"t"}}; };
+  if (!holds_within(wait.limit, is_true)) throw std::runtime_error(wait.failure);
 }
 
 void perform(const User& user, const Control_Unit& control) {
   Strings arguments = {"systemctl"};
   arguments.insert(arguments.end(), control.verb.begin(), control.verb.end());
   if (!control.unit.empty()) arguments.push_back(full_unit_name(control.unit));
-  must_run(user, {arguments, {}, unit_limit});
-}
-
-void perform(const User& user, const Run_Program& run) {
-  must_run(user, run);
+  ops::perform(user, Run_Program{arguments, {}, unit_limit});
 }
 
 void perform(const User& user, const End_Process& end) {
@@ -131,10 +106,33 @@ void perform(const User& user, const End_Process& end) {
     if (end.pid > 1 && (kill(end.pid, SIGTERM) == 0 || errno == ESRCH)) return Strings();
     throw std::runtime_error("the user " + user.name + " cannot end " + process);
   });
-  wait_until([&] { return !inspect_process(end.pid); }, 30s, process + " does not end");
+  if (holds_within(30s, [&] { return !inspect_process(end.pid); })) return;
+  throw std::runtime_error(process + " does not end");
+}
+
+void perform(const Host& host, const Wait_For_Repmgrd& /*wait*/) {
+  const auto is_running = [&] {
+    return host.try_query({local_login(host), "SELECT repmgr.repmgrd_is_running()"}).rows ==
+           Rows{{"t"}};
+  };
+  if (holds_within(20s, is_running)) return;
+  fail_with_log("repmgrd does not start; the end of its log says why.", repmgrd_log(host));
 }
 
 }  // namespace
+
+void perform(const User& user, const Run_Program& run) {
+  const Program_Result result = run_program(user, run.arguments, run.environment, run.limit);
+  if (result.succeeded()) return;
+  if (!run.failure.empty()) {
+    fail_with_log(run.failure + " (" + result.error + ").", last_lines(result.output));
+  }
+  constexpr std::size_t most_shown = 1000;
+  std::string output = one_line(without_passwords(result.output));
+  if (output.size() > most_shown) output.replace(0, output.size() - most_shown, "...");
+  throw std::runtime_error(run.arguments.at(0) + ": " + result.error +
+                           (output.empty() ? "" : ": " + output));
+}
 
 Follow_Up_Log::Follow_Up_Log(std::string instance, std::string directory)
     : instance_(std::move(instance)), directory_(std::move(directory)) {}
@@ -163,32 +161,24 @@ void Follow_Up_Log::complete(Follow_Up follow_up) const {
   std::filesystem::remove(path_of(follow_up));
 }
 
-void apply_action(const Action& action, const Follow_Up_Log& log) {
+void apply_action(const Action& action, const Host& host, const Follow_Up_Log& log) {
   summarize(action.operation);  // refuses names that are not safe
   for (const Follow_Up follow_up : action.needs) log.record(follow_up);
-  std::visit([&](const auto& operation) { perform(action.user, operation); }, action.operation);
+  const auto perform_typed = [&](const auto& operation) {
+    if constexpr (requires { perform(host, operation); }) {
+      perform(host, operation);
+    } else {
+      perform(action.user, operation);
+    }
+  };
+  std::visit(perform_typed, action.operation);
   if (action.completes) log.complete(*action.completes);
 }
 
-Descriptor lock_host(const std::function<void()>& before_waiting) {
-  const std::string path = "/run/primgr-setup.lock";
-  Descriptor lock(open(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
-  if (lock && flock(lock.get(), LOCK_EX | LOCK_NB) == 0) return lock;
-  if (lock) before_waiting();
-  if (lock && TEMP_FAILURE_RETRY(flock(lock.get(), LOCK_EX)) == 0) return lock;
-  throw std::runtime_error("cannot lock " + path + ": " + std::strerror(errno));
-}
-
-std::string without_passwords(const std::string& output) {
-  Strings lines = split(output, '\n');
-  for (std::string& line : lines) {
-    for (const std::string_view mark :
-         {"password=", "password =", "postgresql://", "postgres://"}) {
-      const std::size_t at = line.find(mark);
-      if (at != line.npos) line.replace(at + mark.size(), line.npos, "********");
-    }
-  }
-  return joined(lines, "\n");
+std::string describe_progress(const Action& action, const Host& host) {
+  if (std::holds_alternative<Wait_For_Streaming>(action.operation)) return describe_replay(host);
+  const auto* backup = std::get_if<Take_Base_Backup>(&action.operation);
+  return backup ? describe_copied(host, backup->areas) : "";
 }
 
 }  // namespace primgr::ops

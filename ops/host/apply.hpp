@@ -4,8 +4,8 @@
 
 #include <string>
 
-#include "base/file.hpp"
 #include "ops/host/action.hpp"
+#include "ops/host/host.hpp"
 
 namespace primgr::ops {
 
@@ -30,13 +30,9 @@ class Follow_Up_Log {
 };
 
 // Applies one action. Throws std::runtime_error with the reason, which contains no password.
-void apply_action(const Action& action, const Follow_Up_Log& log);
+void apply_action(const Action& action, const Host& host, const Follow_Up_Log& log);
 
-// Keeps other commands from changing this host until the descriptor is closed. If another one holds
-// the lock, calls `before_waiting`, which may throw, and waits. Throws std::runtime_error.
-Descriptor lock_host(const std::function<void()>& before_waiting);
-
-// The output of a program, with the rest of a line removed wherever a password may begin.
-std::string without_passwords(const std::string& output);
+// How far an action is that another process is applying. Empty: that cannot be seen.
+std::string describe_progress(const Action& action, const Host& host);
 
 }  // namespace primgr::ops

@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "base/text.hpp"
+#include "ops/host/plan_error.hpp"
 
 namespace primgr::ops {
 
@@ -17,6 +18,23 @@ bool Database_Facts::preloads_repmgr() const {
     std::erase(name, '"');
     return std::filesystem::path(trimmed(name)).stem() == "repmgr";
   });
+}
+
+Query_Result Host::try_query(const Query& asked, Time limit) const {
+  return queries({asked}, limit).front();
+}
+
+Rows Host::query(const Query& asked) const {
+  const Query_Result result = try_query(asked);
+  if (!result.error.empty()) throw std::runtime_error(result.error);
+  return result.rows;
+}
+
+const std::string& Host::server_program(const std::string& program) const {
+  const auto found = postgres.programs.find(program);
+  if (found != postgres.programs.end()) return found->second;
+  throw Plan_Error("The program " + program + " was not found. Set pg_bindir in " +
+                   repmgr.conf_path + ".");
 }
 
 const Registered_Node* Host::row() const {

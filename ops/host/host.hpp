@@ -12,8 +12,10 @@
 #include <string>
 #include <vector>
 
+#include "cluster/evidence.hpp"
 #include "config/config.hpp"
 #include "config/repmgr_conf.hpp"
+#include "ops/host/data_files.hpp"
 #include "ops/host/files.hpp"
 #include "ops/host/pg_hba.hpp"
 #include "ops/host/sql.hpp"
@@ -54,6 +56,19 @@ struct Database_Facts {
   // Empty if this version of PostgreSQL has no such setting.
   std::string setting(const std::string& name) const;
   bool preloads_repmgr() const;
+  // From PostgreSQL 17 on, the administrator can reserve the configuration for another tool.
+  bool allows_alter_system() const { return setting("allow_alter_system") != "off"; }
+};
+
+// The state of the data directory.
+struct Data_Facts {
+  std::optional<Control_Data> control = {};  // none: there is no readable control file
+  // The real path of an entry near its top that another user owns, and that user. Empty: none.
+  std::string foreign_file = {}, foreign_owner = {};
+  bool has_stale_pid_file = false;      // it names an unrelated process, so no server starts
+  bool has_interrupted_rewind = false;  // pg_rewind was started on it, and did not succeed
+  // The server has ended without having been told to: it was killed, or its host lost power.
+  bool has_crashed = false;
 };
 
 // All but `database` is also known while the server is stopped. An empty value is not known.
@@ -73,6 +88,8 @@ struct Postgres {
   std::optional<Database_Facts> database = {};
   std::string database_error = {};  // why there is no `database`
   User hba_editor = {};             // on whose behalf pg_hba.conf is changed
+  Data_Facts data = {};
+  std::map<std::string, std::string> programs = {};  // the paths of those that repairs run
 };
 
 struct Repmgr {
@@ -130,12 +147,26 @@ struct Host {
   std::string systemctl = {};  // its path
   bool has_sudo = false, has_dpkg = false;
 
-  // What a single requirement or repair needs to know, and nobody else. Tests replace these.
-  // The state of a file, as that user sees it:
-  std::function<File_State(const User&, const std::string& path)> file = inspect_file;
-  // The rows of a query that changes nothing. Throws std::runtime_error.
-  std::function<Rows(const Query&)> query = [](const Query& asked) { return run_query(asked); };
+  // Of this process:
+  bool is_root = false;
+  Environment passwords = {};  // PGPASSWORD and PGPASSFILE
+  std::string stamp = {};      // the time of the inspection, for file names: 20261225T215153
 
+  // All I/O of planners goes through these, and changes nothing. Tests replace them.
+  std::function<File_State(const User&, const std::string& path)> file = inspect_file;
+  std::function<std::vector<Query_Result>(const std::vector<Query>&, Time limit)> queries =
+      run_queries;
+  std::function<Program_Result(const User&, const Strings& arguments, const Environment&,
+                               Time limit)>
+      run = run_program;
+  std::function<Area_Survey(const User&, const Data_Areas&, const std::string& stamp)> survey =
+      survey_areas;
+
+  Query_Result try_query(const Query& asked, Time limit = inspection_limit) const;
+  // Throws std::runtime_error with the server's message.
+  Rows query(const Query& asked) const;
+  // The path of one of PostgreSQL's programs. Throws Plan_Error if it is not installed.
+  const std::string& server_program(const std::string& program) const;
   const std::string& name() const { return repmgr.conf.node_name; }
   // This node's row; null if it is not registered, or the server does not answer.
   const Registered_Node* row() const;
@@ -154,6 +185,9 @@ Host inspect_host(const std::string& config_file);
 // The first part of inspect_host(): only primgr.conf, repmgr.conf and the server's owner. It does
 // not wait for the server. Throws Input_Error.
 Host inspect_configuration(const std::string& config_file);
+
+// The unit that runs primgr with this primgr.conf, as far as any user can tell.
+std::string find_agent_unit(const std::string& config_file);
 
 // Reads a primgr.conf as the user who controls it. Throws Input_Error.
 Config inspect_config(const std::string& config_file);

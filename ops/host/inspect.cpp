@@ -4,6 +4,7 @@
 
 #include <unistd.h>
 
+#include <cstdlib>
 #include <filesystem>
 
 #include "base/error.hpp"
@@ -20,6 +21,12 @@ std::string config_path_of(const std::string& config_file) {
                              : std::filesystem::absolute(config_file).lexically_normal().string();
 }
 
+std::string make_stamp() {
+  std::string stamp = print_time().substr(0, std::string_view("2026-12-25T21:51:53").size());
+  std::erase_if(stamp, [](char c) { return c == '-' || c == ':'; });
+  return stamp;
+}
+
 // Root if no other user owns a part of the path.
 User controller_of(const std::string& path) {
   return user_with_id(control_of(path).owner);
@@ -32,12 +39,16 @@ bool default_unit_serves_other_cluster(const Host& host) try {
   return false;  // it has no cluster
 }
 
+bool is_instance_config(const std::filesystem::path& path) {
+  return path.parent_path() == "/etc/primgr" && path.extension() == ".conf";
+}
+
 // /etc/primgr/NAME.conf belongs to primgr@NAME. A file in another place belongs to primgr.service
 // if that already uses it, or if it is for the same cluster; else to an instance of its name.
 std::string find_instance(const Host& host) {
   const std::filesystem::path path = host.agent.config_path;
   if (path == default_config) return {};
-  if (path.parent_path() == "/etc/primgr" && path.extension() == ".conf") return path.stem();
+  if (is_instance_config(path)) return path.stem();
   const bool is_in_use =
       inspect_unit(primgr_name).command.find(" " + path.string() + " ") != std::string::npos;
   if (is_in_use) return {};
@@ -102,6 +113,15 @@ Config inspect_config(const std::string& config_file) {
   return config;
 }
 
+std::string find_agent_unit(const std::string& config_file) {
+  const std::filesystem::path path = config_path_of(config_file);
+  const std::string instance = "primgr@" + path.stem().string();
+  const bool is_enabled =
+      path != default_config && std::ranges::count(find_other_units(""), instance) > 0;
+  return (is_instance_config(path) || is_enabled) && is_safe_unit_name(instance) ? instance
+                                                                                 : primgr_name;
+}
+
 void inspect_agent(Host& host) {
   Agent& agent = host.agent;
   agent.instance = find_instance(host);
@@ -139,11 +159,17 @@ Host inspect_configuration(const std::string& config_file) {
 
 Host inspect_host(const std::string& config_file) {
   Host host = inspect_configuration(config_file);
+  host.is_root = geteuid() == 0;
+  for (const char* name : {"PGPASSWORD", "PGPASSFILE"}) {
+    if (const char* value = getenv(name)) host.passwords[name] = value;
+  }
+  host.stamp = make_stamp();
   host.has_systemd = has_systemd();
   host.systemctl = find_program("systemctl", true);
   host.has_sudo = !find_program("sudo", true).empty() && !find_program("visudo", true).empty();
   host.has_dpkg = !find_program("dpkg", true).empty();
   inspect_postgres(host);
+  inspect_data_directory(host);
   inspect_repmgr_programs(host);
   inspect_agent(host);
   inspect_repmgrd(host);

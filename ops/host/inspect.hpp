@@ -10,6 +10,7 @@ namespace primgr::ops {
 // Finds and reads repmgr.conf, and with it the server's owner.
 void inspect_repmgr_conf(Host& host);
 void inspect_postgres(Host& host);
+void inspect_data_directory(Host& host);
 void inspect_repmgr_programs(Host& host);
 void inspect_agent(Host& host);
 void inspect_repmgrd(Host& host);

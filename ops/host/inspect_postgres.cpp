@@ -1,12 +1,13 @@
 // The part of inspect_host() about PostgreSQL: its data directory, its unit and its database.
 
 #include <algorithm>
-#include <cstdlib>
 #include <filesystem>
 
 #include "base/text.hpp"
 #include "ops/host/edits.hpp"
 #include "ops/host/inspect.hpp"
+#include "ops/host/logins.hpp"
+#include "ops/host/server.hpp"
 
 namespace primgr::ops {
 
@@ -77,35 +78,10 @@ void complete_from_layout(Postgres& postgres) {
   }
 }
 
-void read_postmaster(Postgres& postgres) {
-  constexpr std::size_t port = 3, socket_directory = 4;  // lines of postmaster.pid
-  const Strings lines = data_file_lines(postgres, "postmaster.pid");
-  if (lines.size() <= socket_directory) return;
-  const int pid = whole_number(lines.front()).value_or(0);
-  if (!is_postmaster(postgres.owner, pid)) return;
-  postgres.pid = pid;
-  if (!lines[socket_directory].starts_with('/')) return;
-  constexpr const char* usual = "/var/run/postgresql";
-  std::error_code error;
-  const bool is_usual = std::filesystem::equivalent(lines[socket_directory], usual, error);
-  postgres.socket = {{"host", is_usual ? usual : lines[socket_directory]}, {"port", lines[port]}};
-}
-
-// The server's owner logs in as itself, or else as repmgr's user.
 Login find_superuser(const Host& host) {
-  Login as_owner{host.postgres.owner, host.postgres.socket};
-  as_owner.conninfo["dbname"] = host.repmgr.database;
-  for (const char* name : {"PGPASSWORD", "PGPASSFILE"}) {
-    if (const char* value = getenv(name)) as_owner.environment[name] = value;
-  }
-  Login as_repmgr = as_owner;
-  as_owner.conninfo["user"] = host.postgres.owner.name;
-  for (const auto& [keyword, value] : conninfo_values(host.repmgr.conf.conninfo)) {
-    if (keyword == "user" || keyword.starts_with("pass")) as_repmgr.conninfo[keyword] = value;
-  }
   std::string why;
-  for (const Login& login : {as_owner, as_repmgr}) {
-    const Query_Result result = run_queries({{login, "SHOW is_superuser"}}).front();
+  for (const Login& login : socket_logins(host, host.postgres.socket)) {
+    const Query_Result result = host.try_query({login, "SHOW is_superuser"});
     if (result.rows == Rows{{"on"}}) return login;
     if (why.empty()) why = result.error.empty() ? "the role is not a superuser" : result.error;
   }
@@ -188,7 +164,8 @@ void inspect_postgres(Host& host) {
   read_links(postgres);
   read_last_command_line(postgres);
   complete_from_layout(postgres);
-  read_postmaster(postgres);
+  postgres.pid = find_postmaster(host);
+  if (postgres.pid != 0) postgres.socket = find_socket(host);
 
   if (postgres.pid == 0) {
     postgres.database_error = "no PostgreSQL runs in the data_directory of " +

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "ops/host/logins.hpp"
 #include "ops/host/shell_words.hpp"
 
 namespace primgr::ops {
@@ -28,6 +29,7 @@ bool Plan::add(Action action) {
     if (!is_needed(action.operation, file)) return true;
     const bool edits_text = static_cast<bool>(edit_of(action.operation));
     if (edits_text && !file.error.empty()) {
+      omission_ = file.error + ".";
       add(Unchecked{file.error});
       return false;
     }
@@ -41,6 +43,7 @@ bool Plan::add(Action action) {
                 summary.file,
                 summary.lines};
       if (!summary.command.empty()) task.commands = {{action.user.name, summary.command}};
+      omission_ = summary.file + ": " + task.description;
       add(std::move(task));
       return false;
     }
@@ -78,6 +81,51 @@ void Plan::reload_postgres() {
              Run_Sql{{host_.postgres.database->superuser, "SELECT pg_reload_conf()"}},
              {},
              Follow_Up::reload_postgres});
+}
+
+void Plan::restart_repmgrd(bool has_unit) {
+  const Repmgrd& repmgrd = host_.repmgrd;
+  const User& owner = host_.postgres.owner;
+  const auto restarts = [](const Action& action) {
+    return action.completes == Follow_Up::restart_repmgrd;
+  };
+  if (std::ranges::any_of(actions_, restarts)) return;
+  if (!has_unit) {
+    const std::string pid = std::to_string(repmgrd.pid);
+    const std::string stop = "kill " + pid + " && tail -f /dev/null --pid=" + pid + "; ";
+    const std::string program =
+        repmgrd.program.empty() ? host_.postgres.bindir + "/repmgrd" : repmgrd.program;
+    add(Task{.description =
+                 "No service manages repmgrd. Start or restart it now, and start it at each boot.",
+             .commands = {{owner.name, (repmgrd.pid ? stop : "") +
+                                           quote_command({program, "-f", host_.repmgr.conf_path,
+                                                          "--daemonize"})}}});
+    return;
+  }
+  if (repmgrd.is_stray) {
+    add(Action{"Stop the repmgrd that was started outside its service",
+               owner,
+               End_Process{repmgrd.pid},
+               {Follow_Up::restart_repmgrd}});
+  }
+  add(Action{repmgrd.pid ? "Restart repmgrd" : "Start repmgrd",
+             {},
+             Control_Unit{{"restart"}, repmgrd.unit.name},
+             {},
+             Follow_Up::restart_repmgrd});
+  add(Action{"Wait until repmgrd is running", owner, Wait_For_Repmgrd{}});
+}
+
+void Plan::set_server_setting(const std::string& description, const std::string& name,
+                              const std::string& value, const Follow_Ups& needs) {
+  const Postgres& postgres = host_.postgres;
+  if (!postgres.database || postgres.database->allows_alter_system()) {
+    add(Action{description, postgres.owner,
+               Alter_System{local_login(host_), postgres.data_directory, name, value}, needs});
+    return;
+  }
+  const std::string file = postgres.data_directory + "/postgresql.auto.conf";
+  add(Action{description, postgres.owner, Set_Keys{file, Syntax::repmgr, {{name, value}}}, needs});
 }
 
 bool Plan::set_repmgr_keys(const std::string& description,

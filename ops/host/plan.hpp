@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/consent.hpp"
 #include "ops/host/action.hpp"
 #include "ops/host/host.hpp"
 
@@ -56,6 +57,13 @@ class Plan {
   // Add these follow-ups if they are due.
   void reload_systemd();
   void reload_postgres();
+  // Adds a start or restart of repmgrd, unless the plan has one. Without a unit, that is a task.
+  void restart_repmgrd(bool has_unit);
+
+  // Sets a parameter of the running server in postgresql.auto.conf. ALTER SYSTEM validates the
+  // value, so the file is edited directly only where that is forbidden, as repmgr does.
+  void set_server_setting(const std::string& description, const std::string& name,
+                          const std::string& value, const Follow_Ups& needs = {});
 
   // A key of repmgr.conf is set in the included file that sets it now, else in repmgr.conf itself.
   // Returns as add() does.
@@ -64,10 +72,21 @@ class Plan {
   // The settings of repmgr.conf as they will be after the plan was applied.
   const std::map<std::string, std::string>& repmgr_settings() const { return repmgr_settings_; }
 
+  const Host& host() const { return host_; }
   const std::vector<Action>& actions() const { return actions_; }
   const std::vector<Task>& tasks() const { return tasks_; }
   const std::vector<Unchecked>& unchecked() const { return unchecked_; }
   const Strings& notes() const { return notes_; }
+  // Why an action that was needed is not in the plan; empty: all are.
+  const std::string& omission() const { return omission_; }
+  bool deserves_question() const { return stops_server || !warnings.empty(); }
+
+  // What the operator is told of a repair:
+  Strings checks;    // the preconditions that hold
+  Strings warnings;  // what can be lost
+  Loss loss = Loss::none;
+  bool stops_server = false;
+  std::string result;  // a sentence that is true once all actions are applied
 
  private:
   bool is_kept(const std::string& path) const;
@@ -75,7 +94,7 @@ class Plan {
   const Host& host_;
   Follow_Ups due_;
   const Strings kept_;
-  std::string requirement_;
+  std::string requirement_, omission_;
   std::map<std::string, std::string> repmgr_settings_;
   std::vector<Action> actions_;
   std::vector<Task> tasks_;

@@ -44,6 +44,13 @@ std::string print_task(const Task& task, const std::string& node) {
   return text;
 }
 
+std::string print_log(const std::string& log) {
+  std::string text;
+  for (const std::string& line : log.empty() ? Strings() : split(log, '\n'))
+    text += "  | " + line + "\n";
+  return text;
+}
+
 Json action_json(const Action& action) {
   const Operation_Summary summary = summarize(action.operation);
   return {{"requirement", action.requirement},

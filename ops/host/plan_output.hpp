@@ -12,6 +12,8 @@ namespace primgr::ops {
 // These return whole lines. `node`: the name of this node, for the prompts of commands.
 std::string print_action(const Action& action, std::size_t number, const std::string& node);
 std::string print_task(const Task& task, const std::string& node);
+// `log`: that of a Plan_Error.
+std::string print_log(const std::string& log);
 
 // The fields are described in doc/automation.md.
 Json action_json(const Action& action);

@@ -16,6 +16,7 @@
 #include <iterator>
 #include <list>
 #include <system_error>
+#include <thread>
 
 #include "base/error.hpp"
 #include "base/file.hpp"
@@ -255,6 +256,15 @@ std::string find_program(const std::string& name, bool for_root, const std::stri
     if (is_program && (!for_root || control_of(path).root_only)) return path;
   }
   return {};
+}
+
+bool holds_within(Time limit, const std::function<bool()>& condition) {
+  const Deadline deadline = std::chrono::steady_clock::now() + limit;
+  while (!condition()) {
+    if (std::chrono::steady_clock::now() > deadline) return false;
+    std::this_thread::sleep_for(200ms);
+  }
+  return true;
 }
 
 std::optional<Process_Info> inspect_process(int pid) {

@@ -70,6 +70,9 @@ std::string search_path();
 std::string find_program(const std::string& name, bool for_root,
                          const std::string& directories = search_path());
 
+// Polls until the condition holds. Returns whether it did within the limit.
+bool holds_within(Time limit, const std::function<bool()>& condition);
+
 // A process of this host.
 struct Process_Info {
   uid_t uid = 0;

@@ -7,30 +7,18 @@
 #include <algorithm>
 
 #include "base/text.hpp"
-#include "base/time.hpp"
+#include "ops/host/logins.hpp"
 #include "ops/host/shell_words.hpp"
 #include "ops/repair/planners.hpp"
-#include "ops/repair/repmgrd.hpp"
-#include "ops/repair/server.hpp"
-#include "ops/repair/streaming.hpp"
+#include "ops/repair/server_steps.hpp"
+#include "ops/repair/upstream.hpp"
 
 namespace primgr::ops {
 
 namespace {
 
-// Walking, deleting or flushing a whole database.
-constexpr Time tree_limit = 6h;
-
-void do_as_owner(const Host& host, const std::function<void()>& work) {
-  do_as(host.postgres.owner, work, tree_limit);
-}
-
-// 20261225T215153
-std::string make_stamp() {
-  std::string stamp = print_time().substr(0, std::string_view("2026-12-25T21:51:53").size());
-  std::erase_if(stamp, [](char c) { return c == '-' || c == ':'; });
-  return stamp;
-}
+// The WAL that is written while a base backup runs, at the least.
+constexpr std::uintmax_t wal_for_backup = 48 << 20;
 
 // pg_basebackup separates the two directories of a mapping with an equals sign.
 std::string escape_mapping(const std::string& directory) {
@@ -38,7 +26,7 @@ std::string escape_mapping(const std::string& directory) {
 }
 
 Strings backup_command(const Host& host, const Upstream& upstream, const Data_Areas& areas) {
-  Strings command = {server_program(host, "pg_basebackup"),
+  Strings command = {host.server_program("pg_basebackup"),
                      "-d",
                      conninfo_argument(upstream.replication),
                      "--no-password",
@@ -62,132 +50,87 @@ Strings backup_command(const Host& host, const Upstream& upstream, const Data_Ar
 }
 
 void check_version(const Host& host, const Upstream& upstream) {
-  const Program_Result result =
-      run_program(host.postgres.owner, {server_program(host, "postgres"), "--version"});
+  const Program_Result result = host.run(
+      host.postgres.owner, {host.server_program("postgres"), "--version"}, {}, inspection_limit);
   const std::size_t digit = result.output.find_first_of("0123456789");
   std::string_view version =
       std::string_view(result.output).substr(std::min(digit, result.output.size()));
   const int major = static_cast<int>(take_number(version).value_or(0));
   if (major == upstream.version) return;
-  throw Repair_Error(upstream.name + " runs PostgreSQL " + std::to_string(upstream.version) +
-                     ", and " + server_program(host, "postgres") + " is version " +
-                     std::to_string(major) + ".");
+  throw Plan_Error(upstream.name + " runs PostgreSQL " + std::to_string(upstream.version) +
+                   ", and " + host.server_program("postgres") + " is version " +
+                   std::to_string(major) + ".");
 }
 
-// Returns whether the old data can be kept beside the new ones.
-bool check_space(const Host& host, const Upstream& upstream, const Data_Areas& areas,
-                 Repair_Plan& plan) {
-  const auto measure = [&] {
-    const std::string beside = find_lack_of_space(areas, true);
-    return Strings{beside, beside.empty() ? "" : find_lack_of_space(areas, false)};
-  };
-  const Strings lack = call_as(host.postgres.owner, measure, tree_limit);
-  if (lack.at(0).empty()) {
-    plan.checks.emplace_back("there is room for the copy beside the old data");
-    return true;
+void add_sizes(const Host& host, const Upstream& upstream, Data_Areas& areas, Plan& plan) {
+  constexpr const char* sql = "SELECT oid, pg_tablespace_size(oid) FROM pg_tablespace";
+  const Query_Result sizes = host.try_query({upstream.login, sql}, 10min);
+  if (!sizes.error.empty()) plan.add(Unchecked{"the size of the data: " + sizes.error});
+  for (const Strings& row : sizes.rows) {
+    const auto own = std::ranges::find(areas, row.at(0), &Data_Area::oid);
+    Data_Area& area = own == areas.end() ? areas.front() : *own;
+    area.needed += whole_number<std::uintmax_t>(row.at(1)).value_or(0);
   }
-  if (!lack.at(1).empty()) throw Repair_Error("The copy does not fit: " + lack.at(1) + ".");
-  const auto control = read_control_data(host);
-  if (!control &&
-      !inspect_file(host.postgres.owner, host.postgres.data_directory + "/pg_tblspc").exists) {
-    throw Repair_Error("The copy does not fit, and " + host.postgres.data_directory +
-                       " is not a data directory that primgr may empty: " + lack.at(0) + ".");
+  const auto wal = std::ranges::find(areas, Data_Area::Kind::wal, &Data_Area::kind);
+  (wal == areas.end() ? areas.front() : *wal).needed += wal_for_backup;
+}
+
+// Throws Plan_Error unless the copy fits in place of old data that may be deleted.
+void check_deletable(const Host& host, const Upstream& upstream, const Area_Survey& survey) {
+  const Postgres& postgres = host.postgres;
+  const std::optional<Control_Data>& control = postgres.data.control;
+  if (!survey.lack_in_place.empty())
+    throw Plan_Error("The copy does not fit: " + survey.lack_in_place + ".");
+  if (!control && !host.file(postgres.owner, postgres.data_directory + "/pg_tblspc").exists) {
+    throw Plan_Error("The copy does not fit, and " + postgres.data_directory +
+                     " is not a data directory that primgr may empty: " + survey.lack_beside + ".");
   }
   if (control && control->system_identifier != upstream.system_identifier) {
-    throw Repair_Error(
-        "The copy does not fit, and the old data belong to another cluster: " + lack.at(0) + ".");
+    throw Plan_Error("The copy does not fit, and the old data belong to another cluster: " +
+                     survey.lack_beside + ".");
   }
-  plan.checks.emplace_back("there is room for the copy in place of the old data");
-  plan.warnings.push_back("The old data of " + host.name() +
-                          " are deleted before the copy, because " + lack.at(0) + ".");
-  return false;
-}
-
-Procedure take_backup(const Host& host, const Upstream& upstream, const Data_Areas& areas) {
-  Procedure backup = run_as_owner(
-      host, "Copy the data of " + upstream.name, backup_command(host, upstream, areas),
-      environment_of(upstream.replication), "pg_basebackup could not copy " + upstream.name);
-  backup.perform = [&host, areas, run = backup.perform] {
-    do_as_owner(host, [&] { prepare_staging(areas); });
-    try {
-      run();
-    } catch (const Repair_Error&) {
-      do_as_owner(host, [&] { remove_staging(areas); });
-      throw;
-    }
-  };
-  backup.progress = [&host, areas] {
-    const auto measure = [&] {
-      double copied = 0;
-      double needed = 0;
-      for (const Data_Area& area : areas) {
-        copied += static_cast<double>(size_of_tree(area.staging()));
-        needed += static_cast<double>(area.needed);
-      }
-      return Strings{describe_size(copied) + " of about " + describe_size(needed)};
-    };
-    return call_as(host.postgres.owner, measure, tree_limit).at(0);
-  };
-  return backup;
-}
-
-// Where the old data will be; empty if there are none.
-std::string describe_old_places(const Host& host, const Data_Areas& areas,
-                                const std::string& stamp) {
-  return joined(call_as(host.postgres.owner, [&] {
-    Strings places;
-    for (const Data_Area& area : areas) {
-      if (has_old_data(area)) places.push_back(place_of_old_data(area, stamp));
-    }
-    return places;
-  }));
 }
 
 }  // namespace
 
-void plan_clone(const Repair_Context& context, Repair_Plan& plan) {
+void plan_clone(const Repair_Context& context, Plan& plan) {
   const Host& host = context.host;
-  const std::string& data = host.postgres.data_directory;
+  const User& owner = host.postgres.owner;
   const Upstream upstream = connect_upstream(context, plan);
-  check_data_ownership(host, plan);
+  check_data_directory(host, plan);
   check_version(host, upstream);
-  const Data_Areas areas = find_data_areas(host, upstream, plan);
-  const bool keeps_old_data = check_space(host, upstream, areas, plan);
-  const std::string stamp = make_stamp();
-  const std::string old_places = keeps_old_data ? describe_old_places(host, areas, stamp) : "";
-  plan.loss = keeps_old_data ? Loss::last_commits : Loss::all_data;
+  Data_Areas areas = find_data_areas(host, upstream);
+  add_sizes(host, upstream, areas, plan);
+  const Area_Survey survey = check_data_areas(host, upstream, areas, plan);
 
   add_pause_if_replaceable(context, plan);
   add_stop(host, plan);
-  if (!keeps_old_data) {
-    plan.steps.emplace_back(Procedure{"Delete the old data, but not this node's own files",
-                                      host.postgres.owner, [&host, &data, areas] {
-                                        do_as_owner(host, [&] {
-                                          Work_Directory(data).save_own_files();
-                                          delete_old_data(areas);
-                                        });
-                                      }});
+  std::string old_places;
+  if (survey.lack_beside.empty()) {
+    plan.checks.emplace_back("there is room for the copy beside the old data");
+    plan.loss = Loss::last_commits;
+    old_places = joined(survey.old_places);
+  } else {
+    check_deletable(host, upstream, survey);
+    plan.checks.emplace_back("there is room for the copy in place of the old data");
+    plan.warnings.push_back("The old data of " + host.name() +
+                            " are deleted before the copy, because " + survey.lack_beside + ".");
+    plan.loss = Loss::all_data;
+    plan.add(Action{"Delete the old data, but not this node's own files", owner,
+                    Delete_Old_Data{areas}});
   }
-  plan.steps.emplace_back(take_backup(host, upstream, areas));
-  const auto install = [&host, &data, areas, stamp] {
-    if (find_postmaster(host) != 0) throw Repair_Error("PostgreSQL was started during the copy.");
-    do_as_owner(host, [&] {
-      const Work_Directory work(data);
-      work.save_own_files();
-      work.restore_own_files(areas.front().staging());
-      write_standby_signal(areas.front().staging());
-      install_copy(areas, stamp);
-      work.remove();
-    });
-  };
-  plan.steps.emplace_back(
-      Procedure{(old_places.empty() ? "Put" : "Move the old data to " + old_places + ", and put") +
-                    " the copy in place with this node's own configuration and certificates",
-                host.postgres.owner, install});
-  add_start_as_standby(context, upstream, plan);
+  const Run_Program backup{backup_command(host, upstream, areas),
+                           environment_of(upstream.replication), no_limit,
+                           "pg_basebackup could not copy " + upstream.name};
+  plan.add(Action{"Copy the data of " + upstream.name, owner, Take_Base_Backup{backup, areas}});
+  plan.add(
+      Action{(old_places.empty() ? "Put" : "Move the old data to " + old_places + ", and put") +
+                 " the copy in place with this node's own configuration and certificates",
+             owner, Install_Copy{areas}});
+  add_attachment(context, upstream, add_start, plan);
   if (!old_places.empty()) {
-    plan.notes.push_back("The old data are in " + old_places +
-                         ". Delete them when they are no longer needed.");
+    plan.note("The old data are in " + old_places +
+              ". Delete them when they are no longer needed.");
   }
 }
 

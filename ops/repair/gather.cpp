@@ -1,12 +1,11 @@
 #include "ops/repair/gather.hpp"
 
 #include <cstdio>
-#include <cstdlib>
 
 #include "base/text.hpp"
-#include "ops/host/apply.hpp"
+#include "ops/host/logins.hpp"
+#include "ops/host/plan_error.hpp"
 #include "ops/host/saved_nodes.hpp"
-#include "ops/repair/server.hpp"
 
 namespace primgr::ops {
 
@@ -44,8 +43,8 @@ void add_queries(const Login& login, std::vector<Query>& queries) {
                   ", CASE WHEN pg_is_in_recovery()"
                   " THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())"
                   " ELSE pg_current_wal_flush_lsn() END,"
-                  " EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')"
-                  " FROM pg_control_system()"});
+                  " EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'),"
+                  " pg_last_wal_replay_lsn() FROM pg_control_system()"});
   queries.push_back({login,
                      "SELECT CASE WHEN t > 1 THEN pg_read_file('pg_wal/' ||"
                      " upper(lpad(to_hex(t), 8, '0')) || '.history') END FROM (SELECT " +
@@ -63,7 +62,7 @@ const Strings* first_row(const Query_Result& result, std::size_t columns) {
 }
 
 void read_results(const Query_Result* results, Server_Evidence& server) {
-  const Strings* status = first_row(results[status_query], 5);
+  const Strings* status = first_row(results[status_query], 6);
   server.error = without_passwords(results[status ? promotion_query : status_query].error);
   if (!status) return;
   server.role =
@@ -72,6 +71,7 @@ void read_results(const Query_Result* results, Server_Evidence& server) {
   server.timeline = whole_number((*status)[2]).value_or(0);
   server.wal_end = parse_lsn((*status)[3]).value_or(0);
   server.is_streaming = (*status)[4] == "t";
+  server.replayed = parse_lsn((*status)[5]).value_or(0);
   if (const Strings* history = first_row(results[history_query], 1)) {
     server.ancestors = parse_timeline_history(history->front());
   }
@@ -88,7 +88,7 @@ void read_results(const Query_Result* results, Server_Evidence& server) {
 std::vector<Server_Evidence> ask_servers(const Host& host, const std::vector<Node>& nodes) {
   std::vector<Query> queries;
   for (const Node& node : nodes) add_queries(login_at(host, node), queries);
-  const std::vector<Query_Result> results = run_queries(queries);
+  const std::vector<Query_Result> results = host.queries(queries, inspection_limit);
   std::vector<Server_Evidence> servers;
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     read_results(&results[i * queries_per_server], servers.emplace_back(Server_Evidence{nodes[i]}));
@@ -113,7 +113,7 @@ std::vector<Node> find_new_addresses(const Evidence& evidence) {
 }
 
 void read_own_files(const Host& host, Server_Evidence& self) {
-  const std::optional<Control_Data> control = read_control_data(host);
+  const std::optional<Control_Data>& control = host.postgres.data.control;
   if (!control) return;
   self.system_identifier = control->system_identifier;
   self.timeline = control->timeline;
@@ -126,12 +126,12 @@ void read_own_files(const Host& host, Server_Evidence& self) {
 }
 
 void read_own_server(const Host& host, Server_Evidence& self) {
-  if (find_postmaster(host) == 0) {
+  if (host.postgres.pid == 0) {
     self.role = Server_Evidence::Role::stopped;
   } else {
     std::vector<Query> queries;
     add_queries(local_login(host), queries);
-    read_results(run_queries(queries).data(), self);
+    read_results(host.queries(queries, inspection_limit).data(), self);
   }
   if (self.system_identifier.empty()) read_own_files(host, self);
 }
@@ -139,9 +139,14 @@ void read_own_server(const Host& host, Server_Evidence& self) {
 }  // namespace
 
 Evidence gather_evidence(const Host& host, const std::string& typed_name) {
+  const Postgres& postgres = host.postgres;
   Evidence evidence{.self = {{.name = host.name()}},
-                    .has_standby_signal = host.postgres.has_standby_signal,
-                    .votes_for_cluster = host.agent.config.node.consensus_cluster};
+                    .has_standby_signal = postgres.has_standby_signal,
+                    .votes_for_cluster = host.agent.config.node.consensus_cluster,
+                    .control = postgres.data.control,
+                    .has_backup_label =
+                        host.file(postgres.owner, postgres.data_directory + "/backup_label").exists,
+                    .has_interrupted_rewind = postgres.data.has_interrupted_rewind};
   std::vector<Node> nodes = find_known_nodes(host);
   const std::vector<Node> saved = read_saved_nodes(host);
   if (const Node* typed = find_node(saved, typed_name); typed && !find_node(nodes, typed_name)) {
@@ -161,25 +166,6 @@ Evidence gather_evidence(const Host& host, const std::string& typed_name) {
   // This server comes last, so that a standby which keeps up with it does not seem to be ahead.
   read_own_server(host, evidence.self);
   return evidence;
-}
-
-Login login_at(const Host& host, const Node& address) {
-  Login login{host.postgres.owner, conninfo_values(host.repmgr.conf.conninfo),
-              repmgr_environment(host)};
-  login.conninfo["host"] = address.host.empty() ? address.name : address.host;
-  login.conninfo["port"] = std::to_string(address.port);
-  login.conninfo.erase("hostaddr");
-  if (!address.hostaddr.empty()) login.conninfo["hostaddr"] = address.hostaddr;
-  return login;
-}
-
-Environment repmgr_environment(const Host& host) {
-  Environment environment = host.repmgrd.environment;
-  environment.erase("PATH");
-  for (const char* name : {"PGPASSWORD", "PGPASSFILE"}) {
-    if (const char* value = getenv(name)) environment[name] = value;
-  }
-  return environment;
 }
 
 }  // namespace primgr::ops

@@ -15,11 +15,4 @@ namespace primgr::ops {
 // does not answer.
 Evidence gather_evidence(const Host& host, const std::string& typed_name);
 
-// The login to repmgr's database at that address, with the user and the secrets of this node's own
-// conninfo.
-Login login_at(const Host& host, const Node& address);
-
-// The environment in which repmgr finds the password that repmgrd or the operator has.
-Environment repmgr_environment(const Host& host);
-
 }  // namespace primgr::ops

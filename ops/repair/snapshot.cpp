@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text.hpp"
+#include "cluster/guards.hpp"
 
 namespace primgr::ops {
 
@@ -15,28 +16,19 @@ bool is_named_as_primary(const Json& cluster, const std::string& name) {
          std::find(claimants.begin(), claimants.end(), Json(name)) != claimants.end();
 }
 
-void describe_from_host(Node_Status& self, const Host& host) {
+Local_Server describe_local_server(const Host& host) {
   const Postgres& postgres = host.postgres;
-  self.answered = self.can_repair = true;
-  self.error = {};
-  self.time_in_state = 1min;
-  self.server = postgres.database ? Server::up : postgres.pid ? Server::starting : Server::stopped;
-  self.in_recovery = postgres.database && postgres.database->in_recovery;
-  self.decision.state = !postgres.database ? State::down
-                        : self.in_recovery ? State::standby
-                                           : State::unknown;
-  Reported_Change change;
-  change.from = postgres.has_standby_signal ? State::standby : State::unknown;
-  change.to = self.decision.state;
-  self.history = {change};
-  if (!postgres.database) return;
+  Local_Server server{.state = postgres.pid ? Server::starting : Server::stopped,
+                      .has_standby_signal = postgres.has_standby_signal};
+  if (!postgres.database) return server;
+  server.state = Server::up;
+  server.in_recovery = postgres.database->in_recovery;
   for (const Registered_Node& row : postgres.database->nodes) {
-    if (row.type == "primary" && row.active) self.primary = row.name;
+    if (row.type == "primary" && row.active) server.primary = row.name;
   }
-  const Rows streaming =
-      host.query({postgres.database->superuser,
-                  "SELECT 1 FROM pg_stat_wal_receiver WHERE status = 'streaming'"});
-  self.lag.streaming = !streaming.empty();
+  constexpr const char* receivers = "SELECT 1 FROM pg_stat_wal_receiver WHERE status = 'streaming'";
+  server.is_streaming = !host.query({postgres.database->superuser, receivers}).empty();
+  return server;
 }
 
 }  // namespace
@@ -74,7 +66,10 @@ std::size_t locate_self(std::vector<Node_Status>& nodes, const Host& host, bool 
     self = nodes.emplace(nodes.end());
     self->row.name = host.name();
   }
-  if (!daemon_answered && !self->answered) describe_from_host(*self, host);
+  self->lacks_daemon = !daemon_answered;
+  self->was_stopped_on_purpose = host.postgres.pid == 0 && !host.postgres.data.has_crashed;
+  if (!daemon_answered && !self->answered)
+    describe_without_daemon(*self, describe_local_server(host));
   return static_cast<std::size_t>(self - nodes.begin());
 }
 

@@ -3,8 +3,10 @@
 #include <filesystem>
 
 #include "base/text.hpp"
+#include "ops/host/logins.hpp"
 #include "ops/host/saved_nodes.hpp"
 #include "ops/host/shell_words.hpp"
+#include "ops/repair/server_steps.hpp"
 
 namespace primgr::ops {
 
@@ -17,33 +19,15 @@ constexpr const char* upstream_facts =
     " EXISTS (SELECT FROM repmgr.nodes WHERE node_id = $2::int AND node_name = $3)"
     " FROM repmgr.nodes WHERE node_name = $1 AND type = 'primary' AND active";
 
-// The WAL that is written while a base backup runs, at the least.
-constexpr std::uintmax_t wal_for_backup = 48 << 20;
-
 std::string user_of(const Login& login) {
   const auto user = login.conninfo.find("user");
   return user == login.conninfo.end() ? login.user.name : user->second;
 }
 
-// repmgr builds primary_conninfo from the upstream's row.
-Login replication_login(const Host& host, const std::string& conninfo, const std::string& user) {
-  Login login{host.postgres.owner, conninfo_values(conninfo), repmgr_environment(host)};
-  login.conninfo.erase("passfile");
-  login.conninfo.erase("application_name");
-  login.conninfo["user"] = user;
-  login.conninfo["replication"] = "true";
-  // So that libpq finds the same line of a password file as the WAL receiver.
-  login.conninfo["dbname"] = "replication";
-  if (const std::string passfile = host.repmgr.conf.value("passfile"); !passfile.empty()) {
-    login.conninfo["passfile"] = passfile;
-  }
-  return login;
-}
-
 // Where this host keeps a tablespace that has that location on the primary.
 std::string local_tablespace(const Host& host, const std::string& oid, const std::string& source) {
   const std::string link = host.postgres.data_directory + "/pg_tblspc/" + oid;
-  std::string existing = inspect_file(host.postgres.owner, link).link;
+  std::string existing = host.file(host.postgres.owner, link).link;
   if (!existing.empty()) return existing;
   const std::string mapping = host.repmgr.conf.value("tablespace_mapping");
   return mapping.starts_with(source + "=") ? mapping.substr(source.size() + 1) : source;
@@ -65,17 +49,11 @@ std::string local_wal_directory(const Host& host) {
   return {};
 }
 
-void add_sizes(const Upstream& upstream, Data_Areas& areas, Repair_Plan& plan) {
-  constexpr const char* sql = "SELECT oid, pg_tablespace_size(oid) FROM pg_tablespace";
-  const Query_Result sizes = run_queries({{upstream.login, sql}}, 10min).front();
-  if (!sizes.error.empty()) plan.unchecked.push_back("the size of the data: " + sizes.error);
-  for (const Strings& row : sizes.rows) {
-    const auto own = std::ranges::find(areas, row.at(0), &Data_Area::oid);
-    Data_Area& area = own == areas.end() ? areas.front() : *own;
-    area.needed += whole_number<std::uintmax_t>(row.at(1)).value_or(0);
-  }
-  const auto wal = std::ranges::find(areas, Data_Area::Kind::wal, &Data_Area::kind);
-  (wal == areas.end() ? areas.front() : *wal).needed += wal_for_backup;
+void add_registration(const Host& host, const Upstream& upstream, Plan& plan) {
+  add_repmgr(host, "Register " + host.name() + " as a standby of " + upstream.name,
+             {"-d", conninfo_argument(upstream.login), "standby", "register", "--force",
+              "--upstream-node-id=" + upstream.id},
+             environment_of(upstream.login), "repmgr could not register the standby", plan);
 }
 
 }  // namespace
@@ -85,13 +63,13 @@ Login login_to(const Repair_Context& context, const Node_Status& node) {
   if (const Server_Evidence* server = context.evidence.find(node.row.name)) {
     return login_at(host, server->node);
   }
-  throw Repair_Error("No server that " + host.name() + " can reach lists " + node.row.name +
-                     " in repmgr.nodes, so its address is not known. If that node is right, add "
-                     "it to " +
-                     saved_nodes_path(host.agent) + ".");
+  throw Plan_Error("No server that " + host.name() + " can reach lists " + node.row.name +
+                   " in repmgr.nodes, so its address is not known. If that node is right, add "
+                   "it to " +
+                   saved_nodes_path(host.agent) + ".");
 }
 
-Upstream connect_upstream(const Repair_Context& context, Repair_Plan& plan) {
+Upstream connect_upstream(const Repair_Context& context, Plan& plan) {
   const Host& host = context.host;
   const Node_Status& node = *context.advice.other;
   Upstream upstream{node.row.name};
@@ -100,17 +78,17 @@ Upstream connect_upstream(const Repair_Context& context, Repair_Plan& plan) {
   const std::string hint = ". Check pg_hba.conf on " + name + ", and the password in ~" +
                            host.postgres.owner.name + "/.pgpass on " + host.name() + ".";
 
-  const Query_Result role = run_queries({{upstream.login, "SELECT pg_is_in_recovery()"}}).front();
+  const Query_Result role = host.try_query({upstream.login, "SELECT pg_is_in_recovery()"});
   if (!role.error.empty()) {
-    throw Repair_Error("Cannot log in to " + name + " as " + user_of(upstream.login) + ": " +
-                       role.error + hint);
+    throw Plan_Error("Cannot log in to " + name + " as " + user_of(upstream.login) + ": " +
+                     role.error + hint);
   }
-  if (role.rows != Rows{{"f"}}) throw Repair_Error("The server of " + name + " is a standby.");
-  const Rows rows = run_query({upstream.login,
-                               upstream_facts,
-                               {name, std::to_string(host.repmgr.conf.node_id), host.name()}});
+  if (role.rows != Rows{{"f"}}) throw Plan_Error("The server of " + name + " is a standby.");
+  const Rows rows = host.query({upstream.login,
+                                upstream_facts,
+                                {name, std::to_string(host.repmgr.conf.node_id), host.name()}});
   if (rows.size() != 1) {
-    throw Repair_Error("repmgr.nodes on " + name + " does not name it as the primary.");
+    throw Plan_Error("repmgr.nodes on " + name + " does not name it as the primary.");
   }
   const Strings& row = rows.front();
   upstream.id = row.at(0);
@@ -120,10 +98,10 @@ Upstream connect_upstream(const Repair_Context& context, Repair_Plan& plan) {
   upstream.timeline = whole_number(row.at(5), 16).value_or(0);
   upstream.lists_this_node = row.at(6) == "t";
 
-  const Query_Result replication = run_queries({{upstream.replication}}).front();
+  const Query_Result replication = host.try_query({upstream.replication});
   if (!replication.logged_in) {
-    throw Repair_Error("Cannot log in to " + name + " for replication as " + row.at(2) + ": " +
-                       replication.error + hint);
+    throw Plan_Error("Cannot log in to " + name + " for replication as " + row.at(2) + ": " +
+                     replication.error + hint);
   }
   plan.checks.push_back(name + (node.is_primary() ? " is the primary and has a quorum"
                                                   : " accepts writes, and needs this node's vote"));
@@ -132,7 +110,7 @@ Upstream connect_upstream(const Repair_Context& context, Repair_Plan& plan) {
   return upstream;
 }
 
-Data_Areas find_data_areas(const Host& host, const Upstream& upstream, Repair_Plan& plan) {
+Data_Areas find_data_areas(const Host& host, const Upstream& upstream) {
   Data_Areas areas = {{Data_Area::Kind::data, host.postgres.data_directory}};
   if (const std::string wal = local_wal_directory(host); !wal.empty()) {
     areas.push_back({Data_Area::Kind::wal, wal});
@@ -140,39 +118,45 @@ Data_Areas find_data_areas(const Host& host, const Upstream& upstream, Repair_Pl
   constexpr const char* tablespaces =
       "SELECT oid, location FROM pg_tablespace, pg_tablespace_location(oid) AS location"
       " WHERE location LIKE '/%' ORDER BY oid";
-  for (const Strings& row : run_query({upstream.login, tablespaces})) {
+  for (const Strings& row : host.query({upstream.login, tablespaces})) {
     areas.push_back({Data_Area::Kind::tablespace, local_tablespace(host, row.at(0), row.at(1)),
                      row.at(0), row.at(1), "PG_" + std::to_string(upstream.version) + "_"});
   }
-  const Strings problem =
-      call_as(host.postgres.owner, [&] { return Strings{find_unusable_area(areas)}; });
-  if (!problem.at(0).empty()) {
-    throw Repair_Error("This host cannot take the data of " + upstream.name + ": " + problem.at(0) +
-                       ".");
+  return areas;
+}
+
+Area_Survey check_data_areas(const Host& host, const Upstream& upstream, const Data_Areas& areas,
+                             Plan& plan) {
+  Area_Survey survey = host.survey(host.postgres.owner, areas, host.stamp);
+  if (!survey.unusable.empty()) {
+    throw Plan_Error("This host cannot take the data of " + upstream.name + ": " + survey.unusable +
+                     ".");
   }
   Strings names;
   for (const Data_Area& area : areas) names.push_back(area.directory);
   plan.checks.push_back(host.postgres.owner.name + " can write to " + joined(names));
-  add_sizes(upstream, areas, plan);
-  return areas;
+  return survey;
 }
 
-std::string conninfo_argument(const Login& login) {
-  Strings settings;
-  for (const auto& [keyword, value] : login.conninfo) {
-    if (keyword.ends_with("password") || keyword.ends_with("secret")) continue;
-    if (keyword == "replication" || value.empty()) continue;
-    const std::string escaped = joined(split(joined(split(value, '\\'), "\\\\"), '\''), "\\'");
-    settings.push_back(keyword + "=" + (is_word(value, "_-./,:") ? value : "'" + escaped + "'"));
-  }
-  return joined(settings, " ");
-}
-
-Environment environment_of(const Login& login) {
-  Environment environment = login.environment;
-  const auto password = login.conninfo.find("password");
-  if (password != login.conninfo.end()) environment["PGPASSWORD"] = password->second;
-  return environment;
+void add_attachment(const Repair_Context& context, const Upstream& upstream,
+                    void (*add_activation)(const Host&, Plan&), Plan& plan) {
+  const Host& host = context.host;
+  if (!upstream.lists_this_node) add_registration(host, upstream, plan);
+  // Unlike `standby follow`, this needs no replication login to the standby itself, no row for the
+  // new primary in the standby's own copy of repmgr.nodes, and no restart.
+  add_repmgr(host, "Write primary_conninfo and the other replication settings",
+             {"-d", conninfo_argument(upstream.login), "standby", "clone",
+              "--replication-conf-only", "--force", "--upstream-node-id=" + upstream.id},
+             environment_of(upstream.login), "repmgr could not write the replication settings",
+             plan);
+  add_activation(host, plan);
+  plan.add(Action{"Wait until " + host.name() + " has caught up with " + upstream.name,
+                  host.postgres.owner, Wait_For_Streaming{upstream.name, upstream.login}});
+  add_registration(host, upstream, plan);
+  // repmgrd ends if its server is down when it starts, and may still be watching the old primary.
+  const bool is_in_use = context.advice.other->notes.repmgrd_runs == true;
+  if (is_in_use && host.repmgrd.unit.enabled && host.is_root) plan.restart_repmgrd(true);
+  plan.result = host.name() + " is streaming from " + upstream.name;
 }
 
 }  // namespace primgr::ops

@@ -1,13 +1,11 @@
-// The primary that this node is to follow, as this host finds it by logging in there.
+// The primary that this node is to follow, and the parts of follow, rejoin and clone that concern
+// it.
 
 #pragma once
 
-#include <optional>
 #include <string>
 
-#include "ops/repair/data_files.hpp"
-#include "ops/repair/gather.hpp"
-#include "ops/repair/repair_plan.hpp"
+#include "ops/repair/planners.hpp"
 
 namespace primgr::ops {
 
@@ -22,19 +20,23 @@ struct Upstream {
   bool lists_this_node = false;  // in repmgr.nodes, under its present name
 };
 
-// login_at() the address that the evidence has for that node. Throws Repair_Error if it has none.
+// login_at() the address that the evidence has for that node. Throws Plan_Error if it has none.
 Login login_to(const Repair_Context& context, const Node_Status& node);
 
 // Logs in to the node that the repair names, as repmgr and for replication, and verifies that it is
-// the primary. Throws Repair_Error.
-Upstream connect_upstream(const Repair_Context& context, Repair_Plan& plan);
+// the primary. Throws Plan_Error.
+Upstream connect_upstream(const Repair_Context& context, Plan& plan);
 
-// The directories on this host that take the upstream's data, with the sizes that they need. Throws
-// Repair_Error if one of them cannot be used.
-Data_Areas find_data_areas(const Host& host, const Upstream& upstream, Repair_Plan& plan);
+// The directories on this host that take the upstream's data, without the sizes that they need.
+Data_Areas find_data_areas(const Host& host, const Upstream& upstream);
 
-// For a program: the connection string without secrets, and the environment that has the password.
-std::string conninfo_argument(const Login& login);
-Environment environment_of(const Login& login);
+// Throws Plan_Error if one of the areas cannot be used.
+Area_Survey check_data_areas(const Host& host, const Upstream& upstream, const Data_Areas& areas,
+                             Plan& plan);
+
+// Adds the actions that make a server with the upstream's history stream from it, and register it.
+// `add_activation`: add_start() for a stopped server, add_reload() for a running one.
+void add_attachment(const Repair_Context& context, const Upstream& upstream,
+                    void (*add_activation)(const Host&, Plan&), Plan& plan);
 
 }  // namespace primgr::ops

@@ -4,7 +4,6 @@
 
 #include "base/text.hpp"
 #include "config/repmgrd_times.hpp"
-#include "ops/setup/repmgrd_service.hpp"
 
 namespace primgr::ops {
 
@@ -158,7 +157,7 @@ void compare_repmgrd_conninfo(const Inputs& inputs, Plan& plan) {
           .nodes = {node.name},
           .commands = {setup_command(host)}});
     } else if (host.repmgrd.pid && host.repmgrd.age > *registration.upstream_registered) {
-      plan_repmgrd_restart(host, plan, host.repmgrd.unit.exists && !host.repmgrd.is_stray);
+      plan.restart_repmgrd(host.repmgrd.unit.exists && !host.repmgrd.is_stray);
     }
   }
 }

@@ -8,11 +8,6 @@ namespace primgr::ops {
 
 namespace {
 
-// From PostgreSQL 17 on, the administrator can reserve the configuration for another tool.
-bool allows_alter_system(const Database_Facts& database) {
-  return database.setting("allow_alter_system") != "off";
-}
-
 void compare_hba_syntax(const Inputs& inputs, Plan& plan) {
   for (const Hba_Rule& rule : inputs.database().hba.rules) {
     if (rule.error.empty()) continue;
@@ -50,11 +45,9 @@ void compare_wal_keep_size(const Inputs& inputs, Plan& plan) {
   const auto setting = database.settings.find(name);
   const bool is_missing =
       !inputs.is_witness() && setting != database.settings.end() && setting->second.is_default;
-  if (is_missing && allows_alter_system(database)) {
-    plan.add(Action{"Keep enough WAL for pg_rewind and for standbys that follow",
-                    postgres.owner,
-                    Alter_System{database.superuser, postgres.data_directory, name, value},
-                    {Follow_Up::reload_postgres}});
+  if (is_missing && database.allows_alter_system()) {
+    plan.set_server_setting("Keep enough WAL for pg_rewind and for standbys that follow", name,
+                            value, {Follow_Up::reload_postgres});
   } else if (is_missing) {
     plan.add(Task{.description = "Keep enough WAL for pg_rewind. allow_alter_system is off, so add "
                                  "this setting yourself, and reload PostgreSQL.",
@@ -87,7 +80,7 @@ void compare_restart_settings(const Inputs& inputs, Plan& plan) {
     task.lines.push_back(print_setting(Syntax::repmgr, name, joined(values, ",")));
     Strings literals;
     for (const std::string& value : values) literals.push_back(quote_literal(value));
-    if (!allows_alter_system(database)) return;
+    if (!database.allows_alter_system()) return;
     task.commands.push_back(
         psql_command(host, "ALTER SYSTEM SET " + name + " = " + joined(literals)));
   };
@@ -109,8 +102,8 @@ void compare_restart_settings(const Inputs& inputs, Plan& plan) {
   task.description =
       joined(reasons, ", and ") +
       ". This requires a restart of PostgreSQL, which interrupts its clients for a few seconds. " +
-      (allows_alter_system(database) ? "The commands set it with ALTER SYSTEM."
-                                     : "Change the file first.");
+      (database.allows_alter_system() ? "The commands set it with ALTER SYSTEM."
+                                      : "Change the file first.");
   for (const Typed_Command& command : restart_commands(inputs)) task.commands.push_back(command);
   task.commands.push_back(setup_command(host));
   plan.add(std::move(task));

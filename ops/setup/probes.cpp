@@ -5,7 +5,8 @@
 #include <algorithm>
 
 #include "base/text.hpp"
-#include "ops/host/apply.hpp"
+#include "ops/host/logins.hpp"
+#include "ops/host/plan_error.hpp"
 #include "ops/setup/database_access.hpp"
 
 namespace primgr::ops {
@@ -72,19 +73,21 @@ Daemon_Login probe_daemon_login(const Host& host) {
   return result;
 }
 
-Login repmgr_login(const Host& host, const Registered_Node& node) {
-  Login login{host.postgres.owner, conninfo_values(node.conninfo), host.repmgrd.environment};
+// repmgrd does not have the operator's password, and a probe must not wait for a lost host.
+Login as_repmgrd(const Host& host, Login login) {
+  login.environment = host.repmgrd.environment;
   login.conninfo["connect_timeout"] = "3";
   return login;
 }
 
-// As in `repmgr standby follow`, which does not use the password in conninfo for this login.
-Login replication_login(const Host& host, const Registered_Node& node) {
-  Login login = repmgr_login(host, node);
+Login repmgr_login(const Host& host, const Registered_Node& node) {
+  return as_repmgrd(host, login_by(host, node.conninfo));
+}
+
+// `repmgr standby follow` does not use the password in conninfo for this login.
+Login follower_login(const Host& host, const Registered_Node& node) {
+  Login login = as_repmgrd(host, replication_login(host, node.conninfo, node.replication_user));
   login.conninfo.erase("password");
-  login.conninfo["user"] = node.replication_user;
-  login.conninfo["dbname"] = "replication";
-  login.conninfo["replication"] = "1";
   return login;
 }
 
@@ -137,7 +140,7 @@ void probe_nodes(const Host& host, Probes& probes) {
     ask({repmgr_login(host, node), server_sql},
         [&probe](const Query_Result& result) { probe.server = read_server(result); });
     if (!replicates) continue;
-    ask({replication_login(host, node)}, [&probe](const Query_Result& result) {
+    ask({follower_login(host, node)}, [&probe](const Query_Result& result) {
       probe.replication_error = without_passwords(result.error);
     });
   }

@@ -103,7 +103,7 @@ void plan_removal(const Host& host, Plan& plan) {
   remove_event_command(host, plan);
   // repmgrd would run the program that is about to be removed.
   if (plan.is_due(Follow_Up::restart_repmgrd) && host.repmgrd.pid) {
-    plan_repmgrd_restart(host, plan, host.repmgrd.unit.exists && !host.repmgrd.is_stray);
+    plan.restart_repmgrd(host.repmgrd.unit.exists && !host.repmgrd.is_stray);
   }
   plan.begin("service");
   remove_service(host, plan);

@@ -154,7 +154,7 @@ void compare_repmgrd_service(const Inputs& inputs, Plan& plan) {
   }
   const bool needs_restart =
       plan.is_due(Follow_Up::restart_repmgrd) || (repmgrd.is_stray && has_unit);
-  if (repmgrd.pid ? needs_restart : is_wanted) plan_repmgrd_restart(host, plan, has_unit);
+  if (repmgrd.pid ? needs_restart : is_wanted) plan.restart_repmgrd(has_unit);
 }
 
 void compare_commands(const Inputs& inputs, Plan& plan) {

@@ -1,6 +1,5 @@
 #include "ops/setup/repmgrd_service.hpp"
 
-#include <algorithm>
 #include <filesystem>
 
 #include "ops/host/shell_words.hpp"
@@ -103,44 +102,6 @@ bool plan_repmgrd_unit(const Host& host, Plan& plan, bool is_wanted) {
       break;
   }
   return true;
-}
-
-void plan_repmgrd_restart(const Host& host, Plan& plan, bool has_unit) {
-  const Repmgrd& repmgrd = host.repmgrd;
-  const User& owner = host.postgres.owner;
-  const auto restarts = [](const Action& action) {
-    return action.completes == Follow_Up::restart_repmgrd;
-  };
-  if (std::ranges::any_of(plan.actions(), restarts)) return;
-  if (!has_unit) {
-    const std::string pid = std::to_string(repmgrd.pid);
-    const std::string stop = "kill " + pid + " && tail -f /dev/null --pid=" + pid + "; ";
-    const std::string program =
-        repmgrd.program.empty() ? host.postgres.bindir + "/repmgrd" : repmgrd.program;
-    plan.add(Task{
-        .description =
-            "No service manages repmgrd. Start or restart it now, and start it at each boot.",
-        .commands = {{owner.name,
-                      (repmgrd.pid ? stop : "") +
-                          quote_command({program, "-f", host.repmgr.conf_path, "--daemonize"})}}});
-    return;
-  }
-  if (repmgrd.is_stray) {
-    plan.add(Action{"Stop the repmgrd that was started outside its service",
-                    owner,
-                    End_Process{repmgrd.pid},
-                    {Follow_Up::restart_repmgrd}});
-  }
-  plan.add(Action{repmgrd.pid ? "Restart repmgrd" : "Start repmgrd",
-                  {},
-                  Control_Unit{{"restart"}, repmgrd.unit.name},
-                  {},
-                  Follow_Up::restart_repmgrd});
-  plan.add(
-      Action{"Wait until repmgrd is running", owner,
-             Wait_For_Sql{{host.postgres.database->superuser, "SELECT repmgr.repmgrd_is_running()"},
-                          20s,
-                          "repmgrd does not start. Its log says why"}});
 }
 
 }  // namespace primgr::ops

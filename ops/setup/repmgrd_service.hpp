@@ -10,7 +10,4 @@ namespace primgr::ops {
 // be such a unit. `is_wanted`: repmgrd is to run, so a unit is created or switched on for it.
 bool plan_repmgrd_unit(const Host& host, Plan& plan, bool is_wanted);
 
-// Adds a start or restart of repmgrd, unless the plan has one. Without a unit, that is a task.
-void plan_repmgrd_restart(const Host& host, Plan& plan, bool has_unit);
-
 }  // namespace primgr::ops

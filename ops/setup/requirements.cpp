@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <stdexcept>
 
+#include "ops/host/logins.hpp"
 #include "ops/host/shell_words.hpp"
 
 namespace primgr::ops {
@@ -20,13 +21,9 @@ const Registered_Node* Inputs::primary() const {
 }
 
 Login Inputs::primary_login() const {
-  const Login& local = database().superuser;
   const Registered_Node* const node = primary();
   if (!node) throw std::runtime_error("repmgr.nodes lists no active primary");
-  if (node == host.row()) return local;
-  Login login{host.postgres.owner, conninfo_values(node->conninfo), host.repmgrd.environment};
-  login.environment.insert(local.environment.begin(), local.environment.end());
-  return login;
+  return node == host.row() ? database().superuser : login_by(host, node->conninfo);
 }
 
 const Node_Probe* Inputs::probe_of(const Registered_Node& node) const {

@@ -32,6 +32,7 @@ TEST_CASE("each rule for advice is found missing when it is left out") {
   CHECK_FALSE(search_cures(3, Layout::standbys, {.reigns = false}).stories.empty());
   CHECK_FALSE(search_cures(3, Layout::standbys, {.names = false}).stories.empty());
   CHECK_FALSE(search_cures(3, Layout::standbys, {.logs_in_first = false}).stories.empty());
+  CHECK_FALSE(search_cures(3, Layout::standbys, {.daemon = false}).stories.empty());
 }
 
 // LOSS_EVENTS=9 searches longer sequences.
@@ -56,6 +57,7 @@ TEST_CASE("each rule that protects commits is found missing when it is left out"
   finds(Layout::two_sites, {.sites = false}, "by the timer");
   finds(Layout::standbys, {.histories = false}, "by the timer");
   finds(Layout::standbys, {.order = false}, "by the timer");
+  finds(Layout::witness, {.intent = false}, "by the timer");
   finds(Layout::standbys, {.promotions = false}, "--repair start");
   finds(Layout::two_sites, {.fallbacks_ask = false}, "--repair follow");
   finds(Layout::two_sites, {.older_histories = false}, "--repair rejoin");

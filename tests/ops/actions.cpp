@@ -32,7 +32,7 @@ class Workplace : public State_Folder {
 
   // Returns the error; empty: it succeeded.
   std::string apply(const ops::Operation& operation) const try {
-    ops::apply_action({"", user, operation}, ops::Follow_Up_Log("", path("log")));
+    ops::apply_action({"", user, operation}, {}, ops::Follow_Up_Log("", path("log")));
     return {};
   } catch (const std::runtime_error& error) {
     return error.what();

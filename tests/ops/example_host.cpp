@@ -47,7 +47,17 @@ Example_Host::Example_Host(int node_id) {
   host.file = [this](const ops::User& /*user*/, const std::string& path) {
     return files.contains(path) ? files.at(path) : ops::File_State();
   };
-  host.query = [this](const ops::Query& query) { return answer(query); };
+  host.queries = [this](const std::vector<ops::Query>& queries, Time /*limit*/) {
+    std::vector<ops::Query_Result> results;
+    for (const ops::Query& query : queries) {
+      try {
+        results.push_back({true, "", answer(query)});
+      } catch (const std::runtime_error& error) {
+        results.push_back({false, error.what()});
+      }
+    }
+    return results;
+  };
   host.agent = {.config_path = "/etc/primgr.conf",
                 .unit = {"primgr"},
                 .rejoin_timer = {"primgr-rejoin.timer"}};

@@ -15,6 +15,7 @@
 #include "config/repmgr_conf.hpp"
 #include "ops/host/apply.hpp"
 #include "ops/host/pg_hba.hpp"
+#include "ops/host/plan_error.hpp"
 #include "ops/host/shell_words.hpp"
 #include "tests/state_folder.hpp"
 #include "tests/support.hpp"
@@ -106,11 +107,11 @@ TEST_CASE("a follow-up stays pending until its own action has succeeded") {
   const ops::Follow_Up_Log log("b", directory.path("log"));
   const ops::User self = ops::user_with_id(geteuid());
   constexpr auto restart = ops::Follow_Up::restart_primgr;
-  CHECK_THROWS(ops::apply_action({"", self, ops::Run_Program{{"false"}}, {restart}}, log));
-  CHECK_THROWS(ops::apply_action({"", self, ops::Run_Program{{"false"}}, {}, restart}, log));
+  CHECK_THROWS(ops::apply_action({"", self, ops::Run_Program{{"false"}}, {restart}}, {}, log));
+  CHECK_THROWS(ops::apply_action({"", self, ops::Run_Program{{"false"}}, {}, restart}, {}, log));
   CHECK(log.pending().contains(restart));
   CHECK(ops::Follow_Up_Log("", directory.path("log")).pending().empty());
-  ops::apply_action({"", self, ops::Run_Program{{"true"}}, {}, restart}, log);
+  ops::apply_action({"", self, ops::Run_Program{{"true"}}, {}, restart}, {}, log);
   CHECK(log.pending().empty());
   CHECK_FALSE(ops::run_program(self, {"sleep", "60"}, {}, 50ms).succeeded());
 }

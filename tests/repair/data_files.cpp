@@ -1,6 +1,6 @@
 // The files of a server while its data are rewound or replaced.
 
-#include "ops/repair/data_files.hpp"
+#include "ops/host/data_files.hpp"
 
 #include <doctest/doctest.h>
 
@@ -8,7 +8,7 @@
 #include <fstream>
 
 #include "base/file.hpp"
-#include "ops/repair/server.hpp"
+#include "ops/host/server.hpp"
 #include "tests/state_folder.hpp"
 
 namespace {
@@ -159,7 +159,7 @@ TEST_CASE_FIXTURE(Server_Files, "areas on one file system share its free space")
 }
 
 TEST_CASE("the control file tells whether a server can be rewound") {
-  using primgr::ops::Control_Data;
+  using primgr::Control_Data;
   using primgr::ops::parse_control_data;
   const std::string identifier = "Database system identifier:           7123\n";
   const Control_Data crashed =

@@ -5,7 +5,8 @@
 
 #include <filesystem>
 
-#include "ops/repair/server.hpp"
+#include "ops/host/inspect.hpp"
+#include "ops/repair/server_steps.hpp"
 #include "tests/state_folder.hpp"
 #include "tests/support.hpp"
 
@@ -21,11 +22,12 @@ TEST_CASE("a data directory of another user is reported, without a command for r
   host.postgres.data_directory = folder.path("data");
   std::filesystem::create_directory_symlink("/etc", host.postgres.data_directory);
 
-  primgr::ops::Repair_Plan plan;
+  primgr::ops::inspect_data_directory(host);
+  primgr::ops::Plan plan(host);
   std::string error;
   try {
-    primgr::ops::check_data_ownership(host, plan);
-  } catch (const primgr::ops::Repair_Error& thrown) {
+    primgr::ops::check_data_directory(host, plan);
+  } catch (const primgr::ops::Plan_Error& thrown) {
     error = thrown.what();
   }
   // The link is resolved, so that the operator sees which directory this is.

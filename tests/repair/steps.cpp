@@ -28,7 +28,7 @@ TEST_CASE("a command is built from the fixed list, whatever the answer holds") {
 
 TEST_CASE("the page knows every repair") {
   const std::string page = read_file("web/page.html");
-  for (const Repair_Definition& repair : repair_definitions()) {
+  for (const Repair_Definition& repair : repair_definitions) {
     const std::string name = std::string("\"") + repair.name + "\"";
     CAPTURE(name);
     CHECK(page.find(repair.command ? name + ", \"" + repair.command + "\"" : name) !=
@@ -38,7 +38,7 @@ TEST_CASE("the page knows every repair") {
 
 TEST_CASE("doc/repair.md lists every repair of --repair, with its argument") {
   const std::string page = read_file("doc/repair.md");
-  for (const Repair_Definition& repair : repair_definitions()) {
+  for (const Repair_Definition& repair : repair_definitions) {
     if (!repair.is_planned_on_host()) continue;
     std::string usage = repair.name;
     if (repair.targets == Targets::one) usage += " NODE";

@@ -1,4 +1,4 @@
-#include "ops/repair/data_files.hpp"
+#include "ops/host/data_files.hpp"
 
 #include <fcntl.h>
 #include <sys/stat.h>
@@ -12,6 +12,7 @@
 
 #include "base/file.hpp"
 #include "base/text.hpp"
+#include "ops/host/process.hpp"
 
 namespace primgr::ops {
 
@@ -244,6 +245,21 @@ fs::path place_of_old_data(const Data_Area& area, const std::string& stamp) {
     return real.string() + "." + old_data_prefix + stamp;
   }
   return real / (old_data_prefix + stamp);
+}
+
+Area_Survey survey_areas(const User& owner, const Data_Areas& areas, const std::string& stamp) {
+  const auto look = [&] {
+    Strings found = {find_unusable_area(areas), "", ""};
+    if (!found[0].empty()) return found;
+    found[1] = find_lack_of_space(areas, true);
+    if (!found[1].empty()) found[2] = find_lack_of_space(areas, false);
+    for (const Data_Area& area : areas) {
+      if (has_old_data(area)) found.push_back(place_of_old_data(area, stamp));
+    }
+    return found;
+  };
+  const Strings found = call_as(owner, look, tree_limit);
+  return {found.at(0), found.at(1), found.at(2), {found.begin() + 3, found.end()}};
 }
 
 void prepare_staging(const Data_Areas& areas) {

@@ -1,4 +1,4 @@
-#include "ops/repair/logs.hpp"
+#include "ops/host/logs.hpp"
 
 #include <unistd.h>
 
@@ -8,8 +8,8 @@
 #include <iterator>
 
 #include "base/text.hpp"
+#include "ops/host/plan_error.hpp"
 #include "ops/host/shell_words.hpp"
-#include "ops/repair/repair_plan.hpp"
 
 namespace primgr::ops {
 

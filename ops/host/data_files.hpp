@@ -3,10 +3,13 @@
 
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <filesystem>
 #include <string>
 #include <vector>
+
+#include "ops/host/user.hpp"
 
 namespace primgr::ops {
 
@@ -67,6 +70,19 @@ bool has_old_data(const Data_Area& area);
 // Where install_copy() moves the old contents of an area: beside the area if that is on the same
 // file system and can be written to, else into it. `stamp` distinguishes the runs.
 std::filesystem::path place_of_old_data(const Data_Area& area, const std::string& stamp);
+
+// The answers of the four functions above. If the areas are unusable, the rest is empty.
+struct Area_Survey {
+  std::string unusable = {};
+  std::string lack_beside = {}, lack_in_place = {};  // of space, with and without the old contents
+  std::vector<std::string> old_places = {};
+};
+
+// Unlike all else here, this changes to the owner by itself. Throws std::runtime_error.
+Area_Survey survey_areas(const User& owner, const Data_Areas& areas, const std::string& stamp);
+
+// The time limit for walking, deleting or flushing a whole database.
+constexpr std::chrono::hours tree_limit(6);
 
 // Creates the areas, and removes what an interrupted copy has left in them.
 void prepare_staging(const Data_Areas& areas);

@@ -1,4 +1,4 @@
-// Shows that a long step is still running.
+// Shows that a long action is still running.
 
 #pragma once
 
@@ -9,13 +9,13 @@
 
 #include "base/time.hpp"
 
-namespace primgr::ops {
+namespace primgr {
 
 // While this object exists, a line with the elapsed time is written to standard error at each
-// interval. A process does that, not a thread, because the steps of a repair fork.
+// interval. A process does that, not a thread, because actions fork.
 class Progress {
  public:
-  // `detail` is called in that process, and may be empty.
+  // `detail` is called in that process.
   Progress(Time interval, const std::function<std::string()>& detail);
   Progress(const Progress&) = delete;
   Progress& operator=(const Progress&) = delete;
@@ -27,4 +27,4 @@ class Progress {
   pid_t pid_;
 };
 
-}  // namespace primgr::ops
+}  // namespace primgr

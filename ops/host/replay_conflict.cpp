@@ -1,12 +1,14 @@
 // PostgreSQL shows the blocking sessions only for a conflict about a lock. For the other conflicts,
 // they follow from the WAL record that is to be replayed next (see standby.c in its source).
 
-#include "ops/repair/replay_conflict.hpp"
+#include "ops/host/replay_conflict.hpp"
 
 #include <stdexcept>
 
 #include "base/text.hpp"
-#include "ops/repair/server.hpp"
+#include "ops/host/logins.hpp"
+#include "ops/host/perform.hpp"
+#include "ops/host/plan_error.hpp"
 
 namespace primgr::ops {
 
@@ -51,27 +53,28 @@ Strings first_column(const Rows& rows) {
 
 std::optional<Wal_Change> read_wal_change(const Host& host, const Login& login,
                                           const std::string& position) {
-  const Rows timeline = run_query({login, replay_timeline_sql, {position}});
-  const Program_Result dumped = run_program(
+  const Rows timeline = host.query({login, replay_timeline_sql, {position}});
+  const Program_Result dumped = host.run(
       host.postgres.owner,
-      {server_program(host, "pg_waldump"), "--path=" + host.postgres.data_directory + "/pg_wal",
+      {host.server_program("pg_waldump"), "--path=" + host.postgres.data_directory + "/pg_wal",
        "--timeline=" + std::to_string(whole_number(timeline.at(0).at(0), 16).value_or(1)),
        "--start=" + position, "--limit=1"},
-      {{"LC_ALL", "C"}});
+      {{"LC_ALL", "C"}}, inspection_limit);
   return parse_wal_change(one_line(dumped.output));
 }
 
-Strings find_by_record(Login login, const std::string& conflict, const Wal_Change& change) {
+Strings find_by_record(const Host& host, Login login, const std::string& conflict,
+                       const Wal_Change& change) {
   if (conflict == "RecoveryConflictSnapshot" && !change.removed_xid.empty()) {
     return first_column(
-        run_query({login, old_snapshots_sql, {change.database, change.removed_xid}}));
+        host.query({login, old_snapshots_sql, {change.database, change.removed_xid}}));
   }
   if (conflict != "BufferPin") return {};
   // Only a session in the relation's database can map its file to it.
   const Rows database =
-      run_query({login, "SELECT datname FROM pg_database WHERE oid = $1::oid", {change.database}});
+      host.query({login, "SELECT datname FROM pg_database WHERE oid = $1::oid", {change.database}});
   if (!database.empty()) login.conninfo["dbname"] = database[0].at(0);
-  return first_column(run_query(
+  return first_column(host.query(
       {login, oldest_reader_sql, {change.database, change.tablespace, change.file_node}}));
 }
 
@@ -99,18 +102,35 @@ std::optional<Wal_Change> parse_wal_change(const std::string& line) {
 
 Strings find_sessions_blocking_replay(const Host& host) {
   const Login login = local_login(host);
-  const Rows waiting = run_query({login, startup_wait_sql});
+  const Rows waiting = host.query({login, startup_wait_sql});
   if (waiting.empty()) return {};
   const Strings& wait = waiting.front();
   if (!wait.at(1).empty()) return split(wait.at(1), ' ');
   const std::optional<Wal_Change> change = read_wal_change(host, login, wait.at(2));
-  Strings sessions = change ? find_by_record(login, wait.at(0), *change) : Strings();
+  Strings sessions = change ? find_by_record(host, login, wait.at(0), *change) : Strings();
   // The conflict may have ended meanwhile.
-  if (run_query({login, startup_wait_sql}) != waiting) return {};
+  if (host.query({login, startup_wait_sql}) != waiting) return {};
   if (!sessions.empty()) return sessions;
   throw std::runtime_error("replay waits (" + wait.at(0) +
                            "), but the blocking sessions cannot be identified. Look for long "
                            "transactions in pg_stat_activity");
+}
+
+// Once a conflict is resolved, replay may wait for other sessions at a later record.
+void perform(const Host& host, const End_Replay_Conflicts& /*end*/) {
+  const Login login = local_login(host);
+  const auto replayed = [&] { return run_query({login, "SELECT pg_last_wal_replay_lsn()"}); };
+  const auto is_unblocked = [&] {
+    const Rows blocked_at = replayed();
+    const Strings sessions = find_sessions_blocking_replay(host);
+    for (const std::string& pid : sessions) {
+      run_query({login, "SELECT pg_terminate_backend($1::int)", {pid}});
+    }
+    // The startup process sleeps for up to a second before it notices that a session has ended.
+    if (!sessions.empty()) holds_within(5s, [&] { return replayed() != blocked_at; });
+    return sessions.empty();
+  };
+  if (!holds_within(2min, is_unblocked)) throw Plan_Error("New sessions keep blocking replay.");
 }
 
 }  // namespace primgr::ops

@@ -1,4 +1,4 @@
-#include "ops/repair/progress.hpp"
+#include "cli/progress.hpp"
 
 #include <signal.h>
 #include <sys/prctl.h>
@@ -11,16 +11,16 @@
 
 #include "base/json.hpp"
 
-namespace primgr::ops {
+namespace primgr {
 
 Progress::Progress(Time interval, const std::function<std::string()>& detail) : pid_(fork()) {
-  if (pid_ != 0) return;  // without a process, the step runs silently
+  if (pid_ != 0) return;  // without a process, the action runs silently
   prctl(PR_SET_PDEATHSIG, SIGKILL);
   try {
     const Time begin = boottime();
     while (true) {
       std::this_thread::sleep_for(interval);
-      const std::string text = detail ? detail() : "";
+      const std::string text = detail();
       std::cerr << "     running for " + describe_duration(boottime() - begin) +
                        (text.empty() ? "" : ": " + printable(text)) + "\n";
     }
@@ -35,4 +35,4 @@ Progress::~Progress() {
   waitpid(pid_, nullptr, 0);
 }
 
-}  // namespace primgr::ops
+}  // namespace primgr

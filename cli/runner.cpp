@@ -1,0 +1,35 @@
+#include "cli/runner.hpp"
+
+#include "cli/progress.hpp"
+#include "cli/question.hpp"
+#include "ops/host/apply.hpp"
+#include "ops/host/plan_error.hpp"
+
+namespace primgr {
+
+Outcome run_plan(const ops::Plan& plan, Consent consent, Reporter& reporter) {
+  if (consent == Consent::missing) return Outcome::planned;
+  if (consent == Consent::ask) {
+    if (!reporter.operator_agrees_to(plan)) return Outcome::declined;
+    if (!reporter.is_still_right(plan)) return Outcome::refused;
+  }
+  const ops::Host& host = plan.host();
+  const ops::Follow_Up_Log log(host.agent.instance);
+  std::size_t number = 0;
+  for (const ops::Action& action : plan.actions()) {
+    reporter.begin_action(plan, ++number);
+    const Progress progress(is_interactive() ? 5s : 60s,
+                            [&] { return ops::describe_progress(action, host); });
+    try {
+      ops::apply_action(action, host, log);
+    } catch (const ops::Plan_Error&) {
+      throw;
+    } catch (const std::runtime_error& error) {
+      throw ops::Plan_Error("The step \"" + action.description +
+                            "\" failed: " + ops::without_passwords(error.what()) + ".");
+    }
+  }
+  return Outcome::done;
+}
+
+}  // namespace primgr

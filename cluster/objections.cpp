@@ -1,0 +1,115 @@
+#include "cluster/objections.hpp"
+
+#include <algorithm>
+
+namespace primgr {
+
+namespace {
+
+using Server_Role = Server_Evidence::Role;
+
+std::optional<Objection> against_start(const Cluster_View& view, const Advice& advice,
+                                       const Evidence& evidence) {
+  if (!evidence.control) return std::nullopt;  // the planner says what is wrong with the directory
+  if (evidence.has_interrupted_rewind) {
+    return Objection{"A run of pg_rewind did not finish, so the data files may be inconsistent."};
+  }
+  if (evidence.has_standby_signal || advice.on->is_witness() || !view.last ||
+      advice.on == view.last)
+    return std::nullopt;
+  // It is running as a primary already, and no other node has a quorum.
+  if (advice.repair == Repair::restart && !evidence.control->was_in_recovery && !view.primary)
+    return std::nullopt;
+  Objection objection{
+      advice.fill("{node} has no standby.signal, so it would start as another primary.")};
+  if (advice.other == view.primary) objection.instead = Repair::rejoin;
+  return objection;
+}
+
+Objection as_other_cluster(const Advice& advice) {
+  return {advice.fill(
+      "{node} and {other} have different system identifiers, so they are not one cluster.")};
+}
+
+bool has_replayed_past_fork(const Server_Evidence& self, const Server_Evidence& source) {
+  if (self.timeline == source.timeline || !source.ancestors) return false;
+  // The control file may lag behind a timeline switch that the standby has already replayed.
+  const Node* named = named_primary(self.rows);
+  if (named && names_equal(named->name, source.node.name)) return false;
+  const auto fork = std::ranges::find(*source.ancestors, self.timeline, &Timeline_End::timeline);
+  return fork == source.ancestors->end() || self.replayed > fork->position;
+}
+
+std::optional<Objection> against_follow(const Advice& advice, const Evidence& evidence,
+                                        const Server_Evidence& source) {
+  if (evidence.self.system_identifier != source.system_identifier) return as_other_cluster(advice);
+  if (!has_own_timeline(evidence, source.node.name) &&
+      !has_replayed_past_fork(evidence.self, source))
+    return std::nullopt;
+  return Objection{advice.fill("{node} has replayed WAL that {other} does not have, so it cannot "
+                               "follow without a rewind."),
+                   Repair::rejoin};
+}
+
+// pg_rewind finds the point of divergence in the timeline histories. It reports success, and leaves
+// a corrupt standby, if this server wrote on a timeline that the source has too.
+bool may_have_diverged_unnoticed(const Node_Status& self, const Control_Data& control,
+                                 const Server_Evidence& source) {
+  if (control.was_in_recovery) return false;
+  const int timeline = std::max(control.timeline, timeline_of(self));
+  return timeline == source.timeline || (timeline < source.timeline && !self.was_primary());
+}
+
+std::optional<Objection> against_rejoin(const Cluster_View& view, const Advice& advice,
+                                        const Evidence& evidence, const Server_Evidence& source) {
+  const std::optional<Control_Data>& control = evidence.control;
+  if (!control) return Objection{"The data directory has no valid control file.", Repair::clone};
+  if (control->system_identifier != source.system_identifier) return as_other_cluster(advice);
+  if (evidence.has_interrupted_rewind) {
+    return Objection{"An earlier run of pg_rewind did not finish.", Repair::clone};
+  }
+  if (!needs_rewind(evidence, source.node.name)) return std::nullopt;
+  const auto clone_because = [&](std::string_view reason) {
+    return Objection{"pg_rewind cannot be used, because " + advice.fill(reason), Repair::clone};
+  };
+  if (advice.on == view.lacks_wal) return clone_because("{node} has lost WAL.");
+  if (may_have_diverged_unnoticed(*advice.on, *control, source)) {
+    return clone_because("{node} accepted writes on a timeline that {other} has too.");
+  }
+  if (!control->can_be_rewound) return clone_because("wal_log_hints and data checksums are off.");
+  return std::nullopt;
+}
+
+}  // namespace
+
+std::optional<Objection> find_objection(const Cluster_View& view, const Advice& advice,
+                                        const Evidence& evidence) {
+  const Repair repair = advice.repair;
+  const Server_Role role = evidence.self.role;
+  if (repair == Repair::start || repair == Repair::restart)
+    return against_start(view, advice, evidence);
+  if ((repair == Repair::promote || repair == Repair::follow) && role != Server_Role::standby) {
+    return Objection{advice.fill("The server of {node} is not a standby.")};
+  }
+  if (repair == Repair::register_node && role == Server_Role::writer && !advice.on->is_witness() &&
+      view.primary && view.primary != advice.on) {
+    return Objection{advice.fill("{node} accepts writes, but ") + view.primary->row.name +
+                     " is the primary."};
+  }
+  if (!makes_standby(repair)) return std::nullopt;
+  const Server_Evidence* source = evidence.find(advice.other->row.name);
+  if (!source || source->role != Server_Role::writer) {
+    return Objection{advice.fill("The server of {other} is not known to accept writes.")};
+  }
+  if (repair == Repair::follow) return against_follow(advice, evidence, *source);
+  if (repair == Repair::rejoin) return against_rejoin(view, advice, evidence, *source);
+  return std::nullopt;
+}
+
+bool needs_rewind(const Evidence& evidence, const std::string& other) {
+  const Server_Evidence* source = evidence.find(other);
+  if (!evidence.control || !evidence.control->was_in_recovery || !source) return true;
+  return !evidence.has_backup_label && evidence.control->timeline != source->timeline;
+}
+
+}  // namespace primgr

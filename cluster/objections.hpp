@@ -1,0 +1,36 @@
+// Whether a repair can work with the data that this node has, and which more drastic one can if it
+// cannot. Pure functions, which prove/operator.cpp model-checks.
+
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "cluster/advice.hpp"
+#include "cluster/cluster_view.hpp"
+#include "cluster/evidence.hpp"
+
+namespace primgr {
+
+struct Objection {
+  std::string cause;                   // whole sentences
+  std::optional<Repair> instead = {};  // towards the same node; it needs judge_fallback()
+};
+
+// `advice` refers to the nodes of `view`.
+//
+// - A server without standby.signal starts only if it was the primary last. The daemon cannot see
+//   into the data directory, and may take an old primary for a standby.
+// - A standby follows only a history that contains all WAL that it has replayed. Otherwise it would
+//   never stream.
+// - A server is rewound only if pg_rewind would notice where it has diverged, and has the WAL since
+//   then. Otherwise the result would be a corrupt standby.
+// - A server that accepts writes registers only while no other node has a quorum, because
+//   repmgr.nodes would then name two primaries.
+std::optional<Objection> find_objection(const Cluster_View& view, const Advice& advice,
+                                        const Evidence& evidence);
+
+// False for a standby that is on the timeline of `other` already, or has just been rewound.
+bool needs_rewind(const Evidence& evidence, const std::string& other);
+
+}  // namespace primgr

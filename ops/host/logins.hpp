@@ -1,0 +1,34 @@
+// The logins that --setup and --repair make. All are made as the server's owner.
+
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "ops/host/host.hpp"
+
+namespace primgr::ops {
+
+// The environment in which repmgr finds the password that repmgrd or the operator has.
+Environment repmgr_environment(const Host& host);
+
+// To repmgr's database over a Unix socket: as the role of the server's owner, then as repmgr's.
+std::vector<Login> socket_logins(const Host& host, const Conninfo_Values& socket);
+
+// A superuser's login to repmgr's database, also if the server was started after the inspection.
+Login local_login(const Host& host);
+
+// repmgr's login by a conninfo of repmgr.conf or repmgr.nodes.
+Login login_by(const Host& host, const std::string& conninfo);
+
+// The login at that address, with the user and the secrets of this node's own conninfo.
+Login login_at(const Host& host, const Node& address);
+
+// The WAL receiver's login to a node. repmgr builds it from that node's row.
+Login replication_login(const Host& host, const std::string& conninfo, const std::string& user);
+
+// For a program: the connection string without secrets, and the environment that has the password.
+std::string conninfo_argument(const Login& login);
+Environment environment_of(const Login& login);
+
+}  // namespace primgr::ops

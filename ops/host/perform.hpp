@@ -1,0 +1,36 @@
+// The parts of apply_action() that have files of their own. Each throws std::runtime_error.
+
+#pragma once
+
+#include <string>
+
+#include "ops/host/action.hpp"
+#include "ops/host/host.hpp"
+
+namespace primgr::ops {
+
+// ---- apply.cpp
+void perform(const User& user, const Run_Program& run);
+
+// ---- server.cpp
+void perform(const Host& host, const Stop_Server& stop);
+void perform(const Host& host, const Start_Server& start);
+void perform(const Host& host, const Remove_Pid_File& remove);
+
+// ---- streaming.cpp
+void perform(const Host& host, const Wait_For_Streaming& wait);
+std::string describe_replay(const Host& host);
+
+// ---- replay_conflict.cpp
+void perform(const Host& host, const End_Replay_Conflicts& end);
+
+// ---- replace_data.cpp
+void perform(const Host& host, const Recover_Server& recover);
+void perform(const Host& host, const Rewind_Data& rewind);
+void perform(const Host& host, const Restore_Own_Files& restore);
+void perform(const Host& host, const Delete_Old_Data& deletion);
+void perform(const Host& host, const Take_Base_Backup& backup);
+void perform(const Host& host, const Install_Copy& install);
+std::string describe_copied(const Host& host, const Data_Areas& areas);
+
+}  // namespace primgr::ops

@@ -1,0 +1,187 @@
+#include "ops/host/server.hpp"
+
+#include <signal.h>
+
+#include <filesystem>
+#include <fstream>
+#include <map>
+
+#include "base/text.hpp"
+#include "ops/host/logs.hpp"
+#include "ops/host/perform.hpp"
+#include "ops/host/plan_error.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+std::vector<int> children_of(int pid) {
+  std::vector<int> children;
+  std::error_code error;
+  for (const auto& entry : std::filesystem::directory_iterator("/proc", error)) {
+    const auto child = whole_number(entry.path().filename().string());
+    if (!child) continue;
+    std::ifstream status(entry.path() / "status");
+    for (std::string line; std::getline(status, line);) {
+      if (line == "PPid:\t" + std::to_string(pid)) children.push_back(*child);
+    }
+  }
+  return children;
+}
+
+// Sent as the owner, who chose the process ID by writing postmaster.pid.
+void signal_server(const Host& host, int pid, int signal) {
+  do_as(host.postgres.owner, [&] {
+    if (signal == SIGKILL) {
+      for (const int child : children_of(pid)) kill(child, signal);
+    }
+    kill(pid, signal);
+  });
+}
+
+// A server that had to be killed leaves the same traces as one that crashed. This empty file tells
+// them apart. It has the modification time of postmaster.opts, which every start rewrites, so it
+// applies to one run of the server, whoever starts the next.
+std::string stop_mark_of(const Host& host) {
+  return host.postgres.data_directory + "/primgr-stopped";
+}
+
+std::filesystem::file_time_type last_start_of(const Host& host) {
+  return std::filesystem::last_write_time(host.postgres.data_directory + "/postmaster.opts");
+}
+
+// A failure is ignored: a disk that hangs must not prevent the stop, and prevents a rewind anyway.
+void mark_stop(const Host& host) {
+  const auto mark = [&] {
+    std::ofstream(stop_mark_of(host)).close();
+    std::filesystem::last_write_time(stop_mark_of(host), last_start_of(host));
+    return Strings();
+  };
+  call_all({{host.postgres.owner, mark}}, 3s);
+}
+
+bool accepts_connections(const Host& host) {
+  const std::string status = read_pid_file(host).status;
+  return status == "ready" || status == "standby";
+}
+
+// Why a server that has just ended may have done so, as far as this host can see it.
+std::string explain_failed_start(const Host& host) {
+  const auto find_full_directory = [&] {
+    constexpr std::uintmax_t wal_segment = 16 << 20;
+    const std::string& data = host.postgres.data_directory;
+    for (const std::string& directory : {data, data + "/pg_wal"}) {
+      std::error_code error;
+      const std::uintmax_t available = std::filesystem::space(directory, error).available;
+      if (!error && available < wal_segment) return Strings{directory};
+    }
+    return Strings();
+  };
+  const Strings full = call_as(host.postgres.owner, find_full_directory);
+  if (full.empty()) return "PostgreSQL does not start; the end of its log says why.";
+  return "PostgreSQL does not start, and the file system of " + full.front() +
+         " is full. Enlarge it or free some space, but delete nothing in pg_wal.";
+}
+
+}  // namespace
+
+std::optional<Control_Data> parse_control_data(const std::string& output) {
+  std::map<std::string, std::string> fields;
+  for (const std::string& line : split(output, '\n')) {
+    const std::size_t colon = line.find(':');
+    if (colon != std::string::npos) fields[line.substr(0, colon)] = trimmed(line.substr(colon + 1));
+  }
+  Control_Data control;
+  control.system_identifier = fields["Database system identifier"];
+  if (control.system_identifier.empty()) return std::nullopt;
+  const std::string& state = fields["Database cluster state"];
+  if (state.starts_with("shut down")) control.shutdown = Control_Data::Shutdown::clean;
+  control.was_in_recovery = state == "in archive recovery" || state == "shut down in recovery";
+  // Until the first checkpoint after a promotion, only the second field has the new timeline.
+  control.timeline =
+      std::max(whole_number(fields["Latest checkpoint's TimeLineID"]).value_or(0),
+               whole_number(fields["Min recovery ending loc's timeline"]).value_or(0));
+  control.can_be_rewound = fields["wal_log_hints setting"] == "on" ||
+                           whole_number(fields["Data page checksum version"]).value_or(0) != 0;
+  return control;
+}
+
+std::optional<Control_Data> read_control_data(const Host& host) {
+  const Program_Result result =
+      run_program(host.postgres.owner,
+                  {host.server_program("pg_controldata"), "-D", host.postgres.data_directory},
+                  {{"LC_ALL", "C"}});
+  return result.succeeded() ? parse_control_data(result.output) : std::nullopt;
+}
+
+Pid_File read_pid_file(const Host& host) {
+  const Postgres& postgres = host.postgres;
+  return parse_pid_file(
+      host.file(postgres.owner, postgres.data_directory + "/postmaster.pid").text.value_or(""));
+}
+
+int find_postmaster(const Host& host) {
+  const int pid = read_pid_file(host).pid;
+  return pid > 1 && is_postmaster(host.postgres.owner, pid) ? pid : 0;
+}
+
+Conninfo_Values find_socket(const Host& host) {
+  const Pid_File file = read_pid_file(host);
+  if (!file.socket_directory.starts_with('/')) return {};
+  constexpr const char* usual = "/var/run/postgresql";
+  std::error_code error;
+  const bool is_usual = std::filesystem::equivalent(file.socket_directory, usual, error);
+  return {{"host", is_usual ? usual : file.socket_directory}, {"port", file.port}};
+}
+
+bool has_stop_mark(const Host& host) {
+  const auto compare = [&] {
+    const bool is_marked =
+        std::filesystem::exists(stop_mark_of(host)) &&
+        std::filesystem::last_write_time(stop_mark_of(host)) == last_start_of(host);
+    return is_marked ? Strings{"marked"} : Strings();
+  };
+  return !call_as(host.postgres.owner, compare).empty();
+}
+
+void perform(const Host& host, const Stop_Server& stop) {
+  const int pid = find_postmaster(host);
+  if (pid == 0) return;
+  // This signal comes first, because stopping the unit would begin a fast shutdown.
+  if (stop.is_immediate) signal_server(host, pid, SIGQUIT);
+  mark_stop(host);
+  // The unit is stopped first, so that systemd does not restart the server. Its own timeout may be
+  // infinite, so this does not wait for it.
+  if (host.is_root && host.postgres.unit.exists) {
+    run_program({}, {"systemctl", "stop", "--no-block", host.postgres.unit.name + ".service"});
+  }
+  for (const auto& [signal, limit] :
+       {std::pair<int, Time>(SIGINT, stop.patience), std::pair<int, Time>(SIGQUIT, 7s),
+        std::pair<int, Time>(SIGKILL, 30s)}) {
+    signal_server(host, pid, signal);
+    if (holds_within(limit, [&] { return !inspect_process(pid); })) return;
+  }
+  throw Plan_Error("PostgreSQL does not end even after SIGKILL, so its disk probably hangs.");
+}
+
+void perform(const Host& host, const Start_Server& start) {
+  // Crash recovery may take long, and a start command may give up before it has finished.
+  constexpr Time longest_start = 1h;
+  do_as(host.postgres.owner, [&] { std::filesystem::remove(stop_mark_of(host)); });
+  const Program_Result started =
+      run_program(start.by_root ? User() : host.postgres.owner, start.command, {}, longest_start);
+  const bool has_settled = holds_within(
+      longest_start, [&] { return find_postmaster(host) == 0 || accepts_connections(host); });
+  if (has_settled && find_postmaster(host) != 0) return;
+  const std::string log = server_log(host);
+  fail_with_log(
+      has_settled ? explain_failed_start(host) : "PostgreSQL is still starting after an hour.",
+      log.empty() ? last_lines(started.output) : log);
+}
+
+void perform(const Host& host, const Remove_Pid_File& remove) {
+  if (find_postmaster(host) != 0) throw Plan_Error("PostgreSQL has been started meanwhile.");
+  do_as(host.postgres.owner, [&] { std::filesystem::remove(remove.path); });
+}
+
+}  // namespace primgr::ops

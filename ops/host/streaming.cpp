@@ -1,0 +1,107 @@
+// Waits until a standby streams, and explains why it does not.
+
+#include "base/text.hpp"
+#include "ops/host/logins.hpp"
+#include "ops/host/logs.hpp"
+#include "ops/host/perform.hpp"
+#include "ops/host/plan_error.hpp"
+#include "ops/host/server.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+struct Standby_State {
+  std::optional<Lsn> replayed;  // none: the server does not answer
+  bool is_streaming = false;
+  bool is_delayed = false;
+  std::string slot;
+  std::string last_received;  // when its newest WAL file was written
+};
+
+Standby_State read_standby_state(const Host& host) {
+  constexpr const char* sql =
+      "SELECT pg_last_wal_replay_lsn(),"
+      " EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'),"
+      " current_setting('recovery_min_apply_delay') <> '0' OR pg_is_wal_replay_paused(),"
+      " current_setting('primary_slot_name'), (SELECT max(modification) FROM pg_ls_waldir())";
+  const Rows rows = run_queries({{local_login(host), sql}}).front().rows;
+  if (rows.empty()) return {};
+  const Strings& row = rows.front();
+  return {parse_lsn(row.at(0)), row.at(1) == "t", row.at(2) == "t", row.at(3), row.at(4)};
+}
+
+void create_missing_slot(const Login& upstream, const std::string& slot) {
+  run_query({upstream,
+             "SELECT pg_create_physical_replication_slot($1::name, true) WHERE NOT EXISTS"
+             " (SELECT FROM pg_replication_slots WHERE slot_name = $1::name)",
+             {slot}});
+}
+
+bool is_attached_to(const Host& host, const Login& upstream) {
+  return !run_query({upstream,
+                     "SELECT 1 FROM pg_stat_replication WHERE application_name = $1",
+                     {host.name()}})
+              .empty();
+}
+
+[[noreturn]] void fail_as_diverged(const Host& host, const std::string& upstream, Lsn replayed) {
+  Plan_Error error(host.name() + " has replayed WAL up to " + print_lsn(replayed) +
+                   ", and the WAL of " + upstream + " does not continue from there. " + upstream +
+                   " has lost its last WAL, as after a power failure or a " +
+                   "restore from a snapshot.");
+  error.log = server_log(host);
+  error.wal_diverged = true;
+  throw Plan_Error(error);
+}
+
+}  // namespace
+
+void perform(const Host& host, const Wait_For_Streaming& wait) {
+  // The WAL receiver tries again every wal_retrieve_retry_interval, by default 5 s.
+  constexpr Time longest_stall = 16s;
+  constexpr Time longest_silence = 5min;  // a standby answers once it is consistent
+  const Rows flushed = run_query({wait.login, "SELECT pg_current_wal_flush_lsn()"});
+  const Lsn goal = parse_lsn(flushed.at(0).at(0)).value_or(0);
+
+  Standby_State state;
+  const auto answers = [&] {
+    state = read_standby_state(host);
+    return state.replayed || find_postmaster(host) == 0;
+  };
+  if (!holds_within(longest_silence, answers) || !state.replayed) {
+    fail_with_log("PostgreSQL does not accept connections as a standby.", server_log(host));
+  }
+  if (!state.slot.empty()) create_missing_slot(wait.login, state.slot);
+
+  // A standby that has diverged streams for a moment at each attempt, so one look is not enough.
+  int successes = 0;
+  const auto has_caught_up = [&] {
+    const bool is_done = state.is_streaming && (state.is_delayed || state.replayed >= goal) &&
+                         is_attached_to(host, wait.login);
+    successes = is_done ? successes + 1 : 0;
+    return successes >= 3;
+  };
+  for (Standby_State before = state; successes < 3; before = state) {
+    const bool has_advanced = holds_within(longest_stall, [&] {
+      state = read_standby_state(host);
+      return has_caught_up() || (successes == 0 && state.replayed > before.replayed);
+    });
+    if (has_advanced) continue;
+    const bool receives_in_vain =
+        state.last_received != before.last_received && !state.is_streaming && !state.is_delayed;
+    if (state.replayed && (state.replayed > goal || receives_in_vain)) {
+      fail_as_diverged(host, wait.upstream, *state.replayed);
+    }
+    fail_with_log(host.name() + " can log in to " + wait.upstream +
+                      ", but does not stream from it; the end of its server log says why.",
+                  server_log(host));
+  }
+}
+
+std::string describe_replay(const Host& host) {
+  const auto replayed = read_standby_state(host).replayed;
+  return replayed ? "replayed up to " + print_lsn(*replayed) : "";
+}
+
+}  // namespace primgr::ops

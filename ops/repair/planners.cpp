@@ -1,0 +1,534 @@
+#include "ops/repair/planners.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "base/text.hpp"
+#include "cluster/objections.hpp"
+#include "cluster/situations.hpp"
+#include "ops/host/logins.hpp"
+#include "ops/host/replay_conflict.hpp"
+#include "ops/repair/server_steps.hpp"
+#include "ops/repair/upstream.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+// ---- starting, stopping and promoting the server
+
+void check_startable(const Host& host, Plan& plan) {
+  check_data_directory(host, plan);
+  if (!host.postgres.data.control) {
+    throw Plan_Error("The data directory " + host.postgres.data_directory +
+                     " is empty or has no valid control file. Is its disk mounted?");
+  }
+  check_configuration(host, plan);
+}
+
+void plan_restart(const Repair_Context& context, Plan& plan) {
+  check_startable(context.host, plan);
+  add_stop(context.host, plan);
+  add_start(context.host, plan);
+  plan.result = "PostgreSQL is running on " + context.host.name();
+}
+
+void plan_start(const Repair_Context& context, Plan& plan) {
+  if (context.host.postgres.pid != 0) throw Plan_Error("PostgreSQL is already running.");
+  plan_restart(context, plan);
+}
+
+void plan_stop(const Repair_Context& context, Plan& plan) {
+  add_pause_if_replaceable(context, plan);
+  if (context.advice.on == context.view.lacks_wal) {
+    // Its standbys overwrite their current WAL segment with whatever it sends. With archive_mode, a
+    // clean shutdown fills that segment with zeros, which destroys the commits that only they have.
+    plan.stops_server = true;
+    plan.add(Action{"Stop PostgreSQL immediately, without a checkpoint",
+                    context.host.postgres.owner, Stop_Server{7s, true}});
+  } else {
+    add_stop(context.host, plan);
+  }
+  plan.result = "PostgreSQL is stopped on " + context.host.name();
+}
+
+void plan_promote(const Repair_Context& context, Plan& plan) {
+  const Host& host = context.host;
+  plan.checks.push_back("no node that answers accepts writes, and " + host.name() +
+                        " is the best standby");
+  add_repmgr(host, "Promote " + host.name(), {"standby", "promote"}, repmgr_environment(host),
+             "repmgr could not promote it", plan);
+  plan.result = host.name() + " is promoted";
+}
+
+void plan_switchover(const Repair_Context& context, Plan& plan) {
+  const Host& host = context.host;
+  Strings arguments = {"standby", "switchover", "--siblings-follow"};
+  const Environment environment = repmgr_environment(host);
+  plan.stops_server = true;
+  add_repmgr(host, "Switch over", arguments, environment, "repmgr could not switch over", plan);
+  arguments.emplace_back("--dry-run");
+  const Program_Result tried =
+      host.run(host.postgres.owner, host.repmgr_command(arguments), environment, 2min);
+  if (!tried.succeeded()) {
+    fail_with_log("repmgr's prerequisites for a switchover are not met.", last_lines(tried.output));
+  }
+  plan.checks.emplace_back("repmgr's prerequisites for a switchover");
+  plan.result = host.name() + " is the primary";
+}
+
+// ---- repmgr.nodes, repmgr.conf and repmgrd
+
+void plan_register(const Repair_Context& context, Plan& plan) {
+  const Host& host = context.host;
+  const Advice& advice = context.advice;
+  Strings arguments = {"primary", "register", "--force"};
+  Environment environment = repmgr_environment(host);
+  const Server_Evidence& self = context.evidence.self;
+  if (self.role != Server_Evidence::Role::standby && self.role != Server_Evidence::Role::writer) {
+    throw Plan_Error("The server of " + host.name() + " does not answer: " + self.error + ".");
+  }
+  if (self.role == Server_Evidence::Role::standby) {
+    arguments.front() = "standby";
+    // repmgr would otherwise record a cascading standby as following the primary.
+    const Registered_Node* row = host.row();
+    if (row && row->upstream != 0 && context.view.primary &&
+        !is_attached(*advice.on, *context.view.primary)) {
+      arguments.push_back("--upstream-node-id=" + std::to_string(row->upstream));
+    }
+  } else if (advice.on->is_witness()) {
+    const Node_Status* primary = advice.other != advice.on ? advice.other : context.view.primary;
+    if (!primary) throw Plan_Error("A witness can only be registered with a primary.");
+    const Login login = login_to(context, *primary);
+    arguments = {"-d", conninfo_argument(login), "witness", "register", "--force"};
+    environment = environment_of(login);
+  }
+  add_repmgr(host, "Write the row of " + host.name() + " in repmgr.nodes", arguments, environment,
+             "repmgr could not register the node", plan);
+  if (advice.on->is_witness() && advice.on->server == Server::refuses) {
+    plan.add(
+        Action{"Create the role primgr, and copy the cluster key",
+               {},
+               Run_Program{host.primgr_command({"--setup"}), {}, 10min, "primgr --setup failed"}});
+  }
+  plan.result = host.name() + " is registered";
+}
+
+// repmgr leaves the slot of a node that it unregisters, and the slot then keeps all WAL.
+void add_slot_removal(const Host& host, const std::string& slot, Plan& plan) {
+  const Login login = local_login(host);
+  const std::string where = " FROM pg_replication_slots WHERE slot_name = " + quote_literal(slot);
+  if (host.query({login, "SELECT 1" + where}).empty()) return;
+  // The WAL sender of a host that is gone remains for wal_sender_timeout.
+  plan.add(Action{"End the WAL sender of its replication slot " + slot, login.user,
+                  Run_Sql{{login, "SELECT pg_terminate_backend(active_pid)" + where}}});
+  plan.add(Action{"Wait until the slot is inactive", login.user,
+                  Wait_For_Sql{{login, "SELECT NOT EXISTS (SELECT" + where + " AND active)"},
+                               10s,
+                               "the slot is still in use"}});
+  plan.add(Action{"Drop its replication slot " + slot, login.user,
+                  Run_Sql{{login, "SELECT pg_drop_replication_slot(slot_name)" + where}}});
+  plan.warnings.emplace_back("If that node returns, it may have to be cloned again.");
+}
+
+void plan_unregister(const Repair_Context& context, Plan& plan) {
+  const Host& host = context.host;
+  const std::string& name = context.advice.other->row.name;
+  const Rows rows =
+      host.query({local_login(host),
+                  "SELECT node_id, type, coalesce(slot_name, 'repmgr_slot_' || node_id)"
+                  " FROM repmgr.nodes WHERE node_name = $1"
+                  " AND type IN ('primary', 'standby', 'witness')",
+                  {name}});
+  if (rows.size() != 1) throw Plan_Error("repmgr.nodes has no single row for " + name + ".");
+  const Strings& row = rows.front();
+  plan.checks.push_back("no node reaches " + name);
+  add_repmgr(host, "Remove " + name + " from repmgr.nodes",
+             {row.at(1), "unregister", "--node-id=" + row.at(0)}, repmgr_environment(host),
+             "repmgr could not unregister the node", plan);
+  add_slot_removal(host, row.at(2), plan);
+  plan.result = name + " is unregistered";
+}
+
+void plan_unpause_repmgrd(const Repair_Context& context, Plan& plan) {
+  // `repmgr service unpause` fails as a whole if any node is unreachable.
+  for (const Node_Status& node : context.view.all) {
+    if (node.notes.repmgrd_paused != true) continue;
+    const bool is_self = &node == context.advice.on;
+    const Login login = is_self ? local_login(context.host) : login_to(context, node);
+    plan.add(Action{"Unpause repmgrd on " + node.row.name, login.user,
+                    Run_Sql{{login, "SELECT repmgr.repmgrd_pause(false)"}}});
+  }
+  plan.result = "repmgrd is no longer paused";
+}
+
+void plan_restart_repmgrd(const Repair_Context& context, Plan& plan) {
+  const Host& host = context.host;
+  if (!host.repmgrd.unit.exists) {
+    throw Plan_Error("repmgrd has no systemd unit on " + host.name() +
+                     ". primgr --setup creates one.");
+  }
+  plan.restart_repmgrd(true);
+  plan.result = "repmgrd is running on " + host.name();
+}
+
+void plan_enable_failover(const Repair_Context& context, Plan& plan) {
+  const Repmgr& repmgr = context.host.repmgr;
+  for (const char* key : {"promote_command", "follow_command"}) {
+    if (!repmgr.conf.value(key).empty()) continue;
+    throw Plan_Error(repmgr.conf_path + " has no " + key + ". primgr --setup adds it.");
+  }
+  plan.set_repmgr_keys("Enable automatic failover", {{"failover", "automatic"}});
+  plan_restart_repmgrd(context, plan);
+}
+
+// Whether repmgr expects a whole number for this setting.
+bool is_numeric_setting(const std::string& key) {
+  return key == "priority" || key.ends_with("_attempts") || key.ends_with("_interval") ||
+         key.ends_with("_secs") || key.ends_with("_timeout");
+}
+
+void plan_remove_invalid_setting(const Repair_Context& context, Plan& plan) {
+  const Repmgr& repmgr = context.host.repmgr;
+  const std::string& key = context.advice.value;
+  const auto source = repmgr.conf.files.find(key);
+  if (source == repmgr.conf.files.end() || !is_numeric_setting(key) ||
+      whole_number(repmgr.conf.value(key))) {
+    throw Plan_Error(repmgr.conf_path + " has no such invalid setting.");
+  }
+  plan.add(Action{"Remove " + key + ", so that its default applies", repmgr.editor,
+                  Remove_Key{source->second, Syntax::repmgr, key}});
+  plan_restart_repmgrd(context, plan);
+}
+
+// ---- primgr's own configuration and database role
+
+void change_and_restart(const Host& host, const std::string& description, Operation change,
+                        Plan& plan) {
+  const Agent& agent = host.agent;
+  plan.add(Action{description, agent.config_editor, std::move(change)});
+  if (!agent.unit.exists) {
+    plan.note("primgr has no systemd unit here. Restart it, so that this takes effect.");
+    plan.result = agent.config_path + " is corrected";
+    return;
+  }
+  plan.add(Action{"Restart primgr", {}, Control_Unit{{"restart"}, agent.unit.name}});
+  plan.result = "primgr is running with the corrected " + agent.config_path;
+}
+
+void plan_set_node_name(const Repair_Context& context, Plan& plan) {
+  const Host& host = context.host;
+  change_and_restart(host, "Use the node_name of " + host.repmgr.conf_path,
+                     Set_Keys{host.agent.config_path, Syntax::primgr, {{"node_name", host.name()}}},
+                     plan);
+}
+
+void plan_set_consensus(const Repair_Context& context, Plan& plan) {
+  const std::string consensus = situations::common_consensus(context.view);
+  change_and_restart(
+      context.host, "Use the same consensus as the other nodes",
+      Set_Keys{context.host.agent.config_path, Syntax::primgr, {{"consensus", consensus}}}, plan);
+}
+
+void plan_reset_conninfo(const Repair_Context& context, Plan& plan) {
+  const Host& host = context.host;
+  if (!host.agent.config.has_conninfo) {
+    throw Plan_Error(host.agent.config_path + " sets no conninfo, and primgr does not find the " +
+                     "server by itself. primgr --setup configures where it listens.");
+  }
+  change_and_restart(host, "Remove conninfo",
+                     Remove_Key{host.agent.config_path, Syntax::primgr, "conninfo"}, plan);
+}
+
+void plan_grant_role(const Repair_Context& context, Plan& plan) {
+  // The role is that of this host's configuration; another node must not choose who gets
+  // privileges.
+  const Host& host = context.host;
+  const std::string role = conninfo_values(host.agent.config.node.conninfo)["user"];
+  if (role.empty() || role != context.advice.other->role) {
+    throw Plan_Error("primgr on " + context.advice.other->row.name +
+                     " logs in as another role than on " + host.name() +
+                     ". Grant the role primgr to that role by hand.");
+  }
+  const Login login = local_login(host);
+  const Rows grant = host.query({login, "SELECT format('GRANT primgr TO %I', $1::text)", {role}});
+  plan.add(Action{"Give " + role + " the privileges of the role primgr", login.user,
+                  Run_Sql{{login, grant.at(0).at(0)}}});
+  plan.result = role + " has the privileges of the role primgr";
+}
+
+// ---- a running server's settings, sessions and replication slots
+
+using Settings = std::vector<std::pair<std::string, std::string>>;
+
+void add_sql(const Host& host, const std::string& description, const std::string& sql, Plan& plan) {
+  plan.add(Action{description, host.postgres.owner, Run_Sql{{local_login(host), sql}}});
+}
+
+void set_and_reload(const Host& host, const std::string& name, const std::string& value,
+                    Plan& plan) {
+  plan.set_server_setting("Change " + name, name, value);
+  add_reload(host, plan);
+  plan.result = name + " is now '" + value + "' on " + host.name();
+}
+
+void set_and_restart(const Host& host, const std::string& verb, const Settings& settings,
+                     Plan& plan) {
+  if (settings.empty()) throw Plan_Error("The server has no setting that needs this change.");
+  if (!host.postgres.has_standby_signal) {
+    throw Plan_Error("The server of " + host.name() + " is not a standby.");
+  }
+  for (const auto& [name, value] : settings)
+    plan.set_server_setting(verb + " " + name, name, value);
+  add_stop(host, plan);
+  add_start(host, plan);
+  plan.result = "PostgreSQL is running with the new settings on " + host.name();
+}
+
+// The names of the recovery targets that are set, one in each row.
+Rows find_recovery_targets(const Host& host) {
+  return host.query({local_login(host),
+                     "SELECT name FROM pg_settings WHERE setting <> ''"
+                     " AND name ~ '^recovery_target(_lsn|_name|_time|_xid)?$'"});
+}
+
+void plan_resume_replay(const Repair_Context& context, Plan& plan) {
+  const Host& host = context.host;
+  const Rows targets = find_recovery_targets(host);
+  if (!targets.empty()) {
+    throw Plan_Error(targets.front().at(0) + " is set, so resuming would promote the standby.");
+  }
+  plan.checks.emplace_back("no recovery target is set");
+  add_sql(host, "Resume WAL replay", "SELECT pg_wal_replay_resume()", plan);
+  plan.result = host.name() + " is replaying WAL";
+}
+
+void plan_raise_limits(const Repair_Context& context, Plan& plan) {
+  const Host& host = context.host;
+  const auto limit_on = [&](const Login& login, const char* name) {
+    return whole_number(host.query({login, "SELECT current_setting($1)", {name}}).at(0).at(0));
+  };
+  const Login own = local_login(context.host), primary = login_to(context, *context.advice.other);
+  Settings raised;
+  for (const char* name : standby_limits) {
+    const std::optional<int> needed = limit_on(primary, name);
+    if (limit_on(own, name) < needed) raised.emplace_back(name, std::to_string(*needed));
+  }
+  set_and_restart(context.host, "Raise", raised, plan);
+}
+
+void plan_clear_recovery_target(const Repair_Context& context, Plan& plan) {
+  Settings cleared;
+  for (const Strings& row : find_recovery_targets(context.host)) {
+    cleared.emplace_back(row.at(0), "");
+  }
+  set_and_restart(context.host, "Clear", cleared, plan);
+}
+
+void plan_clear_apply_delay(const Repair_Context& context, Plan& plan) {
+  set_and_reload(context.host, "recovery_min_apply_delay", "0", plan);
+  plan.warnings.emplace_back("The standby then replays all WAL that it has been holding back.");
+}
+
+void plan_cancel_queries(const Repair_Context& context, Plan& plan) {
+  const Host& host = context.host;
+  const Strings sessions = find_sessions_blocking_replay(host);
+  if (sessions.empty()) throw Plan_Error("No session blocks WAL replay now.");
+  plan.checks.push_back("replay waits for the sessions with the process IDs " + joined(sessions));
+  plan.add(Action{"Terminate the sessions for which replay waits", host.postgres.owner,
+                  End_Replay_Conflicts{}});
+  plan.result = "No session blocks WAL replay on " + host.name();
+}
+
+void plan_unlock_nodes(const Repair_Context& context, Plan& plan) {
+  add_sql(context.host, "Terminate the sessions",
+          "SELECT pg_terminate_backend(pid)\nFROM pg_locks WHERE mode = 'AccessExclusiveLock'\n"
+          "AND relation = 'repmgr.nodes'::regclass\n"
+          "AND database = (SELECT oid FROM pg_database WHERE datname = current_database())\n"
+          "AND pid <> pg_backend_pid()",
+          plan);
+  plan.result = "The sessions are terminated";
+}
+
+void plan_allow_writes(const Repair_Context& context, Plan& plan) {
+  const Host& host = context.host;
+  const std::string& database = context.advice.value;
+  if (database.empty()) {
+    set_and_reload(host, "default_transaction_read_only", "off", plan);
+    return;
+  }
+  const Rows statement =
+      host.query({local_login(host),
+                  "SELECT format('ALTER DATABASE %I RESET default_transaction_read_only', datname)"
+                  " FROM pg_database WHERE datname = $1",
+                  {database}});
+  if (statement.empty()) throw Plan_Error("There is no database " + database + ".");
+  add_sql(host, "Allow writes in the database " + database, statement.front().at(0), plan);
+  plan.result = "New sessions in " + database + " can write";
+}
+
+void plan_commit_without_standby(const Repair_Context& context, Plan& plan) {
+  const Host& host = context.host;
+  const Login login = local_login(host);
+  Node_Status self;
+  self.notes.synchronous = host.query({login, "SHOW synchronous_standby_names"}).at(0).at(0);
+  self.replication.known = true;
+  for (const Strings& row : host.query({login, "SELECT sync_state FROM pg_stat_replication"})) {
+    self.replication.standbys.emplace_back().sync = row.at(0);
+  }
+  if (!commits_wait(self)) throw Plan_Error("Enough synchronous standbys are streaming now.");
+  plan.note("synchronous_standby_names was '" + self.notes.synchronous + "'.");
+  set_and_reload(context.host, "synchronous_standby_names", "", plan);
+}
+
+void plan_wait_for_any_standby(const Repair_Context& context, Plan& plan) {
+  Strings names;
+  for (const Strings& row : context.host.query(
+           {local_login(context.host),
+            "SELECT node_name FROM repmgr.nodes WHERE type <> 'witness' ORDER BY node_id"})) {
+    names.push_back(row.at(0));
+  }
+  set_and_reload(context.host, "synchronous_standby_names", print_standby_names(names), plan);
+}
+
+void plan_drop_slots(const Repair_Context& context, Plan& plan) {
+  const Host& host = context.host;
+  const std::string& slot = context.advice.value;
+  const Rows rows =
+      host.query({local_login(host),
+                  "SELECT slot_type, pg_size_pretty(retained) FROM pg_replication_slots,"
+                  " pg_wal_lsn_diff(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()"
+                  " ELSE pg_current_wal_lsn() END, restart_lsn) AS retained"
+                  " WHERE slot_name::text = $1 AND NOT active AND retained >= $2::numeric",
+                  {slot, std::to_string(Replication_Slot::much_wal)}});
+  if (rows.empty()) throw Plan_Error(slot + " is no inactive slot that retains much WAL.");
+  add_sql(host, "Drop the " + rows[0].at(0) + " slot " + slot + ", which retains " + rows[0].at(1),
+          "SELECT pg_drop_replication_slot(" + quote_literal(slot) + ")", plan);
+  plan.result = "The slot " + slot + " is dropped, and the next checkpoint removes its WAL";
+}
+
+// ---- all repairs
+
+using Planner = void (*)(const Repair_Context&, Plan&);
+
+#pragma GCC diagnostic push
+#pragma GCC diagnostic error "-Wswitch"  // a repair without a planner does not compile
+Planner planner_of(Repair repair) {
+  switch (repair) {
+    case Repair::start:
+      return plan_start;
+    case Repair::stop:
+      return plan_stop;
+    case Repair::restart:
+      return plan_restart;
+    case Repair::promote:
+      return plan_promote;
+    case Repair::follow:
+      return plan_follow;
+    case Repair::rejoin:
+      return plan_rejoin;
+    case Repair::clone:
+      return plan_clone;
+    case Repair::switchover:
+      return plan_switchover;
+    case Repair::register_node:
+      return plan_register;
+    case Repair::unregister_node:
+      return plan_unregister;
+    case Repair::unpause_repmgrd:
+      return plan_unpause_repmgrd;
+    case Repair::restart_repmgrd:
+      return plan_restart_repmgrd;
+    case Repair::enable_failover:
+      return plan_enable_failover;
+    case Repair::remove_invalid_setting:
+      return plan_remove_invalid_setting;
+    case Repair::set_node_name:
+      return plan_set_node_name;
+    case Repair::set_consensus:
+      return plan_set_consensus;
+    case Repair::reset_conninfo:
+      return plan_reset_conninfo;
+    case Repair::grant_role:
+      return plan_grant_role;
+    case Repair::resume_replay:
+      return plan_resume_replay;
+    case Repair::raise_limits:
+      return plan_raise_limits;
+    case Repair::clear_recovery_target:
+      return plan_clear_recovery_target;
+    case Repair::clear_apply_delay:
+      return plan_clear_apply_delay;
+    case Repair::cancel_queries:
+      return plan_cancel_queries;
+    case Repair::unlock_nodes:
+      return plan_unlock_nodes;
+    case Repair::allow_writes:
+      return plan_allow_writes;
+    case Repair::commit_without_standby:
+      return plan_commit_without_standby;
+    case Repair::wait_for_any_standby:
+      return plan_wait_for_any_standby;
+    case Repair::drop_slots:
+      return plan_drop_slots;
+    case Repair::wait:
+    case Repair::by_hand:
+    case Repair::restart_primgr:
+    case Repair::set_up:
+    case Repair::set_outage:
+    case Repair::undrain:
+    case Repair::declare_lost:
+    case Repair::withdraw_lost:
+    case Repair::forget_timeline:
+      break;
+  }
+  throw Plan_Error("primgr --repair does not do this.");
+}
+#pragma GCC diagnostic pop
+
+void check_objections(const Repair_Context& context, Plan& plan) {
+  const auto objection = find_objection(context.view, context.advice, context.evidence);
+  if (!objection) return;
+  // A failed login is the better message, and would make a fallback fail as well.
+  if (makes_standby(context.advice.repair)) connect_upstream(context, plan);
+  if (objection->instead) fall_back_to(*objection->instead, objection->cause);
+  throw Plan_Error(objection->cause);
+}
+
+}  // namespace
+
+Plan plan_repair(const Repair_Context& context) {
+  const Advice& advice = context.advice;
+  Plan plan(context.host);
+  if (const std::string risk = advice.risk(); !risk.empty()) plan.warnings = {risk};
+  try {
+    check_objections(context, plan);
+    planner_of(advice.repair)(context, plan);
+  } catch (const Plan_Error&) {
+    throw;
+  } catch (const std::runtime_error& error) {
+    throw Plan_Error("A precondition could not be tested: " + without_passwords(error.what()) +
+                     ".");
+  }
+  if (!plan.omission().empty()) throw Plan_Error(plan.omission());
+
+  const std::string& other = advice.other->row.name;
+  const std::string contradiction = find_contradiction(context.evidence, advice.repair, other);
+  if (!contradiction.empty()) {
+    throw Plan_Error("The PostgreSQL servers do not confirm what primgr reports: " + contradiction +
+                     ".");
+  }
+  for (std::string& text : describe_unconfirmed(context.evidence, advice.repair)) {
+    plan.add(Unchecked{std::move(text)});
+  }
+  if (plan.loss != Loss::none && has_own_timeline(context.evidence, other)) {
+    plan.loss = Loss::own_timeline;
+    plan.warnings.push_back(advice.fill(
+        "{other} has an older history than {node}: it has never been on timeline " +
+        std::to_string(context.evidence.self.timeline) +
+        " of {node}. All commits since the promotion that began this timeline are discarded."));
+  }
+  return plan;
+}
+
+}  // namespace primgr::ops

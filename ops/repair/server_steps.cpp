@@ -1,0 +1,103 @@
+#include "ops/repair/server_steps.hpp"
+
+#include "ops/host/logins.hpp"
+#include "ops/repair/upstream.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+// Whether systemd is to start and stop the server. It is not if repmgr.conf has a command of the
+// administrator's that does something else.
+bool is_controlled_by_unit(const Host& host) {
+  const Unit& unit = host.postgres.unit;
+  const std::string command = host.repmgr.conf.value("service_start_command");
+  const bool is_equivalent = command.empty() || command.find(unit.name) != std::string::npos ||
+                             command.find("pg_ctlcluster") != std::string::npos;
+  return host.is_root && unit.exists && is_equivalent;
+}
+
+}  // namespace
+
+void check_data_directory(const Host& host, Plan& plan) {
+  const Postgres& postgres = host.postgres;
+  if (postgres.data_directory.empty()) {
+    throw Plan_Error(host.repmgr.conf_path + " has no data_directory.");
+  }
+  const std::string& owner = postgres.owner.name;
+  // The server's owner chooses this path, and may replace any part of it with a link. So root does
+  // not change its owner, and no command is suggested that would.
+  if (!postgres.data.foreign_file.empty()) {
+    throw Plan_Error(postgres.data.foreign_file + " belongs to " + postgres.data.foreign_owner +
+                     ", so PostgreSQL, which runs as " + owner +
+                     ", cannot use it. If these really are the server's files, make " + owner +
+                     " their owner.");
+  }
+  host.server_program("pg_controldata");  // without it, any directory would seem to be empty
+  plan.checks.push_back(postgres.data_directory + " belongs to " + owner);
+}
+
+void check_configuration(const Host& host, Plan& plan) {
+  const Postgres& postgres = host.postgres;
+  if (postgres.config_file.empty()) {
+    plan.add(Unchecked{"the configuration of PostgreSQL, because its file is not known"});
+    return;
+  }
+  const Program_Result parsed =
+      host.run(postgres.owner,
+               {host.server_program("postgres"), "-C", "port", "-D", postgres.data_directory, "-c",
+                "config_file=" + postgres.config_file},
+               {}, inspection_limit);
+  if (!parsed.succeeded()) {
+    fail_with_log("PostgreSQL rejects its configuration (" + postgres.config_file +
+                      ", or a file that it includes).",
+                  last_lines(parsed.output));
+  }
+  plan.checks.push_back("PostgreSQL accepts " + postgres.config_file);
+}
+
+void add_stop(const Host& host, Plan& plan) {
+  const Postgres& postgres = host.postgres;
+  if (postgres.pid != 0) {
+    // A server that does not answer would not finish a fast shutdown either.
+    const Time patience = host.try_query({local_login(host)}).logged_in ? 2min : Time(3s);
+    plan.stops_server = true;
+    plan.add(Action{"Stop PostgreSQL, by force if it does not shut down", postgres.owner,
+                    Stop_Server{patience}});
+  } else if (postgres.data.has_stale_pid_file) {
+    plan.add(Action{"Remove postmaster.pid, which names an unrelated process", postgres.owner,
+                    Remove_Pid_File{postgres.data_directory + "/postmaster.pid"}});
+  }
+}
+
+void add_start(const Host& host, Plan& plan) {
+  const bool by_unit = is_controlled_by_unit(host);
+  // `start` would do nothing if systemd still takes the unit for active.
+  const Strings command = by_unit ? Strings{"systemctl", "restart", host.postgres.unit.name}
+                                  : host.repmgr_command({"node", "service", "--action=start"});
+  plan.add(Action{"Start PostgreSQL", by_unit ? User() : host.postgres.owner,
+                  Start_Server{command, by_unit}});
+}
+
+void add_reload(const Host& host, Plan& plan) {
+  plan.add(Action{"Let PostgreSQL read its configuration again", host.postgres.owner,
+                  Run_Sql{{local_login(host), "SELECT pg_reload_conf()"}}});
+}
+
+void add_pause_if_replaceable(const Repair_Context& context, Plan& plan) {
+  const Node_Status& self = *context.advice.on;
+  if (!self.writes()) return;
+  for (const Node_Status* standby : context.view.standbys_that_would_replace(self)) {
+    plan.add(Action{"Pause repmgrd on " + standby->row.name + ", which would promote that standby",
+                    context.host.postgres.owner,
+                    Run_Sql{{login_to(context, *standby), "SELECT repmgr.repmgrd_pause(true)"}}});
+  }
+}
+
+void add_repmgr(const Host& host, const std::string& description, const Strings& arguments,
+                const Environment& environment, const std::string& failure, Plan& plan) {
+  plan.add(Action{description, host.postgres.owner,
+                  Run_Program{host.repmgr_command(arguments), environment, no_limit, failure}});
+}
+
+}  // namespace primgr::ops

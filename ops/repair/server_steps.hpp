@@ -1,0 +1,29 @@
+// The checks and actions on this host's server that several repairs have in common.
+
+#pragma once
+
+#include <string>
+
+#include "ops/repair/planners.hpp"
+
+namespace primgr::ops {
+
+// Throws Plan_Error unless the data directory, if it exists, belongs to the server's owner, and its
+// control file could be looked for.
+void check_data_directory(const Host& host, Plan& plan);
+// Throws Plan_Error if PostgreSQL rejects its configuration files.
+void check_configuration(const Host& host, Plan& plan);
+
+// Adds the actions after which no server runs, and none is kept from starting by a stale lock file.
+void add_stop(const Host& host, Plan& plan);
+void add_start(const Host& host, Plan& plan);
+void add_reload(const Host& host, Plan& plan);
+
+// Pauses repmgrd if it would otherwise promote a standby of the server that is about to be stopped.
+void add_pause_if_replaceable(const Repair_Context& context, Plan& plan);
+
+// Runs repmgr without a time limit. `failure`: the cause that is reported if it fails.
+void add_repmgr(const Host& host, const std::string& description, const Strings& arguments,
+                const Environment& environment, const std::string& failure, Plan& plan);
+
+}  // namespace primgr::ops

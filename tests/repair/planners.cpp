@@ -1,0 +1,465 @@
+// The plan of every repair, for a host and a cluster that exist only as values.
+
+#include "ops/repair/planners.hpp"
+
+#include <doctest/doctest.h>
+
+#include <functional>
+#include <set>
+
+#include "base/file.hpp"
+#include "base/text.hpp"
+#include "ops/host/plan_output.hpp"
+#include "tests/nodes.hpp"
+#include "tests/ops/example_host.hpp"
+
+TEST_SUITE_BEGIN("repair");
+
+namespace {
+
+// A host of the cluster after a failover from n1 to n2, with the paths of the golden files.
+struct Repair_Scene {
+  explicit Repair_Scene(int id) : example(id) {
+    example.complete_setup();
+    example.set_repmgr_key("conninfo", conninfo_of(host.name()));
+    host.is_root = true;
+    host.stamp = "20261226T162749";
+    host.repmgr.program = "/bin/repmgr";
+    postgres.data_directory = "/var/lib/postgresql/15/main";
+    postgres.pid = 100;
+    postgres.has_standby_signal = id == 3;
+    postgres.data.control = {Control_Data::Shutdown::unclean, id == 3, "7", 1, true};
+    for (const std::string name :
+         {"postgres", "pg_controldata", "pg_rewind", "pg_basebackup", "pg_waldump"}) {
+      postgres.programs[name] = "/usr/lib/postgresql/15/bin/" + name;
+    }
+    host.queries = [this](const std::vector<ops::Query>& queries, Time /*limit*/) {
+      return std::vector{answer(queries.at(0))};
+    };
+    host.run = [this](const auto& /*user*/, const auto& /*arguments*/, const auto& /*environment*/,
+                      Time /*limit*/) { return program; };
+    host.survey = [this](const auto& /*user*/, const auto& /*areas*/, const auto& /*stamp*/) {
+      return survey;
+    };
+    survey.old_places = {postgres.data_directory + ".primgr-old-" + host.stamp};
+
+    nodes.down(1, "stopped");
+    nodes.promoted(2);
+    nodes.writes(2, "Primary", 2);
+    nodes.no_repmgrd();
+    for (const char* name : {"n1", "n2", "n3"}) {
+      servers[name] = {{.name = name}, Server_Evidence::Role::standby, "", "7", 1};
+      servers[name].ancestors.emplace();
+      servers[name].is_promoting = false;
+    }
+    servers["n2"].role = Server_Evidence::Role::writer;
+    servers["n2"].timeline = 2;
+    servers["n2"].ancestors = {{1, 0x5000}};
+    servers["n1"].role = Server_Evidence::Role::silent;
+    if (id == 1) stop_server();
+  }
+
+  static std::string conninfo_of(const std::string& name) {
+    return "host=" + name + " user=repmgr dbname=repmgr connect_timeout=2 tcp_user_timeout=3000";
+  }
+
+  void stop_server() {
+    postgres.pid = 0;
+    postgres.database.reset();
+    servers[host.name()].role = Server_Evidence::Role::stopped;
+  }
+
+  // As before the promotion of n2.
+  void undo_failover() {
+    nodes = {};
+    nodes.down(1, "stopped");
+    servers["n2"] = servers["n3"];
+    servers["n2"].node.name = "n2";
+  }
+
+  ops::Query_Result answer(const ops::Query& query) const {
+    if (!login_error.empty()) return {false, login_error};
+    for (const auto& [part, rows] : answers) {
+      if (query.sql.find(part) != std::string::npos) return {true, "", rows};
+    }
+    return {true};
+  }
+
+  ops::Plan plan(Repair repair, const std::string& target) {
+    const std::vector<Node_Status> statuses = nodes.told();
+    const Cluster_View view(statuses);
+    const Node_Status& self = *view.find(host.name());
+    Evidence evidence{.self = servers.at(host.name()),
+                      .has_standby_signal = postgres.has_standby_signal,
+                      .control = postgres.data.control,
+                      .has_backup_label = has_backup_label,
+                      .has_interrupted_rewind = postgres.data.has_interrupted_rewind};
+    for (const auto& [name, server] : servers) {
+      if (name != host.name()) evidence.others.push_back(server);
+    }
+    const Advice advice =
+        Advice(repair, self, target.empty() ? self : *view.find(target), "").with_value(value);
+    return ops::plan_repair({host, view, advice, evidence});
+  }
+
+  // The plan as it is printed, or why there is none.
+  std::string outcome(Repair repair, const std::string& target) {
+    try {
+      const ops::Plan made = plan(repair, target);
+      std::string text = joined(made.checks, "\n") + "\n";
+      for (const ops::Action& action : made.actions()) text += ops::print_action(action, 1, "");
+      return text + joined(made.warnings, "\n");
+    } catch (const ops::Plan_Error& error) {
+      const std::string instead = error.instead ? find_repair(*error.instead)->name : "refused";
+      return instead + ": " + error.what();
+    }
+  }
+
+  Example_Host example;
+  ops::Host& host = example.host;
+  ops::Postgres& postgres = host.postgres;
+  Nodes nodes;
+  std::map<std::string, Server_Evidence> servers;
+  bool has_backup_label = false;
+  std::string value;  // of the advice
+  std::string login_error;
+  // By a part of the statement.
+  std::map<std::string, ops::Rows> answers = {
+      {"SELECT pg_is_in_recovery()", {{"f"}}},
+      {"repluser", {{"2", conninfo_of("n2"), "repmgr", "7", "15", "00000002", "t"}}},
+      {"pg_control_checkpoint", {{"2"}}}};
+  ops::Program_Result program = {"", "postgres (PostgreSQL) 15.8"};
+  ops::Area_Survey survey;
+};
+
+struct Plan_Case {
+  Repair repair;
+  int node_id;
+  const char* target;
+  std::function<void(Repair_Scene&)> prepare;
+  const char* expected;             // a part of the outcome
+  const char* unexpected = "\x01";  // and what it must not contain
+};
+
+void unchanged(Repair_Scene& /*scene*/) {}
+
+auto answering(const char* part, ops::Rows rows) {
+  return [part, rows = std::move(rows)](Repair_Scene& scene) { scene.answers[part] = rows; };
+}
+
+void lose_wal_of_n1(Repair_Scene& scene) {
+  scene.nodes.at(3)["lostWal"] = "n1";
+}
+
+void fill_disk(Repair_Scene& scene) {
+  scene.survey.lack_beside = "it is full";
+}
+
+std::vector<Plan_Case> server_cases() {
+  using S = Repair_Scene;
+  return {
+      {Repair::start, 1, "", [](S& s) { s.undo_failover(); }, "systemctl restart postgresql@15"},
+      {Repair::start, 1, "n2", unchanged, "rejoin: n1 has no standby.signal"},
+      {Repair::start, 1, "", unchanged, "refused: n1 has no standby.signal"},
+      {Repair::start, 1, "n2", [](S& s) { s.postgres.data.control.reset(); },
+       "Is its disk mounted?"},
+      {Repair::start, 3, "", unchanged, "refused: PostgreSQL is already running"},
+      {Repair::start, 3, "",
+       [](S& s) {
+         s.stop_server();
+         s.host.is_root = false;
+       },
+       "node service --action=start"},
+      {Repair::start, 3, "",
+       [](S& s) {
+         s.stop_server();
+         s.postgres.data.has_stale_pid_file = true;
+       },
+       "rm /var/lib/postgresql/15/main/postmaster.pid"},
+      {Repair::start, 3, "",
+       [](S& s) {
+         s.stop_server();
+         s.program.error = "exit status 1";
+       },
+       "refused: PostgreSQL rejects its configuration"},
+      {Repair::start, 3, "",
+       [](S& s) {
+         s.stop_server();
+         s.postgres.data.has_interrupted_rewind = true;
+       },
+       "refused: A run of pg_rewind did not finish"},
+      {Repair::stop, 2, "", unchanged, "Stop PostgreSQL, by force"},
+      {Repair::stop, 3, "", unchanged, "refused: The PostgreSQL servers do not confirm"},
+      {Repair::stop, 1, "", lose_wal_of_n1, "Stop PostgreSQL immediately"},
+      {Repair::restart, 3, "", [](S& s) { s.servers["n3"].is_promoting = true; },
+       "Start PostgreSQL"},
+      {Repair::restart, 3, "", unchanged, "neither hangs nor is being promoted"},
+      {Repair::promote, 3, "n1", [](S& s) { s.undo_failover(); }, "standby promote"},
+      {Repair::promote, 3, "n1", unchanged, "n2 accepts writes"},
+      {Repair::promote, 2, "n1", unchanged, "refused: The server of n2 is not a standby"},
+      {Repair::switchover, 3, "", unchanged, "standby switchover --siblings-follow\n"},
+      {Repair::switchover, 3, "", [](S& s) { s.program.error = "exit status 1"; },
+       "refused: repmgr's prerequisites"},
+  };
+}
+
+std::vector<Plan_Case> standby_cases() {
+  using S = Repair_Scene;
+  return {
+      {Repair::follow, 3, "n2", unchanged, "the timeline of n2 continues that of n3", "Stop"},
+      {Repair::follow, 3, "n2", [](S& s) { s.servers["n3"].replayed = 0x5001; },
+       "rejoin: n3 has replayed WAL"},
+      {Repair::follow, 3, "n2", [](S& s) { s.servers["n3"].timeline = 3; },
+       "rejoin: n3 has replayed WAL"},
+      {Repair::follow, 3, "n2", [](S& s) { s.servers["n3"].system_identifier = "8"; },
+       "refused: n3 and n2 have different"},
+      {Repair::follow, 3, "n2", [](S& s) { s.nodes.at(2)["repmgr"]["running"] = true; },
+       "systemctl restart repmgrd"},
+      {Repair::follow, 3, "n2",
+       [](S& s) {
+         s.servers["n2"] = {{.name = "n2"}};
+         s.login_error = "no entry";
+       },
+       "refused: Cannot log in to n2 as repmgr: no entry"},
+      {Repair::follow, 3, "n2", [](S& s) { s.servers.erase("n2"); }, "its address is not known"},
+
+      {Repair::rejoin, 1, "n2", unchanged, "pg_rewind --no-ensure-shutdown", "CHECKPOINT"},
+      {Repair::rejoin, 1, "n2", answering("pg_control_checkpoint", {{"1"}}),
+       "Run CHECKPOINT on n2"},
+      {Repair::rejoin, 1, "n2",
+       [](S& s) { s.postgres.data.control->shutdown = Control_Data::Shutdown::clean; }, "Rewind",
+       "--single"},
+      {Repair::rejoin, 3, "n2", [](S& s) { s.stop_server(); }, "1. Stop PostgreSQL.\n1. Rewind",
+       "--single"},
+      {Repair::rejoin, 3, "n2", [](S& s) { s.has_backup_label = true; }, "needs no rewind",
+       "discards"},
+      {Repair::rejoin, 3, "n2", [](S& s) { s.postgres.data.control->timeline = 2; },
+       "needs no rewind", "discards"},
+      {Repair::rejoin, 3, "n2", [](S& s) { s.servers["n3"].timeline = 3; },
+       "n2 has an older history than n3"},
+      {Repair::rejoin, 1, "n2", [](S& s) { s.postgres.data.control.reset(); },
+       "clone: The data directory has no valid control file"},
+      {Repair::rejoin, 1, "n2", [](S& s) { s.postgres.data.has_interrupted_rewind = true; },
+       "clone: An earlier run"},
+      {Repair::rejoin, 1, "n2", lose_wal_of_n1,
+       "clone: pg_rewind cannot be used, because n1 has lost WAL"},
+      {Repair::rejoin, 1, "n2", [](S& s) { s.postgres.data.control->timeline = 2; },
+       "clone: pg_rewind cannot be used, because n1 accepted writes"},
+      {Repair::rejoin, 3, "n2", [](S& s) { s.postgres.data.control->was_in_recovery = false; },
+       "clone: pg_rewind cannot be used, because n3 accepted writes"},
+      {Repair::rejoin, 1, "n2", [](S& s) { s.postgres.data.control->can_be_rewound = false; },
+       "clone: pg_rewind cannot be used, because wal_log_hints"},
+      {Repair::rejoin, 1, "n2", fill_disk, "clone: pg_rewind cannot be used, because it is full"},
+      {Repair::rejoin, 1, "n2", [](S& s) { s.postgres.data.control->system_identifier = "8"; },
+       "refused: n1 and n2 have different"},
+      {Repair::rejoin, 1, "n2", [](S& s) { s.postgres.programs.erase("pg_rewind"); },
+       "refused: The program pg_rewind was not found"},
+
+      {Repair::clone, 1, "n2", unchanged, "Move the old data to", "Delete"},
+      {Repair::clone, 1, "n2", answering("pg_tablespace_location", {{"9", "/a=b"}}),
+       "--tablespace-mapping=/a\\=b=/a\\=b/primgr-new"},
+      {Repair::clone, 1, "n2", fill_disk, "are deleted before the copy, because it is full"},
+      {Repair::clone, 1, "n2",
+       [](S& s) {
+         fill_disk(s);
+         s.survey.lack_in_place = "small";
+       },
+       "refused: The copy does not fit: small"},
+      {Repair::clone, 1, "n2",
+       [](S& s) {
+         fill_disk(s);
+         s.postgres.data.control.reset();
+       },
+       "not a data directory that primgr may empty"},
+      {Repair::clone, 1, "n2",
+       [](S& s) {
+         fill_disk(s);
+         s.postgres.data.control->system_identifier = "8";
+       },
+       "belong to another cluster"},
+      {Repair::clone, 1, "n2", [](S& s) { s.survey.unusable = "not mounted"; },
+       "refused: This host cannot take the data of n2: not mounted"},
+      {Repair::clone, 1, "n2", [](S& s) { s.program.output = "postgres (PostgreSQL) 16.1"; },
+       "is version 16"},
+      {Repair::clone, 1, "n2", [](S& s) { s.postgres.programs.erase("pg_controldata"); },
+       "refused: The program pg_controldata"},
+  };
+}
+
+std::vector<Plan_Case> repmgr_and_agent_cases() {
+  using S = Repair_Scene;
+  return {
+      {Repair::register_node, 2, "", unchanged, "primary register --force"},
+      {Repair::register_node, 3, "n2", unchanged, "standby register --force"},
+      {Repair::register_node, 3, "n2",
+       [](S& s) { s.servers["n3"].role = Server_Evidence::Role::writer; },
+       "refused: n3 accepts writes, but n2 is the primary"},
+      {Repair::register_node, 3, "n2",
+       [](S& s) {
+         s.servers["n3"].role = Server_Evidence::Role::writer;
+         s.nodes.at(2)["nodes"][2]["type"] = "witness";
+         s.nodes.down(3, "refuses");
+       },
+       "witness register --force\n1. Create the role primgr"},
+      {Repair::unregister_node, 2, "n1", answering("node_id, type", {{"1", "primary", "s"}}),
+       "primary unregister --node-id=1", "slot"},
+      {Repair::unregister_node, 2, "n1",
+       [](S& s) {
+         s.answers = {{"node_id, type", {{"1", "primary", "s"}}},
+                      {"pg_replication_slots", {{"1"}}}};
+       },
+       "pg_drop_replication_slot"},
+      {Repair::unregister_node, 2, "n3", answering("node_id, type", {{"3", "standby", "s"}}),
+       "PostgreSQL on n3 answers"},
+      {Repair::unpause_repmgrd, 2, "", [](S& s) { s.nodes.at(3)["repmgr"]["paused"] = true; },
+       "Unpause repmgrd on n3", "on n2"},
+      {Repair::restart_repmgrd, 2, "", [](S& s) { s.host.repmgrd.is_stray = true; }, "kill 77"},
+      {Repair::restart_repmgrd, 2, "", [](S& s) { s.host.repmgrd.unit.exists = false; },
+       "refused: repmgrd has no systemd unit"},
+      {Repair::enable_failover, 3, "", [](S& s) { s.example.set_repmgr_key("failover", "manual"); },
+       "failover = 'automatic'\n1. Restart repmgrd"},
+      {Repair::enable_failover, 3, "", [](S& s) { s.example.set_repmgr_key("follow_command", ""); },
+       "has no follow_command"},
+      {Repair::enable_failover, 3, "",
+       [](S& s) {
+         s.example.set_repmgr_key("failover", "manual");
+         s.example.files["/etc/repmgr.conf"].replaceable = false;
+       },
+       "refused: /etc/repmgr.conf: Enable automatic failover"},
+      {Repair::remove_invalid_setting, 3, "",
+       [](S& s) { s.example.set_repmgr_key(s.value = "priority", "high"); }, "Remove priority"},
+      {Repair::remove_invalid_setting, 3, "", [](S& s) { s.value = "conninfo"; },
+       "no such invalid setting"},
+      {Repair::set_node_name, 3, "", unchanged, "node_name = 'n3'\n1. Restart primgr"},
+      {Repair::set_consensus, 3, "", unchanged, "consensus = "},
+      {Repair::reset_conninfo, 3, "", unchanged, "refused: /etc/primgr.conf sets no conninfo"},
+      {Repair::reset_conninfo, 3, "",
+       [](S& s) {
+         s.host.agent.config.has_conninfo = true;
+         s.example.files["/etc/primgr.conf"] = {true, "conninfo = port=1\n"};
+       },
+       "Remove conninfo"},
+      {Repair::grant_role, 2, "n3",
+       [](S& s) {
+         s.host.agent.config.node.conninfo = "user=watch";
+         s.nodes.at(3)["connections"] = {{"user", "watch"}};
+         s.answers["GRANT"] = {{"GRANT primgr TO watch"}};
+       },
+       "GRANT primgr TO watch"},
+      {Repair::grant_role, 2, "n3",
+       [](S& s) {
+         s.nodes.at(3)["connections"] = {{"user", "intruder"}};
+       },
+       "logs in as another role"},
+  };
+}
+
+std::vector<Plan_Case> database_cases() {
+  using S = Repair_Scene;
+  const auto has_target = answering("recovery_target", {{"recovery_target_time"}});
+  return {
+      {Repair::resume_replay, 3, "", unchanged, "pg_wal_replay_resume"},
+      {Repair::resume_replay, 3, "", has_target, "resuming would promote"},
+      {Repair::raise_limits, 3, "n2", answering("current_setting($1)", {{"100"}}),
+       "no setting that needs this change"},
+      {Repair::raise_limits, 3, "n2",
+       [](S& s) {
+         s.host.queries = [](const auto& asked, Time /*limit*/) {
+           return std::vector<ops::Query_Result>{
+               {true, "", {{asked[0].login.conninfo.empty() ? "100" : "200"}}}};
+         };
+       },
+       "max_connections = 200"},
+      {Repair::clear_recovery_target, 3, "", has_target, "recovery_target_time = ''\n1. Stop"},
+      {Repair::clear_recovery_target, 2, "", has_target, "is not a standby"},
+      {Repair::clear_apply_delay, 3, "",
+       [](S& s) { s.example.database().settings["allow_alter_system"] = {"off"}; },
+       "recovery_min_apply_delay = 0"},
+      {Repair::cancel_queries, 3, "", answering("'startup'", {{"Lock", "41 42", "0/1"}}),
+       "process IDs 41, 42"},
+      {Repair::cancel_queries, 3, "", unchanged, "refused: No session blocks"},
+      {Repair::unlock_nodes, 2, "", unchanged, "'repmgr.nodes'::regclass"},
+      {Repair::allow_writes, 2, "", unchanged, "default_transaction_read_only = 'off'"},
+      {Repair::allow_writes, 2, "", [](S& s) { s.value = "shop"; },
+       "refused: There is no database shop"},
+      {Repair::commit_without_standby, 2, "", answering("SHOW synchronous", {{"n1"}}),
+       "synchronous_standby_names = ''"},
+      {Repair::commit_without_standby, 2, "", answering("SHOW synchronous", {{""}}),
+       "refused: Enough synchronous"},
+      {Repair::wait_for_any_standby, 3, "", answering("SELECT node_name", {{"n1"}, {"pg-2"}}),
+       "'n1, \"pg-2\"'"},
+      {Repair::drop_slots, 2, "",
+       [](S& s) {
+         s.value = "old";
+         s.answers["slot_type"] = {{"physical", "2 GB"}};
+       },
+       "pg_drop_replication_slot('old')"},
+      {Repair::drop_slots, 2, "", [](S& s) { s.value = "barman"; },
+       "refused: barman is no inactive slot"},
+  };
+}
+
+}  // namespace
+
+TEST_CASE("every repair is planned, refused or replaced as its table says") {
+  std::set<Repair> covered;
+  for (const auto& cases :
+       {server_cases(), standby_cases(), repmgr_and_agent_cases(), database_cases()}) {
+    for (const Plan_Case& each : cases) {
+      Repair_Scene scene(each.node_id);
+      each.prepare(scene);
+      const std::string outcome = scene.outcome(each.repair, each.target);
+      INFO(std::string(find_repair(each.repair)->name),
+           " should have: ", std::string(each.expected), "\n", outcome);
+      CHECK(outcome.find(each.expected) != std::string::npos);
+      CHECK(outcome.find(each.unexpected) == std::string::npos);
+      covered.insert(each.repair);
+    }
+  }
+  for (const Repair_Definition& repair : repair_definitions) {
+    CAPTURE(std::string(repair.name));
+    CHECK(covered.contains(repair.repair) == repair.is_planned_on_host());
+  }
+}
+
+TEST_CASE("a plan says what it destroys") {
+  CHECK(Repair_Scene(3).plan(Repair::follow, "n2").loss == Loss::none);
+  Repair_Scene old_primary(1);
+  CHECK(old_primary.plan(Repair::rejoin, "n2").loss == Loss::last_commits);
+  CHECK(old_primary.plan(Repair::clone, "n2").loss == Loss::last_commits);
+  fill_disk(old_primary);
+  CHECK(old_primary.plan(Repair::clone, "n2").loss == Loss::all_data);
+  old_primary.servers["n1"].timeline = 3;
+  CHECK(old_primary.plan(Repair::clone, "n2").loss == Loss::own_timeline);
+}
+
+TEST_CASE("the plans have the actions that were recorded on hosts") {
+  using S = Repair_Scene;
+  const std::vector<Plan_Case> recorded = {
+      {Repair::start, 1, "", [](S& s) { s.undo_failover(); }, ""},
+      {Repair::stop, 2, "", unchanged, ""},
+      {Repair::promote, 2, "n1", [](S& s) { s.undo_failover(); }, ""},
+      {Repair::follow, 3, "n2", unchanged, ""},
+      {Repair::rejoin, 1, "n2", unchanged, ""},
+      {Repair::clone, 1, "n2", unchanged, ""},
+      {Repair::unregister_node, 2, "n1", answering("node_id, type", {{"1", "primary", "s"}}), ""},
+      {Repair::restart_repmgrd, 2, "", [](S& s) { s.host.repmgrd.pid = 0; }, ""},
+      {Repair::resume_replay, 2, "", unchanged, ""},
+      {Repair::clear_apply_delay, 2, "", unchanged, ""}};
+  for (const Plan_Case& each : recorded) {
+    const std::string name = find_repair(each.repair)->name;
+    const Json golden = Json::parse(read_file("tests/golden/repair-" + name + ".json"));
+    Repair_Scene scene(each.node_id);
+    each.prepare(scene);
+    const ops::Plan plan = scene.plan(each.repair, each.target);
+    Json actions = Json::array();
+    for (const ops::Action& action : plan.actions()) {
+      actions.emplace_back(ops::action_json(action)).erase("requirement");
+    }
+    CAPTURE(name);
+    CHECK(actions.dump() == golden["actions"].dump());
+    CHECK(Json(plan.warnings) == golden["warnings"]);
+  }
+}
+
+TEST_SUITE_END();
