@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "base/text.hpp"
+#include "cli/client.hpp"
 #include "cli/cluster_checks.hpp"
 
 namespace primgr::checks {
@@ -51,36 +52,29 @@ Host_Inspection inspect_own_host(const Options& options) try {
   return {std::nullopt, error.what() + std::string(hint)};
 }
 
-void add_reports_of_daemons(ops::Inputs& inputs, const Json& cluster) {
-  for (const Json& site : list_at(cluster, "sites")) {
-    for (const Json& node : list_at(site, "nodes")) {
-      for (const Json& balancer : list_at(node, "loadBalancers")) {
-        inputs.balancer_addresses.insert(text_at(balancer, "address"));
-      }
-      const Json& login = at(node, "connections");
-      if (text_at(login, "user") == ops::primgr_name && at(login, "overTcp") == false) {
-        inputs.socket_logins.insert(text_at(node, "name"));
-      }
-    }
+void add_reports_of_daemons(ops::Inputs& inputs, const Cluster_Status& cluster) {
+  for (const Cluster_Node* node : cluster.nodes()) {
+    for (const Load_Balancer& balancer : node->balancers)
+      inputs.balancer_addresses.insert(balancer.address);
+    if (node->role == ops::primgr_name && !node->uses_tcp)
+      inputs.socket_logins.insert(node->row.name);
   }
 }
 
-Findings check_own_host(Host_Inspection& own, const Json& cluster) {
+Findings check_own_host(Host_Inspection& own, const Cluster_Status& cluster) {
   if (own.inputs) {
     add_reports_of_daemons(*own.inputs, cluster);
     return check_requirements(*own.inputs);
   }
   if (own.error.empty()) return {};
   return {{Level::unchecked, "host",
-           text_at(cluster, "from") + ": could not check " + host_checks + ": " + own.error}};
+           cluster.from + ": could not check " + host_checks + ": " + own.error}};
 }
 
-void note_other_hosts(const Json& cluster, bool is_own_host, Findings& findings) {
+void note_other_hosts(const Cluster_Status& cluster, bool is_own_host, Findings& findings) {
   std::vector<std::string> names;
-  for (const Json& site : list_at(cluster, "sites")) {
-    for (const Json& node : list_at(site, "nodes")) names.push_back(text_at(node, "name"));
-  }
-  if (is_own_host) std::erase(names, text_at(cluster, "from"));
+  for (const Cluster_Node* node : cluster.nodes()) names.push_back(node->row.name);
+  if (is_own_host) std::erase(names, cluster.from);
   if (names.empty()) return;
   findings.push_back(
       {Level::skipped, "other-hosts",
@@ -97,7 +91,7 @@ void withdraw_forecast(Findings& findings) {
   }
 }
 
-int print_result(const Options& options, const Findings& findings, const Json& cluster,
+int print_result(const Options& options, const Findings& findings, const Cluster_Status& cluster,
                  const Terminal& terminal) {
   if (options.nagios) {
     const Plugin_Result result = plugin_result(findings, cluster);
@@ -151,9 +145,14 @@ Findings check_requirements(const ops::Inputs& inputs) {
   return findings;
 }
 
-int run_check_cluster(const Options& options, const std::function<Json()>& ask, bool colour) {
+int run_check_cluster(const Config& config, const Options& options) {
+  const auto ask = [&] {
+    const Cluster_Reply reply = fetch_cluster(config, cluster_request(config, options.url));
+    if (!reply.cluster) throw std::runtime_error(reply.problem);
+    return *reply.cluster;
+  };
   const bool is_own_host = options.url.empty();
-  const Json before = ask();
+  const Cluster_Status before = ask();
   const Deadline end = std::chrono::steady_clock::now() + observation_time;
   Host_Inspection own;
   {
@@ -162,7 +161,7 @@ int run_check_cluster(const Options& options, const std::function<Json()>& ask, 
     if (is_own_host) own = inspect_own_host(options);
     progress.wait_until(end);
   }
-  const Json after = ask();
+  const Cluster_Status after = ask();
 
   std::optional<bool> is_automatic;
   if (own.inputs) is_automatic = own.inputs->host.repmgr.conf.value("failover") == "automatic";
@@ -171,8 +170,7 @@ int run_check_cluster(const Options& options, const std::function<Json()>& ask, 
   if (count_level(of_host, Level::problem) > 0) withdraw_forecast(findings);
   findings.insert(findings.end(), of_host.begin(), of_host.end());
   note_other_hosts(after, is_own_host, findings);
-  const Terminal terminal{find_terminal(STDOUT_FILENO).width, colour};
-  return print_result(options, findings, after, terminal);
+  return print_result(options, findings, after, find_terminal(STDOUT_FILENO));
 }
 
 }  // namespace primgr::checks

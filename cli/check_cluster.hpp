@@ -2,9 +2,6 @@
 
 #pragma once
 
-#include <functional>
-
-#include "base/json.hpp"
 #include "cli/findings.hpp"
 #include "cli/options.hpp"
 #include "ops/setup/requirements.hpp"
@@ -14,8 +11,7 @@ namespace primgr::checks {
 // The findings for the requirements that --check-cluster reports. It does no I/O of its own.
 Findings check_requirements(const ops::Inputs& inputs);
 
-// `ask`: returns the answer to /cluster, or throws std::runtime_error. Takes 12 s. Returns the exit
-// status.
-int run_check_cluster(const Options& options, const std::function<Json()>& ask, bool colour);
+// Takes 12 s. Returns the exit status. Throws std::runtime_error if the daemon does not answer.
+int run_check_cluster(const Config& config, const Options& options);
 
 }  // namespace primgr::checks

@@ -1,8 +1,30 @@
 #include "cli/client.hpp"
 
+#include "base/text.hpp"
 #include "daemon/api/node_document.hpp"
+#include "ops/host/process.hpp"
 
 namespace primgr {
+
+namespace {
+
+// Returns the body, and what is wrong if that is no answer of primgr.
+ops::Strings request_cluster(const Config& config, const Cluster_Request& request) {
+  const Stderr_Log log(Log_Level::error, Log_Format::text);
+  const Tls tls(request.url.tls ? config.tls : Tls_Files(), log);
+  const auto ask = [&](const std::string& signature) {
+    const auto limit = std::chrono::ceil<std::chrono::milliseconds>(request.limit);
+    return ask_daemon(tls, request.url, request.is_own, "/cluster", limit, signature);
+  };
+  const Http_Reply reply = request.authenticator
+                               ? request.authenticator->request(request.peer, "/cluster", ask)
+                               : ask("");
+  if (reply.status == 0) return {"", reply.error};
+  return {reply.body, reply.status == 200 ? "not an answer of primgr"
+                                          : "HTTP status " + std::to_string(reply.status)};
+}
+
+}  // namespace
 
 Url own_daemon_url(const Config& config) {
   Url url{!config.tls.cert.empty(), config.listen};
@@ -19,6 +41,21 @@ Own_Daemon ask_own_node(const Config& config, const Tls& tls) {
   daemon.address = print_address(url.address);
   daemon.node = parse_node_document(config.node.node_name, reply, daemon.why);
   return daemon;
+}
+
+Cluster_Request cluster_request(const Config& config, const std::string& url) {
+  return {url.empty() ? own_daemon_url(config) : parse_url(url), url.empty()};
+}
+
+Cluster_Reply fetch_cluster(const Config& config, const Cluster_Request& request) {
+  const auto ask = [&] { return request_cluster(config, request); };
+  const ops::Strings answer = request.user ? ops::call_as(*request.user, ask, 30s) : ask();
+  Cluster_Reply reply{parse_cluster_status(answer.at(0)), answer.at(0), {}};
+  if (reply.cluster) return reply;
+  reply.problem = std::string("no answer to /cluster from ") +
+                  (request.url.tls ? "https://" : "http://") + print_address(request.url.address) +
+                  ": " + answer.at(1) + (request.is_own ? " (--url asks another node)" : "");
+  return reply;
 }
 
 }  // namespace primgr

@@ -3,10 +3,10 @@
 #include <cmath>
 #include <cstdio>
 #include <map>
-#include <nlohmann/json.hpp>
 #include <set>
 
 #include "base/text.hpp"
+#include "cluster/diagnosis.hpp"
 
 namespace primgr::checks {
 
@@ -21,39 +21,34 @@ void add_check(Findings& findings, const char* name, const std::string& what,
   for (const std::string& problem : problems) findings.push_back({Level::problem, name, problem});
 }
 
-void add_problems_of(Texts& texts, const Json& json, const std::string& prefix) {
-  for (const Json& text : list_at(json, "problems")) {
-    if (text.is_string()) texts.push_back(prefix + text.get<std::string>());
-  }
+void add_prefixed(Texts& texts, const Texts& more, const std::string& prefix) {
+  for (const std::string& text : more) texts.push_back(prefix + text);
 }
 
 // What the nodes report of themselves and of each other.
-void check_nodes(const Json& cluster, Findings& findings) {
+void check_nodes(const Cluster_Status& cluster, Findings& findings) {
   Texts primary, nodes, paths, memory;
-  if (!at(cluster, "realPrimary").is_string()) {
+  if (cluster.real_primary.empty()) {
     primary.emplace_back(
-        at(cluster, "claimants").is_array()
+        !cluster.claimants.empty()
             ? "split brain: more than one node is Primary. See `primgr --status`."
             : "no node is Primary, so clients cannot write. See `primgr --status`.");
   }
-  for (const Json& site : list_at(cluster, "sites")) {
-    for (const Json& node : list_at(site, "nodes")) {
-      const std::string name = text_at(node, "name");
-      add_problems_of(nodes, node, name + ": ");
-      for (const Json& other : list_at(node, "unanswered")) {
-        const std::string peer = text_at(other, "name");
-        paths.push_back(name + " does not reach " + peer + " (" + text_at(other, "error") +
-                        "). Check the firewall between them, and that primgr is running on " +
-                        peer + ".");
-      }
-      if (at(node, "reachable") != true || !node.contains("stateFile")) continue;
-      for (const auto& [key, setting] :
-           {std::pair("stateFile", "state_file"), std::pair("stateDirectory", "state_directory")}) {
-        if (!text_at(node, key).empty()) continue;
-        memory.push_back(name + ": " + setting +
-                         " is not set, so the node forgets its votes or the membership at a "
-                         "restart. Set it in primgr.conf, or run primgr with its systemd unit.");
-      }
+  for (const Cluster_Node* node : cluster.nodes()) {
+    const std::string& name = node->row.name;
+    add_prefixed(nodes, node->problems, name + ": ");
+    for (const Missing_Vote& peer : node->unanswered) {
+      paths.push_back(name + " does not reach " + peer.name + " (" + peer.why +
+                      "). Check the firewall between them, and that primgr is running on " +
+                      peer.name + ".");
+    }
+    if (!node->is_reachable || !node->has_state_paths) continue;
+    for (const auto& [path, setting] : {std::pair(node->state_file, "state_file"),
+                                        std::pair(node->state_directory, "state_directory")}) {
+      if (!path.empty()) continue;
+      memory.push_back(name + ": " + setting +
+                       " is not set, so the node forgets its votes or the membership at a "
+                       "restart. Set it in primgr.conf, or run primgr with its systemd unit.");
     }
   }
   add_check(findings, "primary", "exactly one node is the primary and has a quorum", primary);
@@ -65,34 +60,33 @@ void check_nodes(const Json& cluster, Findings& findings) {
 
 // A daemon that cannot read repmgr.conf does not know whether repmgrd should run, and so reports
 // nothing about it. Returns the names of the nodes with such a daemon.
-Texts check_unread_confs(const Json& site, std::optional<bool> is_automatic, Findings& findings) {
+Texts check_unread_confs(const Site_Status& site, std::optional<bool> is_automatic,
+                         Findings& findings) {
   Texts unread;
-  for (const Json& node : list_at(site, "nodes")) {
-    const Json& repmgr = at(node, "repmgr");
-    if (!repmgr.is_object() || repmgr.contains("automatic")) continue;
-    const std::string name = text_at(node, "name");
-    unread.push_back(name);
-    const bool is_paused = at(repmgr, "paused") == true;
-    if (is_automatic == false || (at(repmgr, "running") == true && !is_paused)) continue;
-    findings.push_back(
-        {is_automatic ? Level::problem : Level::warning, "repmgrd",
-         name + (is_paused ? ": repmgrd is paused. Run `repmgr service unpause`."
-                           : ": repmgrd is not running. Run `primgr --setup` there.")});
+  std::vector<Node_Status> nodes;
+  for (const Cluster_Node& node : site.nodes) {
+    if (!node.has_repmgr || node.conf.automatic) continue;
+    unread.push_back(node.row.name);
+    nodes.push_back(node);
+  }
+  if (is_automatic == false) return unread;
+  for (const std::string& lack : describe_repmgrd_lacks(nodes)) {
+    findings.push_back({is_automatic ? Level::problem : Level::warning, "repmgrd", lack});
   }
   return unread;
 }
 
-void check_failover(const Json& site, bool several, std::optional<bool> is_automatic,
+void check_failover(const Site_Status& site, bool several, std::optional<bool> is_automatic,
                     Findings& findings) {
-  const Json& failover = at(site, "failover");
-  const std::string prefix = several ? "site " + text_at(site, "site") + ": " : "";
-  const std::string summary = prefix + text_at(failover, "summary");
+  const Site_Failover& failover = site.failover;
+  const std::string prefix = several ? "site " + site.name + ": " : "";
+  const std::string summary = prefix + failover.summary;
   const Texts unread = check_unread_confs(site, is_automatic, findings);
   Texts problems;
-  if (list_at(failover, "candidates").empty() || at(failover, "works") == false) {
+  if (failover.candidates.empty() || !failover.works) {
     problems.push_back(summary);
   }
-  add_problems_of(problems, failover, prefix);
+  add_prefixed(problems, failover.problems, prefix);
   if (unread.empty() || !problems.empty()) add_check(findings, "failover", summary, problems);
   if (unread.empty()) return;
   findings.push_back(
@@ -104,17 +98,16 @@ void check_failover(const Json& site, bool several, std::optional<bool> is_autom
 }
 
 // Load balancers whose file lacks a node: they check other nodes of its site.
-std::set<std::string> find_left_out(const Json& cluster) {
+std::set<std::string> find_left_out(const Cluster_Status& cluster) {
   std::set<std::string> problems;
-  for (const Json& site : list_at(cluster, "sites")) {
+  for (const Site_Status& site : cluster.sites) {
     std::set<std::string> nodes;
     std::map<std::string, std::set<std::string>> checked;  // by each HAProxy
-    for (const Json& node : list_at(site, "nodes")) {
-      const std::string name = text_at(node, "name");
-      if (!at(node, "loadBalancers").is_array() || text_at(node, "role") == "witness") continue;
-      nodes.insert(name);
-      for (const Json& balancer : at(node, "loadBalancers")) {
-        if (!text_at(balancer, "server").empty()) checked[text_at(balancer, "name")].insert(name);
+    for (const Cluster_Node& node : site.nodes) {
+      if (!node.has_balancers || node.is_witness()) continue;
+      nodes.insert(node.row.name);
+      for (const Load_Balancer& balancer : node.balancers) {
+        if (balancer.state) checked[balancer.state->balancer].insert(node.row.name);
       }
     }
     for (const auto& [balancer, known] : checked) {
@@ -129,15 +122,14 @@ std::set<std::string> find_left_out(const Json& cluster) {
   return problems;
 }
 
-void check_balancers(const Json& before, const Json& cluster, Findings& findings) {
+void check_balancers(const Cluster_Status& before, const Cluster_Status& cluster,
+                     Findings& findings) {
   Texts problems;
   bool reports = false;
-  for (const Json& balancer : list_at(cluster, "loadBalancers")) {
-    reports |= at(balancer, "section").is_string();
-    const std::string problem = text_at(balancer, "problem");
-    if (problem.empty()) continue;
-    problems.push_back(text_at(balancer, "name") + " (" + text_at(balancer, "section") +
-                       "): " + problem);
+  for (const Balancer_Section& balancer : cluster.balancers) {
+    reports |= !balancer.section.empty();
+    if (balancer.problem.empty()) continue;
+    problems.push_back(balancer.name + " (" + balancer.section + "): " + balancer.problem);
   }
   if (!reports) {
     problems.emplace_back(
@@ -154,27 +146,23 @@ void check_balancers(const Json& before, const Json& cluster, Findings& findings
 }
 
 // How long each node's primgr has run, in seconds by its clock.
-std::map<std::string, double> uptimes(const Json& cluster) {
+std::map<std::string, double> uptimes(const Cluster_Status& cluster) {
   std::map<std::string, double> found;
-  for (const Json& site : list_at(cluster, "sites")) {
-    for (const Json& node : list_at(site, "nodes")) {
-      if (const auto uptime = number_at(node, "uptimeSeconds")) {
-        found[text_at(node, "name")] = *uptime;
-      }
-    }
+  for (const Cluster_Node* node : cluster.nodes()) {
+    if (node->has_uptime) found[node->row.name] = in_seconds(node->uptime);
   }
   return found;
 }
 
 // A vote counts for 1 % less than it is promised, since clocks tick at different rates.
-void check_clocks(const Json& before, const Json& after, Findings& findings) {
+void check_clocks(const Cluster_Status& before, const Cluster_Status& after, Findings& findings) {
   constexpr double most = 0.01;
   std::map<std::string, double> passed;  // between the answers, by the clock of each node
   auto to = uptimes(after);
   for (const auto& [name, from] : uptimes(before)) {
     if (to[name] > from) passed[name] = to[name] - from;  // else it was restarted, or is silent now
   }
-  const std::string self = text_at(after, "from");
+  const std::string self = after.from;
   const auto own = passed.find(self);
   if (own == passed.end()) {
     findings.push_back({Level::unchecked, "clocks",
@@ -195,26 +183,27 @@ void check_clocks(const Json& before, const Json& after, Findings& findings) {
   add_check(findings, "clocks", "the clocks of the nodes run at the same rate", problems);
 }
 
-void check_authentication(const Json& cluster, Findings& findings) {
-  const Json& authentication = at(cluster, "authentication");
-  const std::string summary = text_at(authentication, "summary");
+void check_authentication(const Cluster_Status& cluster, Findings& findings) {
+  const std::string& summary = cluster.authentication.summary;
   if (summary.empty()) {
-    findings.push_back({Level::warning, "authentication",
-                        "The nodes do not authenticate each other. Upgrade primgr on " +
-                            text_at(cluster, "from") + "."});
+    findings.push_back(
+        {Level::warning, "authentication",
+         "The nodes do not authenticate each other. Upgrade primgr on " + cluster.from + "."});
     return;
   }
-  const bool is_settled = at(authentication, "settled") == true;
+  const bool is_settled = cluster.authentication.settled;
   findings.push_back({is_settled ? Level::ok : Level::warning, "authentication", summary});
 }
 
 }  // namespace
 
-Findings check_answers(const Json& before, const Json& after, std::optional<bool> is_automatic) {
+Findings check_answers(const Cluster_Status& before, const Cluster_Status& after,
+                       std::optional<bool> is_automatic) {
   Findings findings;
   check_nodes(after, findings);
-  const Json& sites = list_at(after, "sites");
-  for (const Json& site : sites) check_failover(site, sites.size() > 1, is_automatic, findings);
+  const std::vector<Site_Status>& sites = after.sites;
+  for (const Site_Status& site : sites)
+    check_failover(site, sites.size() > 1, is_automatic, findings);
   check_authentication(after, findings);
   check_balancers(before, after, findings);
   check_clocks(before, after, findings);

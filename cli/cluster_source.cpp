@@ -5,12 +5,9 @@
 #include <algorithm>
 #include <filesystem>
 
-#include "base/log.hpp"
 #include "cli/client.hpp"
 #include "cli/state_access.hpp"
 #include "config/key_file.hpp"
-#include "daemon/http/http.hpp"
-#include "daemon/http/tls.hpp"
 #include "daemon/state/file_texts.hpp"
 #include "daemon/state/state_directory.hpp"
 #include "node/auth/signature.hpp"
@@ -20,35 +17,30 @@ namespace primgr {
 
 namespace {
 
-constexpr auto cluster_limit = 6s;
-
-// Calls `request` in a child process. Root does not open TLS files that another user has named in
-// the configuration.
-Json ask_in_child(const Config& config, const std::function<Http_Reply(const Tls&)>& request) {
+// Asks as the user who controls the configuration. None: there is no answer with nodes.
+std::optional<Cluster_Status> ask_for_repair(const Config& config, Cluster_Request request) {
   const bool is_chosen_by_file = geteuid() == 0 && !config.file.empty();
-  const ops::User user = ops::user_with_id(
+  request.user = ops::user_with_id(
       is_chosen_by_file ? ops::control_of(std::filesystem::absolute(config.file)).owner
                         : geteuid());
-  const auto ask = [&] {
-    const Stderr_Log log(Log_Level::error, Log_Format::text);
-    return ops::Strings{request(Tls(config.tls, log)).body};
-  };
-  Json cluster = parse_json(ops::call_as(user, ask, 30s).at(0), 9);
-  return list_at(cluster, "sites").empty() ? Json() : cluster;
+  request.limit = 6s;
+  std::optional<Cluster_Status> cluster = fetch_cluster(config, request).cluster;
+  if (cluster && cluster->sites.empty()) cluster.reset();
+  return cluster;
 }
 
 // No other user can bind the port while a socket listens on it. So the answer is that of the
 // socket's owner if the same socket was there before and after the request.
-Json ask_trusted_listener(const ops::Host& host) {
+std::optional<Cluster_Status> ask_trusted_listener(const ops::Host& host) {
   const Config& config = host.agent.config;
   const std::vector<Listener> listeners = find_listeners(config.listen.port);
   const auto is_trusted = [&](const Listener& listener) {
     return listener.owner == 0 || listener.owner == host.postgres.owner.uid ||
            (host.agent.daemon_user && listener.owner == host.agent.daemon_user->uid);
   };
-  if (listeners.empty() || !std::ranges::all_of(listeners, is_trusted)) return nullptr;
-  Json cluster = ask_unauthenticated(config);
-  return find_listeners(config.listen.port) == listeners ? cluster : Json();
+  if (listeners.empty() || !std::ranges::all_of(listeners, is_trusted)) return std::nullopt;
+  std::optional<Cluster_Status> cluster = ask_unauthenticated(config);
+  return find_listeners(config.listen.port) == listeners ? cluster : std::nullopt;
 }
 
 // Gives it the keys of the daemon, and makes it refuse unsigned answers even if the daemon does
@@ -81,7 +73,7 @@ Url daemon_url_of(const Config& config, const Node& node) {
 }  // namespace
 
 Cluster_Answer ask_authenticated(const ops::Host& host) {
-  if (Json cluster = ask_trusted_listener(host); !cluster.is_null()) return {cluster, true};
+  if (auto cluster = ask_trusted_listener(host)) return {std::move(cluster), true};
   Authenticator authenticator;
   if (!load_daemon_keys(host, authenticator)) return {};
   const Config& config = host.agent.config;
@@ -91,20 +83,16 @@ Cluster_Answer ask_authenticated(const ops::Host& host) {
   std::stable_partition(nodes.begin(), nodes.end(), is_self);
   for (const Node& node : nodes) {
     const Url url = is_self(node) ? own_daemon_url(config) : daemon_url_of(config, node);
-    const Json cluster = ask_in_child(config, [&](const Tls& tls) {
-      return authenticator.request(node, "/cluster", [&](const std::string& signature) {
-        return ask_daemon(tls, url, is_self(node), "/cluster", cluster_limit, signature);
-      });
-    });
-    if (!cluster.is_null()) return {cluster, names_equal(text_at(cluster, "from"), host.name())};
+    const auto cluster = ask_for_repair(
+        config,
+        {.url = url, .is_own = is_self(node), .authenticator = &authenticator, .peer = node});
+    if (cluster) return {cluster, names_equal(cluster->from, host.name())};
   }
   return {};
 }
 
-Json ask_unauthenticated(const Config& config) {
-  return ask_in_child(config, [&](const Tls& tls) {
-    return ask_daemon(tls, own_daemon_url(config), true, "/cluster", cluster_limit);
-  });
+std::optional<Cluster_Status> ask_unauthenticated(const Config& config) {
+  return ask_for_repair(config, cluster_request(config));
 }
 
 }  // namespace primgr

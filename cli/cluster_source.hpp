@@ -3,16 +3,16 @@
 
 #pragma once
 
-#include <nlohmann/json.hpp>
+#include <optional>
 
-#include "base/json.hpp"
+#include "cluster/cluster_status.hpp"
 #include "ops/host/host.hpp"
 
 namespace primgr {
 
 struct Cluster_Answer {
-  Json cluster;         // the answer to /cluster; null: there is none
-  bool is_own = false;  // it is that of this host's daemon
+  std::optional<Cluster_Status> cluster;  // none: there is no answer
+  bool is_own = false;                    // it is that of this host's daemon
 };
 
 // Asks the daemon of this host, if the listening socket belongs to root, the daemon's user or the
@@ -20,8 +20,8 @@ struct Cluster_Answer {
 // the cluster key.
 Cluster_Answer ask_authenticated(const ops::Host& host);
 
-// The answer of whoever listens on this host's port; null: there is none. It may justify doing
+// The answer of whoever listens on this host's port, if there is one. It may justify doing
 // nothing, and no more.
-Json ask_unauthenticated(const Config& config);
+std::optional<Cluster_Status> ask_unauthenticated(const Config& config);
 
 }  // namespace primgr

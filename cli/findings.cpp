@@ -82,26 +82,20 @@ Json findings_json(const Findings& findings) {
   return json;
 }
 
-Plugin_Result plugin_result(const Findings& findings, const Json& cluster) {
-  std::size_t nodes = 0, reachable = 0;
-  for (const Json& site : list_at(cluster, "sites")) {
-    for (const Json& node : list_at(site, "nodes")) {
-      ++nodes;
-      if (at(node, "reachable") == true) ++reachable;
-    }
-  }
+Plugin_Result plugin_result(const Findings& findings, const Cluster_Status& cluster) {
+  const std::vector<const Cluster_Node*> nodes = cluster.nodes();
+  const auto reachable = std::ranges::count_if(nodes, &Cluster_Node::is_reachable);
   const Finding* const worst = find_worst(findings);
   const int status = !worst ? 0 : worst->level == Level::problem ? 2 : 1;
   constexpr const char* words[] = {"OK", "WARNING", "CRITICAL"};
-  const std::string detail =
-      worst ? worst->text : "the primary is " + text_at(cluster, "realPrimary");
+  const std::string detail = worst ? worst->text : "the primary is " + cluster.real_primary;
   const auto number = [&](Level level) { return std::to_string(count_level(findings, level)); };
   // Each value is NAME=VALUE;WARNING;CRITICAL;MINIMUM;MAXIMUM.
   return {status, std::string("PRIMGR ") + words[status] + " - " + summary_of(findings) + ": " +
                       plugin_text(detail) + " | problems=" + number(Level::problem) +
                       ";;0;0 warnings=" + number(Level::warning) +
                       ";0;;0 unchecked=" + number(Level::unchecked) + ";0;;0 reachable_nodes=" +
-                      std::to_string(reachable) + ";;;0;" + std::to_string(nodes)};
+                      std::to_string(reachable) + ";;;0;" + std::to_string(nodes.size())};
 }
 
 Plugin_Result plugin_failure(const std::string& reason) {

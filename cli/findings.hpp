@@ -7,6 +7,7 @@
 
 #include "base/json.hpp"
 #include "cli/terminal.hpp"
+#include "cluster/cluster_status.hpp"
 
 namespace primgr::checks {
 
@@ -39,7 +40,7 @@ struct Plugin_Result {
   std::string line;
 };
 // `cluster`: the answer to /cluster, for the performance data.
-Plugin_Result plugin_result(const Findings& findings, const Json& cluster);
+Plugin_Result plugin_result(const Findings& findings, const Cluster_Status& cluster);
 // When no check could be made.
 Plugin_Result plugin_failure(const std::string& reason);
 

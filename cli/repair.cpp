@@ -27,13 +27,13 @@ struct Snapshot {
   // Throws std::runtime_error.
   explicit Snapshot(const Options& options) : host(ops::inspect_host(options.config_file)) {
     const Cluster_Answer answer = ask_authenticated(host);
-    if (answer.cluster.is_null()) {
+    if (!answer.cluster) {
       throw std::runtime_error(
           "--repair: primgr does not run on this host, and no other node gives an answer that is "
           "signed with the cluster key, so the state of the cluster is unknown. Start primgr "
           "first");
     }
-    nodes = ops::read_cluster_nodes(answer.cluster);
+    nodes = answer.cluster->diagnosed_nodes();
     const std::size_t index = ops::locate_self(nodes, host, answer.is_own);
     self = &nodes[index];
     view = std::make_unique<Cluster_View>(nodes);
@@ -96,9 +96,9 @@ class Repair_Command : Reporter {
   }
 
   std::string why_nothing_is_due() const {
-    const Json cluster = ask_unauthenticated(config_);
-    const std::vector<Node_Status> nodes = ops::read_cluster_nodes(cluster);
-    const Node_Status* self = find_status(nodes, text_at(cluster, "from"));
+    const Cluster_Status cluster = ask_unauthenticated(config_).value_or(Cluster_Status());
+    const std::vector<Node_Status> nodes = cluster.diagnosed_nodes();
+    const Node_Status* self = find_status(nodes, cluster.from);
     if (!self) return "primgr is not running on this host";
     return find_unattended_repair(Cluster_View(nodes), *self).refusal;
   }
@@ -112,7 +112,7 @@ class Repair_Command : Reporter {
 
   int offer_repair() {
     if (const auto offer = find_offer(*now_->view, *now_->self)) return carry_out(*offer);
-    const bool is_well = diagnose(now_->nodes).empty();
+    const bool is_well = diagnose(*now_->view).empty();
     return report_.finish(Outcome::not_needed, is_well
                                                    ? "The cluster needs no repair."
                                                    : "No repair is due on " + now_->host.name() +
@@ -214,7 +214,8 @@ class Repair_Command : Reporter {
   // date. Throws Plan_Error if the daemon still suggests this repair.
   void await_effect(const Advice& advice) const {
     const auto is_resolved = [&] {
-      const std::vector<Node_Status> nodes = ops::read_cluster_nodes(ask_unauthenticated(config_));
+      const std::vector<Node_Status> nodes =
+          ask_unauthenticated(config_).value_or(Cluster_Status()).diagnosed_nodes();
       const Node_Status* self = find_status(nodes, now_->host.name());
       if (!self) return true;
       const Advices repairs = find_repairs_for(Cluster_View(nodes), *self);

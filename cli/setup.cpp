@@ -9,6 +9,7 @@
 #include "base/error.hpp"
 #include "base/json.hpp"
 #include "base/text.hpp"
+#include "cli/client.hpp"
 #include "cli/runner.hpp"
 #include "config/repmgrd_times.hpp"
 #include "ops/host/apply.hpp"
@@ -23,25 +24,22 @@ namespace primgr {
 namespace {
 
 // The registered nodes whose status in /cluster has no field of this version. That includes those
-// that do not answer.
-std::optional<ops::Strings> find_older_nodes(const ops::Inputs& inputs, const Json& cluster) {
-  if (cluster.is_null()) return std::nullopt;
+// that do not answer. The daemon's user asks, because it controls the TLS files of primgr.conf.
+std::optional<ops::Strings> find_older_nodes(const ops::Inputs& inputs) try {
+  const ops::Agent& agent = inputs.host.agent;
+  if (!agent.daemon_user) return std::nullopt;
+  const auto cluster =
+      fetch_cluster(agent.config, {.url = own_daemon_url(agent.config), .user = agent.daemon_user})
+          .cluster;
+  if (!cluster) return std::nullopt;
   ops::Strings older;
   for (const ops::Registered_Node& node : inputs.database().nodes) older.push_back(node.name);
-  for (const Json& site : list_at(cluster, "sites")) {
-    for (const Json& node : list_at(site, "nodes")) {
-      if (at(node, "authentication").is_object()) std::erase(older, text_at(node, "name"));
-    }
+  for (const Cluster_Node* node : cluster->nodes()) {
+    if (node->authentication) std::erase(older, node->row.name);
   }
   return older;
-}
-
-// Asks as the daemon's user, because that user controls the TLS files that primgr.conf names.
-Json ask_as_daemon_user(const ops::Agent& agent, const std::function<Json(const Config&)>& ask) {
-  if (!agent.daemon_user) return nullptr;
-  const ops::Call call{*agent.daemon_user, [&] { return ops::Strings{dump(ask(agent.config))}; }};
-  const ops::Call_Result answer = ops::call_all({call}, 20s).front();
-  return answer.values.empty() ? Json() : parse_json(answer.values.front(), 9);
+} catch (const std::runtime_error&) {
+  return std::nullopt;  // the TLS files cannot be used
 }
 
 std::string describe_unchecked(const ops::Unchecked& unchecked) {
@@ -62,8 +60,7 @@ std::vector<Descriptor> lock_for_setup(const Options& options) {
 // at the end.
 class Setup_Run : Reporter {
  public:
-  Setup_Run(const Options& options, const std::function<Json(const Config&)>& ask_cluster)
-      : options_(options), ask_cluster_(ask_cluster) {}
+  explicit Setup_Run(const Options& options) : options_(options) {}
 
   void run() {
     if (geteuid() != 0) throw std::runtime_error("run this command as root");
@@ -141,9 +138,7 @@ class Setup_Run : Reporter {
     }
     inputs_ = ops::gather_inputs(inputs_.host);
     inputs_.auto_rejoin = options_.auto_rejoin;
-    inputs_.find_older_nodes = [this] {
-      return find_older_nodes(inputs_, ask_as_daemon_user(inputs_.host.agent, ask_cluster_));
-    };
+    inputs_.find_older_nodes = [this] { return find_older_nodes(inputs_); };
     if (!options_.outage.empty()) {
       inputs_.outage = parse_duration(options_.outage, shortest_outage, longest_outage);
     }
@@ -178,7 +173,6 @@ class Setup_Run : Reporter {
   }
 
   const Options& options_;
-  const std::function<Json(const Config&)>& ask_cluster_;
   const Terminal terminal_ = find_terminal(STDOUT_FILENO);
   ops::Inputs inputs_;
   std::optional<ops::Plan> plan_;  // refers to `inputs_`
@@ -204,8 +198,8 @@ std::string fit_task(const Terminal& terminal, const ops::Task& task, const std:
   return terminal.paragraph("", text.substr(0, end), 2) + text.substr(end + 1);
 }
 
-int run_setup(const Options& options, const std::function<Json(const Config&)>& ask_cluster) {
-  Setup_Run setup(options, ask_cluster);
+int run_setup(const Options& options) {
+  Setup_Run setup(options);
   const auto report_failure = [&](const std::exception& error) {
     if (options.json) std::cout << dump(setup.to_json(error.what())) << std::endl;
     return std::string("--setup: ") + error.what();

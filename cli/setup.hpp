@@ -2,9 +2,6 @@
 
 #pragma once
 
-#include <functional>
-
-#include "base/json.hpp"
 #include "cli/options.hpp"
 #include "cli/terminal.hpp"
 #include "ops/host/plan.hpp"
@@ -19,8 +16,6 @@ std::string fit_task(const Terminal& terminal, const ops::Task& task, const std:
 
 // Returns the exit status. Throws Input_Error if the configuration is wrong, and std::runtime_error
 // for other failures. With --json, it has then printed an object with the error.
-// `ask_cluster` returns the answer to /cluster of the daemon with that configuration, or null.
-// It is called in a child process of the daemon's user.
-int run_setup(const Options& options, const std::function<Json(const Config&)>& ask_cluster);
+int run_setup(const Options& options);
 
 }  // namespace primgr

@@ -4,55 +4,29 @@
 #include <cmath>
 #include <functional>
 #include <map>
-#include <nlohmann/json.hpp>
 #include <utility>
 #include <vector>
 
 #include "base/text.hpp"
 #include "base/time.hpp"
 #include "cli/table.hpp"
-#include "cluster/steps.hpp"
-#include "cluster/verdict.hpp"
 
 namespace primgr {
 
 namespace {
 
-// ---- reading an answer, in which anything may be missing or of another type
-
-// The texts in the list at a key.
-std::vector<std::string> texts_at(const Json& json, const char* key) {
-  std::vector<std::string> texts;
-  for (const Json& text : list_at(json, key)) {
-    if (text.is_string()) texts.push_back(printable(text.get<std::string>()));
-  }
-  return texts;
-}
+// ---- parts of both commands
 
 // A text that may begin a line. Only a suggested command is indented by four spaces.
-std::string name_at(const Json& json, const char* key) {
-  return std::string(trimmed(text_at(json, key)));
-}
-
-// The number at a key as a whole one; empty if there is none.
-std::string whole_at(const Json& json, const char* key) {
-  const auto number = number_at(json, key);
-  return number ? std::to_string(std::llround(*number)) : "";
-}
-
-// The seconds at a key, for people to read; empty if there are none.
-std::string duration_at(const Json& json, const char* key) {
-  const auto seconds = number_at(json, key);
-  return seconds ? describe_duration(from_seconds(*seconds)) : "";
+std::string at_margin(const std::string& text) {
+  return std::string(trimmed(text));
 }
 
 // In milliseconds below a second: load balancers check several times a second.
-std::string print_interval(double seconds) {
-  return seconds < 1 ? std::to_string(std::llround(seconds * 1000)) + " ms"
-                     : describe_duration(from_seconds(seconds));
+std::string print_interval(Time interval) {
+  return interval < 1s ? std::to_string(std::llround(in_seconds(interval) * 1000)) + " ms"
+                       : describe_duration(interval);
 }
-
-// ---- parts of both commands
 
 // A sentence that begins at the left margin.
 std::string print_sentence(const std::string& text, const Terminal& terminal) {
@@ -72,8 +46,8 @@ Table::Cell state_cell(const std::string& state) {
 }
 
 // On a terminal, the name of the only site is not worth its width. Scripts always get it.
-std::string print_with_sites(Table table, const Json& cluster, const Terminal& terminal) {
-  if (terminal.width != 0 && list_at(cluster, "sites").size() == 1) table.remove_column("Site");
+std::string print_with_sites(Table table, const Cluster_Status& cluster, const Terminal& terminal) {
+  if (terminal.width != 0 && cluster.sites.size() == 1) table.remove_column("Site");
   return table.print(terminal);
 }
 
@@ -89,11 +63,10 @@ constexpr Health_Label health_labels[] = {{Health::healthy, "HEALTHY", Colour::b
                                           {Health::no_primary, "NO PRIMARY", Colour::bold_red},
                                           {Health::split_brain, "SPLIT BRAIN", Colour::bold_red}};
 
-std::string print_verdict(const Json& cluster, const Terminal& terminal) {
-  const Json& verdict = at(cluster, "verdict");
+std::string print_verdict(const Cluster_Status& cluster, const Terminal& terminal) {
   for (const auto& [health, text, colour] : health_labels) {
-    if (text_at(verdict, "health") != to_string(health)) continue;
-    return terminal.paragraph(terminal.paint(text, colour) + ": ", text_at(verdict, "summary"), 2);
+    if (!cluster.verdict || cluster.verdict->health != health) continue;
+    return terminal.paragraph(terminal.paint(text, colour) + ": ", cluster.verdict->summary, 2);
   }
   return terminal.paragraph(terminal.paint("UNKNOWN", Colour::bold_yellow) + ": ",
                             "The node that answered runs another version of primgr, which does "
@@ -101,64 +74,55 @@ std::string print_verdict(const Json& cluster, const Terminal& terminal) {
                             2);
 }
 
-std::string print_primary(const Json& cluster, const Terminal& terminal) {
-  const std::string name = text_at(cluster, "realPrimary");
-  std::string primary = name.empty() ? "No primary" : "Primary: " + name;
-  if (at(cluster, "claimants").is_array()) {
-    primary = "MORE THAN ONE PRIMARY: " + joined(texts_at(cluster, "claimants"), " ");
-  }
-  return terminal.paragraph(
-      primary + " ",
-      "(seen from " + text_at(cluster, "from") + " at " + text_at(cluster, "at") + ")", 2);
+std::string print_primary(const Cluster_Status& cluster, const Terminal& terminal) {
+  std::string primary =
+      cluster.real_primary.empty() ? "No primary" : "Primary: " + cluster.real_primary;
+  if (!cluster.claimants.empty())
+    primary = "MORE THAN ONE PRIMARY: " + joined(cluster.claimants, " ");
+  return terminal.paragraph(primary + " ", "(seen from " + cluster.from + " at " + cluster.at + ")",
+                            2);
 }
 
 // For how long a node has been in its state, in the largest unit: "12 s", "58 min", "3 h", "2 d".
-std::string since_cell(const Json& node) {
-  const auto seconds = number_at(node, "stateSeconds");
-  if (!seconds) return {};
-  const Time time = from_seconds(*seconds);
+std::string since_cell(Time time) {
   if (time >= 48h) return std::to_string(time / 24h) + " d";
   if (time >= 2h) return std::to_string(time / 1h) + " h";
   if (time >= 2min) return std::to_string(time / 1min) + " min";
   return std::to_string(time / 1s) + " s";
 }
 
-Table::Cell lag_cell(const Json& replication) {
-  const auto bytes = number_at(replication, "replayLagBytes");
-  const std::string delay = duration_at(replication, "replayLagSeconds");
-  const bool has_delay = number_at(replication, "replayLagSeconds") > 0;
-  const std::string lag =
-      (bytes ? describe_size(*bytes) : "unknown") + (has_delay ? ", " + delay : "");
-  const std::string rule = text_at(replication, "staleBy");
-  if (rule.empty() || rule == "fresh") return {lag, bytes ? Colour::none : Colour::red};
-  const std::string stale = duration_at(replication, "staleSeconds");
-  return {lag + (stale.empty() ? "; may be stale" : "; up to " + stale + " stale"), Colour::red};
+Table::Cell lag_cell(const Cluster_Node& node) {
+  const Lag& lag = node.lag;
+  std::string text = lag.replay ? describe_size(static_cast<double>(*lag.replay)) : "unknown";
+  if (lag.delay && *lag.delay > 0s) text += ", " + describe_duration(*lag.delay);
+  if (!node.may_be_stale) return {text, lag.replay ? Colour::none : Colour::red};
+  return {
+      text + (lag.stale ? "; up to " + describe_duration(*lag.stale) + " stale" : "; may be stale"),
+      Colour::red};
 }
 
-Table::Row node_row(const Json& cluster, const Json& site, const Json& node) {
-  const Json& old_primaries = list_at(cluster, "oldPrimaries");
-  const bool is_old_primary = std::find(old_primaries.begin(), old_primaries.end(),
-                                        at(node, "name")) != old_primaries.end();
-  const std::string role = is_old_primary ? "old primary" : text_at(node, "role");
-  Table::Cell state = state_cell(text_at(node, "state"));
+Table::Row node_row(const Cluster_Status& cluster, const Site_Status& site,
+                    const Cluster_Node& node) {
+  const bool is_old_primary = std::ranges::count(cluster.old_primaries, node.row.name) > 0;
+  const std::string role = is_old_primary ? "old primary" : node.row.type;
+  Table::Cell state = state_cell(node.answered ? std::string(to_string(node.decision.state)) : "");
   // Unknown is the normal state of a witness.
-  if (role == "witness" && state.text == "Unknown") state.colour = Colour::none;
-  if (at(node, "reachable") != true) state = {"unreachable", Colour::red};
-  const Json& votes = at(node, "votes");
-  const std::string counted = whole_at(votes, "counted");
-  const std::string of = whole_at(votes, "of");
-  return {name_at(site, "site"),
-          name_at(node, "name"),
+  if (role == "witness" && node.is(State::unknown)) state.colour = Colour::none;
+  if (!node.is_reachable) state = {"unreachable", Colour::red};
+  const Vote_Count& votes = node.votes;
+  const std::optional<int>& timeline = node.replication.timeline;
+  return {at_margin(site.name),
+          at_margin(node.row.name),
           role,
           state,
-          since_cell(node),
-          counted.empty() || of.empty() ? "" : counted + " of " + of,
-          whole_at(node, "timeline"),
-          text_at(node, "position"),
-          state.text == "Standby" ? lag_cell(at(node, "replication")) : ""};
+          node.has_time_in_state ? since_cell(node.time_in_state) : "",
+          votes.of == 0 ? "" : std::to_string(votes.counted) + " of " + std::to_string(votes.of),
+          timeline ? std::to_string(*timeline) : "",
+          node.position ? print_lsn(*node.position) : "",
+          node.is_standby() ? lag_cell(node) : ""};
 }
 
-std::string print_nodes(const Json& cluster, const Terminal& terminal) {
+std::string print_nodes(const Cluster_Status& cluster, const Terminal& terminal) {
   Table table{{{"Site", 1},
                {"Node"},
                {"Role"},
@@ -168,8 +132,8 @@ std::string print_nodes(const Json& cluster, const Terminal& terminal) {
                {"Timeline", 3, "TL"},
                {"Position", 4},
                {"Replay lag", 0, "Lag"}}};
-  for (const Json& site : list_at(cluster, "sites")) {
-    for (const Json& node : list_at(site, "nodes")) {
+  for (const Site_Status& site : cluster.sites) {
+    for (const Cluster_Node& node : site.nodes) {
       table.rows.push_back(node_row(cluster, site, node));
     }
   }
@@ -177,75 +141,68 @@ std::string print_nodes(const Json& cluster, const Terminal& terminal) {
 }
 
 // The nodes to which a load balancer sends clients; empty if it does not report them.
-std::string describe_used_nodes(const Json& balancer) {
-  std::vector<std::string> used = texts_at(balancer, "up");
-  for (const std::string& node : texts_at(balancer, "drained")) used.push_back(node + " (drained)");
+std::string describe_used_nodes(const Balancer_Section& balancer) {
+  std::vector<std::string> used = balancer.up;
+  for (const std::string& node : balancer.drained) used.push_back(node + " (drained)");
   // HAProxy reports nothing of its backup servers, by which reads may go to the primary.
-  if (used.empty() && at(balancer, "up").is_array()) {
-    return at(balancer, "forWrites") == true ? "no node" : "no standby";
-  }
-  return joined(used) + (at(balancer, "someDrained") == true ? " (some drained)" : "");
+  if (used.empty() && balancer.reports_use) return balancer.for_writes ? "no node" : "no standby";
+  return joined(used) + (balancer.some_drained ? " (some drained)" : "");
 }
 
-std::string print_balancers(const Json& cluster, const Terminal& terminal) {
+std::string print_balancers(const Cluster_Status& cluster, const Terminal& terminal) {
   Table table{{{"Load balancer", 0, "Balancer"},
                {"Section"},
                {"Check", 1},
                {"Every", 3},
                {"Sessions", 2},
                {"Routes to"}}};
-  for (const Json& balancer : list_at(cluster, "loadBalancers")) {
-    table.rows.push_back({name_at(balancer, "name"), text_at(balancer, "section"),
-                          text_at(balancer, "request"),
-                          print_interval(number_at(balancer, "intervalSeconds").value_or(0)),
-                          whole_at(balancer, "sessions"), describe_used_nodes(balancer)});
+  for (const Balancer_Section& balancer : cluster.balancers) {
+    table.rows.push_back({at_margin(balancer.name), balancer.section, balancer.request,
+                          print_interval(balancer.interval),
+                          balancer.reports_use ? std::to_string(balancer.sessions) : "",
+                          describe_used_nodes(balancer)});
   }
   return table.rows.empty() ? "" : table.print(terminal);
 }
 
 // What begins a sentence about that site; empty if it is the only one.
-std::string site_prefix(const Json& cluster, const Json& site) {
-  return list_at(cluster, "sites").size() > 1 ? "Site " + text_at(site, "site") + ": " : "";
+std::string site_prefix(const Cluster_Status& cluster, const Site_Status& site) {
+  return cluster.sites.size() > 1 ? "Site " + site.name + ": " : "";
 }
 
 // What a failover would do, and whether the nodes authenticate each other.
-std::string print_notes(const Json& cluster, const Terminal& terminal) {
+std::string print_notes(const Cluster_Status& cluster, const Terminal& terminal) {
   std::string text;
-  for (const Json& site : list_at(cluster, "sites")) {
-    const std::string summary = text_at(at(site, "failover"), "summary");
+  for (const Site_Status& site : cluster.sites) {
+    const std::string summary = site.failover.summary;
     if (!summary.empty()) text += print_sentence(site_prefix(cluster, site) + summary, terminal);
   }
-  const std::string authentication = text_at(at(cluster, "authentication"), "summary");
+  const std::string authentication = cluster.authentication.summary;
   return authentication.empty() ? text : text + print_sentence(authentication, terminal);
 }
 
-std::string print_problems(const Json& cluster, const Terminal& terminal) {
+std::string print_problems(const Cluster_Status& cluster, const Terminal& terminal) {
   std::string text;
-  const auto add = [&](const std::string& prefix, const Json& owner) {
-    for (const std::string& problem : texts_at(owner, "problems")) {
-      text += print_sentence(prefix + problem, terminal);
-    }
+  const auto add = [&](const std::string& prefix, const std::vector<std::string>& problems) {
+    for (const std::string& problem : problems) text += print_sentence(prefix + problem, terminal);
   };
-  for (const Json& site : list_at(cluster, "sites")) {
-    for (const Json& node : list_at(site, "nodes")) add(text_at(node, "name") + ": ", node);
+  for (const Site_Status& site : cluster.sites) {
+    for (const Cluster_Node& node : site.nodes) add(node.row.name + ": ", node.problems);
     const std::string prefix = site_prefix(cluster, site);
-    add(prefix.empty() ? "Cluster: " : prefix, at(site, "failover"));
+    add(prefix.empty() ? "Cluster: " : prefix, site.failover.problems);
   }
-  for (const Json& balancer : list_at(cluster, "loadBalancers")) {
-    const std::string problem = text_at(balancer, "problem");
-    if (problem.empty()) continue;
-    text += print_sentence(
-        text_at(balancer, "name") + " (" + text_at(balancer, "section") + "): " + problem,
-        terminal);
+  for (const Balancer_Section& balancer : cluster.balancers) {
+    if (!balancer.problem.empty())
+      add(balancer.name + " (" + balancer.section + "): ", {balancer.problem});
   }
   return text;
 }
 
 // The next step, then its alternatives. A warning stands above its command, so that it is read
 // before the command is copied.
-std::string print_next_steps(const Json& cluster, const Terminal& terminal) {
+std::string print_next_steps(const Cluster_Status& cluster, const Terminal& terminal) {
   std::vector<std::string> steps;
-  for (const Step& step : read_steps(cluster)) {
+  for (const Step& step : cluster.steps) {
     const std::string label = steps.empty() ? terminal.paint("Next step", Colour::bold) : step.when;
     std::string text = print_sentence(label + ": " + step.why, terminal);
     if (!step.risk.empty()) {
@@ -259,50 +216,48 @@ std::string print_next_steps(const Json& cluster, const Terminal& terminal) {
 
 // ---- --history
 
-// Rows with the columns of print_changes(), by how many seconds ago they happened.
-using History_Rows = std::multimap<double, Table::Row, std::greater<>>;
+// Rows with the columns of print_changes(), by how long ago they happened.
+using History_Rows = std::multimap<Time, Table::Row, std::greater<>>;
 
-std::string describe_change(const Json& change) {
-  const std::string from = text_at(change, "from");
-  const std::string handover = duration_at(change, "handoverSeconds");
+std::string describe_change(const Reported_Change& change) {
   std::vector<std::string> parts = {
-      from.empty() ? "primgr started" : "was " + from + " for " + duration_at(change, "seconds"),
-      handover.empty() ? "" : "took over in " + handover, text_at(change, "reason")};
+      change.from ? "was " + std::string(to_string(*change.from)) + " for " +
+                        describe_duration(change.lasted)
+                  : "primgr started",
+      change.handover ? "took over in " + describe_duration(*change.handover) : "", change.reason};
   std::erase(parts, "");
   return joined(parts, "; ");
 }
 
-void add_node_history(History_Rows& rows, const Json& site, const Json& node) {
-  const std::string site_name = text_at(site, "site");
-  const std::string name = text_at(node, "name");
-  for (const Json& change : list_at(node, "history")) {
-    const std::string to = text_at(change, "to");
-    rows.emplace(number_at(change, "agoSeconds").value_or(0),
-                 Table::Row{name_at(change, "at"), site_name, name,
-                            to.empty() ? "(end)" : state_cell(to), describe_change(change)});
+void add_node_history(History_Rows& rows, const Site_Status& site, const Cluster_Node& node) {
+  const std::string& name = node.row.name;
+  for (const Reported_Change& change : node.history) {
+    rows.emplace(change.ago,
+                 Table::Row{at_margin(change.time), site.name, name,
+                            change.to ? state_cell(std::string(to_string(*change.to))) : "(end)",
+                            describe_change(change)});
   }
   // The last time that a load balancer stopped sending writes to the node.
-  for (const Json& balancer : list_at(node, "loadBalancers")) {
-    const auto ago = number_at(balancer, "stoppedAgoSeconds");
-    const auto used = number_at(balancer, "usedForSeconds");
-    if (!ago || !used || at(balancer, "forWrites") != true) continue;
-    const std::string details = "load balancer " + text_at(balancer, "name") + " (" +
-                                text_at(balancer, "server") + ") stopped sending writes " +
-                                print_interval(*used) + " after the last successful health check";
-    rows.emplace(*ago, Table::Row{print_time(from_seconds(*ago)), site_name, name, "", details});
+  for (const Load_Balancer& balancer : node.balancers) {
+    if (!balancer.state || !balancer.stopped || !balancer.used_for || !balancer.for_writes)
+      continue;
+    const std::string details = "load balancer " + balancer.state->balancer + " (" +
+                                balancer.state->server + ") stopped sending writes " +
+                                print_interval(*balancer.used_for) +
+                                " after the last successful health check";
+    rows.emplace(*balancer.stopped,
+                 Table::Row{print_time(*balancer.stopped), site.name, name, "", details});
   }
 }
 
 // An outage is placed at the time when it began.
-void add_outages(History_Rows& rows, const Json& site) {
-  for (const Json& outage : list_at(site, "withoutPrimary")) {
-    const std::string next = text_at(outage, "next");
+void add_outages(History_Rows& rows, const Site_Status& site) {
+  for (const Outage& outage : site.outages) {
     const std::string details =
-        "for " + duration_at(outage, "seconds") +
-        (next.empty() ? " so far" : ", until " + next + " became the primary");
-    rows.emplace(number_at(outage, "agoSeconds").value_or(0),
-                 Table::Row{name_at(outage, "at"), text_at(site, "site"), "",
-                            Table::Cell("no primary", Colour::red), details});
+        "for " + describe_duration(outage.lasted) +
+        (outage.next.empty() ? " so far" : ", until " + outage.next + " became the primary");
+    rows.emplace(outage.ago, Table::Row{at_margin(outage.at), site.name, "",
+                                        Table::Cell("no primary", Colour::red), details});
   }
 }
 
@@ -327,23 +282,23 @@ void separate_dates(Table& table) {
 
 }  // namespace
 
-std::string print_status(const Json& cluster, const Terminal& terminal) {
+std::string print_status(const Cluster_Status& cluster, const Terminal& terminal) {
   return join_sections({print_verdict(cluster, terminal) + print_primary(cluster, terminal),
                         print_nodes(cluster, terminal), print_balancers(cluster, terminal),
                         print_notes(cluster, terminal), print_problems(cluster, terminal),
                         print_next_steps(cluster, terminal)});
 }
 
-std::string print_changes(const Json& cluster, const Terminal& terminal) {
+std::string print_changes(const Cluster_Status& cluster, const Terminal& terminal) {
   History_Rows rows;
   std::string missing;
-  for (const Json& site : list_at(cluster, "sites")) {
-    for (const Json& node : list_at(site, "nodes")) {
+  for (const Site_Status& site : cluster.sites) {
+    for (const Cluster_Node& node : site.nodes) {
       add_node_history(rows, site, node);
-      if (at(node, "history").is_array()) continue;
-      const char* const reason = at(node, "reachable") == true ? "" : ", because it is unreachable";
-      missing += print_sentence(
-          "The history of " + text_at(node, "name") + " is missing" + reason + ".", terminal);
+      if (node.has_history) continue;
+      const char* const reason = node.is_reachable ? "" : ", because it is unreachable";
+      missing += print_sentence("The history of " + node.row.name + " is missing" + reason + ".",
+                                terminal);
     }
     add_outages(rows, site);
   }

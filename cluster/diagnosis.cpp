@@ -78,9 +78,9 @@ Advices report_failure(const Advice& advice) {
 
 }  // namespace
 
-Advices diagnose(const std::vector<Node_Status>& nodes) {
+Advices diagnose(const Cluster_View& view) {
   Advices advices;
-  for (const Advice& advice : most_urgent(Cluster_View(nodes))) {
+  for (const Advice& advice : most_urgent(view)) {
     const Advices shown = has_just_failed(advice) ? report_failure(advice) : Advices{advice};
     advices.insert(advices.end(), shown.begin(), shown.end());
   }

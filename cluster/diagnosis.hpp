@@ -21,8 +21,8 @@
 namespace primgr {
 
 // The next step, followed by its alternatives. Empty: all is well. A repair that has just failed is
-// replaced by the cause of its failure. `nodes`: all nodes of the cluster.
-Advices diagnose(const std::vector<Node_Status>& nodes);
+// replaced by the cause of its failure.
+Advices diagnose(const Cluster_View& view);
 
 // Every repair that is right on this node now, the most urgent first, whether or not it has failed
 // before. While the cluster has a primary, repairs on different nodes are independent of each
@@ -32,5 +32,8 @@ Advices find_repairs_for(const Cluster_View& view, const Node_Status& node);
 // What these nodes lack for a failover or for the old primary's return: one text for each, with the
 // command that adds it. `has_primary`: without a primary, repmgrd waits for one.
 std::vector<std::string> describe_lacks(const std::vector<Node_Status>& nodes, bool has_primary);
+
+// The same for what only repmgrd needs, whether or not the nodes are known to use it.
+std::vector<std::string> describe_repmgrd_lacks(const std::vector<Node_Status>& nodes);
 
 }  // namespace primgr

@@ -40,7 +40,7 @@ std::string why_not_attach(const Cluster_View& view, const Node_Status& self,
 }
 
 std::string describe_next_step(const Cluster_View& view) {
-  const Advices advices = diagnose(view.all);
+  const Advices advices = diagnose(view);
   if (advices.empty()) return "The cluster needs no repair.";
   const Step step = make_step(advices.front());
   if (step.command.empty()) return "The next step is: " + step.why;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <charconv>
 #include <iterator>
-#include <nlohmann/json.hpp>
 #include <set>
 
 #include "base/text.hpp"
@@ -159,10 +158,14 @@ std::string Balancer_Sections::name_at(const std::string& address) const {
   return names.size() == 1 ? *names.begin() : address;
 }
 
-Json Balancer_Sections::list() const {
-  Json list = Json::array();
+std::vector<Balancer_Section> Balancer_Sections::list() const {
+  std::vector<Balancer_Section> list;
   for (const auto& [names, section] : sections_) {
-    std::string problem;
+    Balancer_Section& shown = list.emplace_back(section);
+    shown.reports_use = !section.section.empty();
+    shown.name = shown.reports_use ? names.first : name_at(names.first);
+    shown.some_drained = section.weight > section.total_weight;
+    std::string& problem = shown.problem;
     if (section.writes_to.size() > 1) {
       problem = "this load balancer sends writes to several nodes: " + joined(section.writes_to);
     } else if (!section.writes_to.empty() && !section.standbys_up.empty()) {
@@ -171,21 +174,6 @@ Json Balancer_Sections::list() const {
     }
     // Anybody can report any name.
     if (!problem.empty()) problem += "; its checks come from " + joined(section.addresses);
-    Json told = {{"name", section.section.empty() ? name_at(names.first) : names.first},
-                 {"section", or_null(section.section)},
-                 {"request", section.request},
-                 {"forWrites", section.for_writes},
-                 {"up", section.up},
-                 {"drained", section.drained},
-                 // Some of `up` get no new sessions either. HAProxy does not tell which.
-                 {"someDrained", section.weight > section.total_weight},
-                 {"sessions", section.sessions},
-                 {"intervalSeconds", in_seconds(section.interval)},
-                 {"problem", or_null(problem)}};
-    if (section.section.empty()) {
-      for (const char* key : {"up", "drained", "someDrained", "sessions"}) told[key] = nullptr;
-    }
-    list.push_back(std::move(told));
   }
   return list;
 }

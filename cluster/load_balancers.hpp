@@ -11,7 +11,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/json.hpp"
 #include "base/time.hpp"
 
 namespace primgr {
@@ -76,6 +75,22 @@ std::string describe_balancer(const Load_Balancer& balancer);
 std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>& balancers,
                                                 Time check_delay, Time now);
 
+// One section of an HAProxy, or a load balancer that does not report its name, over all nodes.
+struct Balancer_Section {
+  std::string name;     // of the HAProxy; else the address
+  std::string section;  // empty: it reports none
+  std::string request;  // the method and path of its checks
+  bool for_writes = false;
+  Time interval{};      // from one check to the next: the longest
+  std::string problem;  // empty: none
+
+  bool reports_use = false;          // if not, the rest is not known
+  std::vector<std::string> up;       // the nodes that it uses
+  std::vector<std::string> drained;  // the nodes that are up, but get no new sessions
+  bool some_drained = false;         // nor do some of `up`; HAProxy does not tell which
+  std::uint64_t sessions = 0;        // on all nodes
+};
+
 // The load balancers of a cluster, from what all its nodes report in /node. Not thread-safe. Throws
 // std::bad_alloc only.
 class Balancer_Sections {
@@ -84,21 +99,13 @@ class Balancer_Sections {
   void add(const std::string& node, const std::vector<Load_Balancer>& balancers);
 
   // `loadBalancers` of /cluster: by name and section, 64 at most.
-  Json list() const;
+  std::vector<Balancer_Section> list() const;
 
  private:
-  // One section of an HAProxy; or a load balancer that does not report its name.
-  struct Section {
-    std::string section;  // its name; empty: it reports none
-    std::string request;  // the method and path of its checks
-    bool for_writes = false;
-    std::vector<std::string> up;                 // the nodes that it uses
-    std::vector<std::string> drained;            // the nodes that are up, but get no new sessions
+  struct Section : Balancer_Section {
     std::vector<std::string> writes_to;          // the nodes that it uses for writes
     std::vector<std::string> standbys_up;        // the nodes that it uses, and that answer it 202
     std::vector<std::string> addresses;          // from which it checks
-    std::uint64_t sessions = 0;                  // on all nodes
-    Time interval{};                             // from one check to the next: the longest
     std::uint64_t weight = 0, total_weight = 0;  // of `up`; as HAProxy has it, without drained ones
   };
   std::string name_at(const std::string& address) const;

@@ -86,8 +86,8 @@ void fields(Fields& f, Child_Node_Limits& limits) {
 }
 
 void fields(Fields& f, Reported_Change& change) {
-  f.shown("at", print_time(std::chrono::system_clock::now() - change.at));
-  f("agoSeconds", change.ago)("from", change.from)("to", change.to);
+  if (f.writes()) change.time = print_time(std::chrono::system_clock::now() - change.at);
+  f("at", change.time)("agoSeconds", change.ago)("from", change.from)("to", change.to);
   f("seconds", change.lasted).text("reason", change.reason)("primary", change.primary);
   f("handoverSeconds", change.handover);
 }
@@ -201,6 +201,9 @@ void fields(Fields& f, Node_Status& status) {
   for (const auto& [value, word] : servers) {
     if (word == server) status.server = value;
   }
+  // Version 1.0 does not tell it.
+  const bool is_down = status.decision.state == State::down;
+  if (status.answered && status.server == Server::unknown && !is_down) status.server = Server::up;
 }
 
 Node_Status read_node_status(const Node& row, const Json& document) {
@@ -210,9 +213,6 @@ Node_Status read_node_status(const Node& row, const Json& document) {
     fields(read, status);
   }
   status.row = row;
-  // Version 1.0 does not tell it.
-  const bool is_down = status.decision.state == State::down;
-  if (status.answered && status.server == Server::unknown && !is_down) status.server = Server::up;
   return status;
 }
 

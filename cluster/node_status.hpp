@@ -41,7 +41,8 @@ struct Failed_Repair {
 };
 
 struct Reported_Change : State_Change {
-  Time ago = -1s;  // negative: not known
+  Time ago = -1s;         // negative: not known
+  std::string time = {};  // `at`, as that node prints it
 };
 
 // A list of voters that counts beside that of repmgr.nodes.

@@ -57,11 +57,15 @@ constexpr Prerequisite prerequisites[] = {
      false},
 };
 
-Node_Pointers find_nodes_lacking(const Prerequisite& prerequisite,
-                                 const std::vector<Node_Status>& nodes, bool has_primary) {
+bool applies(const Prerequisite& prerequisite, const std::vector<Node_Status>& nodes,
+             bool has_primary) {
   const bool is_automatic =
       has_primary && std::ranges::any_of(nodes, &Node_Status::promotes_itself);
-  if (prerequisite.only_for_repmgrd && !is_automatic) return {};
+  return is_automatic || !prerequisite.only_for_repmgrd;
+}
+
+Node_Pointers find_nodes_lacking(const Prerequisite& prerequisite,
+                                 const std::vector<Node_Status>& nodes, bool has_primary) {
   Node_Pointers found;
   for (const Node_Status& node : nodes) {
     // An old primary has to stop or to rejoin, and so have all but one during split brain. Its row
@@ -71,6 +75,20 @@ Node_Pointers find_nodes_lacking(const Prerequisite& prerequisite,
     if (prerequisite.is_missing(node)) found.push_back(&node);
   }
   return found;
+}
+
+void describe_lack(const Prerequisite& prerequisite, const Node_Pointers& found,
+                   std::vector<std::string>& texts) {
+  if (found.empty()) return;
+  std::vector<std::string> names;
+  for (const Node_Status* node : found) names.push_back(node->row.name);
+  Node_Status all;
+  all.row.name = listed(names);
+  std::string text = Advice(prerequisite.repair, all, "").fill(prerequisite.problem);
+  text.pop_back();  // the full stop
+  const Step step = make_step({prerequisite.repair, *found.front(), prerequisite.problem});
+  if (!step.command.empty()) text += ". Run there as " + step.user + ": " + step.command;
+  texts.push_back(text);
 }
 
 Advices repeat_on_each(Repair repair, const Node_Pointers& nodes, std::string_view why) {
@@ -102,6 +120,7 @@ Advices situations::missing_prerequisite(const Cluster_View& view) {
                 .with_value(node.conf.refused)};
   }
   for (const Prerequisite& prerequisite : prerequisites) {
+    if (!applies(prerequisite, view.all, true)) continue;
     const Node_Pointers found = find_nodes_lacking(prerequisite, view.all, true);
     // What needs a restart of PostgreSQL is listed as a problem, but is never the next step.
     if (found.empty() || prerequisite.repair == Repair::by_hand) continue;
@@ -123,17 +142,17 @@ Advices situations::missing_prerequisite(const Cluster_View& view) {
 std::vector<std::string> describe_lacks(const std::vector<Node_Status>& nodes, bool has_primary) {
   std::vector<std::string> texts;
   for (const Prerequisite& prerequisite : prerequisites) {
-    const Node_Pointers found = find_nodes_lacking(prerequisite, nodes, has_primary);
-    if (found.empty()) continue;
-    std::vector<std::string> names;
-    for (const Node_Status* node : found) names.push_back(node->row.name);
-    Node_Status all;
-    all.row.name = listed(names);
-    std::string text = Advice(prerequisite.repair, all, "").fill(prerequisite.problem);
-    text.pop_back();  // the full stop
-    const Step step = make_step({prerequisite.repair, *found.front(), prerequisite.problem});
-    if (!step.command.empty()) text += ". Run there as " + step.user + ": " + step.command;
-    texts.push_back(text);
+    if (!applies(prerequisite, nodes, has_primary)) continue;
+    describe_lack(prerequisite, find_nodes_lacking(prerequisite, nodes, has_primary), texts);
+  }
+  return texts;
+}
+
+std::vector<std::string> describe_repmgrd_lacks(const std::vector<Node_Status>& nodes) {
+  std::vector<std::string> texts;
+  for (const Prerequisite& prerequisite : prerequisites) {
+    if (!prerequisite.only_for_repmgrd) continue;
+    describe_lack(prerequisite, find_nodes_lacking(prerequisite, nodes, true), texts);
   }
   return texts;
 }

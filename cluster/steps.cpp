@@ -1,8 +1,5 @@
 #include "cluster/steps.hpp"
 
-#include <nlohmann/json.hpp>
-#include <utility>
-
 #include "base/text.hpp"
 
 namespace primgr {
@@ -24,38 +21,11 @@ bool add_command(Step& step) {
   return false;
 }
 
-// Nearly every repair may have to control a systemd unit or record its failure, and so needs root.
-// Unregistering a node does neither.
-std::string user_for(const Advice& advice) {
-  if (advice.repair != Repair::unregister_node) return "root";
-  return is_word(advice.on->conf.user, "_-") ? advice.on->conf.user : "postgres";
-}
-
-Json step_to_json(const Step& step) {
-  return {{"node", or_null(step.node)},
-          {"user", or_null(step.user)},
-          {"command", or_null(step.command)},
-          {"why", or_null(step.why)},
-          {"risk", or_null(step.risk)},
-          {"when", or_null(step.when)},
-          {"repair", or_null(step.repair)},
-          {"targets", step.targets.empty() ? Json() : Json(step.targets)},
-          {"yes", step.command.empty() ? Json() : Json(step.yes)},
-          {"config", or_null(step.config)}};
-}
-
-Json without_nulls(const Json& object) {
-  Json result = Json::object();
-  for (const auto& item : object.items()) {
-    if (!item.value().is_null()) result[item.key()] = item.value();
-  }
-  return result;
-}
-
 }  // namespace
 
-std::string Step::prompt_and_command() const {
-  return user + "@" + node + (user == "root" ? "# " : "$ ") + command;
+std::string with_prompt(const std::string& user, const std::string& node,
+                        const std::string& command) {
+  return printable(user + "@" + node + (user == "root" ? "# " : "$ ") + command);
 }
 
 Step make_step(const Advice& advice) {
@@ -75,7 +45,7 @@ Step make_step(const Advice& advice) {
     return step;
   }
   step.node = node.row.name;
-  step.user = user_for(advice);
+  step.user = "root";  // for systemd, the record of a failure, and the TLS key
   step.repair = repair->name;
   step.targets = advice.targets();
   step.yes = advice.with_yes;
@@ -99,40 +69,13 @@ std::vector<Step> make_steps(const Advices& advices) {
   return steps;
 }
 
-void write_steps(const std::vector<Step>& steps, Json& cluster) {
-  cluster["steps"] = Json::array();
-  for (const Step& step : steps) cluster["steps"].push_back(step_to_json(step));
-  if (steps.empty()) return;
-  Json next = without_nulls(step_to_json(steps.front()));
-  next["alternatives"] = Json::array();
-  for (std::size_t i = 1; i < steps.size(); ++i) {
-    next["alternatives"].push_back(without_nulls(step_to_json(steps[i])));
-  }
-  cluster["nextStep"] = std::move(next);
-}
-
-std::vector<Step> read_steps(const Json& cluster) {
-  std::vector<Step> steps;
-  for (const Json& json : list_at(cluster, "steps")) {
-    Step& step = steps.emplace_back();
-    step.node = text_at(json, "node");
-    step.user = text_at(json, "user");
-    step.repair = text_at(json, "repair");
-    step.config = text_at(json, "config");
-    step.yes = at(json, "yes") == true;
-    for (const Json& target : list_at(json, "targets")) {
-      step.targets.push_back(target.is_string() ? target.get<std::string>() : "");
-    }
-    step.why = trimmed(text_at(json, "why"));
-    step.risk = trimmed(text_at(json, "risk"));
-    step.when = trimmed(text_at(json, "when"));
-    if (!add_command(step) && at(json, "command").is_string()) {
-      step.why +=
-          " The node that answered runs another version of primgr: run primgr --status "
-          "there to see the command.";
-    }
-  }
-  return steps;
+void rebuild_command(Step& step) {
+  const bool had_command = !step.command.empty();
+  for (std::string* text : {&step.why, &step.risk, &step.when}) *text = std::string(trimmed(*text));
+  if (add_command(step) || !had_command) return;
+  step.why +=
+      " The node that answered runs another version of primgr: run primgr --status there to see "
+      "the command.";
 }
 
 }  // namespace primgr

@@ -10,6 +10,11 @@
 
 namespace primgr {
 
+// Every command that is shown to the operator: "root@n1# primgr --repair rejoin n2". Scripts pick
+// out this format. No part of it can control a terminal.
+std::string with_prompt(const std::string& user, const std::string& node,
+                        const std::string& command);
+
 struct Step {
   // All of these are empty if there is nothing to type.
   std::string node, user, command;
@@ -22,18 +27,14 @@ struct Step {
   std::string risk;  // what can be lost; empty: nothing
   std::string when;  // for an alternative: the condition under which it is right
 
-  // "root@n1# primgr --repair rejoin n2". Scripts pick out this format.
-  std::string prompt_and_command() const;
+  std::string prompt_and_command() const { return with_prompt(user, node, command); }
 };
 
 Step make_step(const Advice& advice);
 std::vector<Step> make_steps(const Advices& advices);
 
-// Adds `steps` to an answer to /cluster, and `nextStep` unless there are none.
-void write_steps(const std::vector<Step>& steps, Json& cluster);
-
-// Reads `steps`. The answer is not trusted: its `command` is ignored, and built again from the
-// fixed list of repairs.
-std::vector<Step> read_steps(const Json& cluster);
+// For a step from another host, which is not trusted: its `command` is dropped, and built again
+// from the fixed list of repairs.
+void rebuild_command(Step& step);
 
 }  // namespace primgr

@@ -1,10 +1,8 @@
 #include "cluster/verdict.hpp"
 
 #include <algorithm>
-#include <map>
-#include <nlohmann/json.hpp>
 
-#include "cluster/diagnosis.hpp"
+#include "cluster/assessment.hpp"
 #include "cluster/situations.hpp"
 
 namespace primgr {
@@ -95,13 +93,10 @@ std::string find_node_in_trouble(const Cluster_View& view) {
   return others.empty() ? "" : others.with("reports a problem", "report problems");
 }
 
-std::string find_balancer_in_trouble(const Cluster_View& view) {
-  Balancer_Sections sections;
-  for (const Node_Status& node : view.all) sections.add(node.row.name, node.balancers);
-  for (const Json& section : sections.list()) {
-    if (!at(section, "problem").is_null()) return "a load balancer also sends them elsewhere";
-  }
-  return {};
+std::string find_balancer_in_trouble(const std::vector<Balancer_Section>& balancers) {
+  const auto has_problem = [](const Balancer_Section& section) { return !section.problem.empty(); };
+  return std::ranges::any_of(balancers, has_problem) ? "a load balancer also sends them elsewhere"
+                                                     : "";
 }
 
 bool is_failover_manual(const Cluster_View& view) {
@@ -110,37 +105,26 @@ bool is_failover_manual(const Cluster_View& view) {
          });
 }
 
-// By the name of the site.
-std::map<std::string, Outlook> find_outlooks(const Cluster_View& view) {
-  std::map<std::string, std::vector<Node_Status>> sites;
-  for (const Node_Status& node : view.all) sites[node.row.site].push_back(node);
-  std::map<std::string, Outlook> outlooks;
-  for (const auto& [site, nodes] : sites) {
-    const bool has_primary = site == view.primary->row.site;
-    outlooks[site] = find_outlook(nodes, view.primary, has_primary ? view.promotion : Promotion());
-  }
-  return outlooks;
-}
-
 // The most serious reason why a cluster that accepts writes is not healthy.
-std::string find_weakness(const Cluster_View& view) {
-  const std::map<std::string, Outlook> outlooks = find_outlooks(view);
+std::string find_weakness(const Assessment& assessment) {
+  const auto& [view, advices, outlooks, balancers] = assessment;
   const Outlook& outlook = outlooks.at(view.primary->row.site);
   for (const std::string& reason :
-       {find_danger_to_data(view), find_balancer_in_trouble(view),
+       {find_danger_to_data(view), find_balancer_in_trouble(balancers),
         find_lack_of_redundancy(view, outlook), find_node_in_trouble(view)}) {
     if (!reason.empty()) return reason;
   }
   const bool has_problems =
       std::ranges::any_of(outlooks, [](const auto& site) { return !site.second.problems.empty(); });
-  if (has_problems || !diagnose(view.all).empty()) return "the cluster needs attention";
+  if (has_problems || !advices.empty()) return "the cluster needs attention";
   if (!outlook.losses || !(view.promotion.known || is_failover_manual(view))) {
     return "it is not known whether a failover would work";
   }
   return {};
 }
 
-Cluster_Verdict judge_with_primary(const Cluster_View& view) {
+Cluster_Verdict judge_with_primary(const Assessment& assessment) {
+  const Cluster_View& view = assessment.view;
   const Node_Status& primary = *view.primary;
   const auto degraded = [&](const std::string& predicate) {
     return Cluster_Verdict{Health::degraded, primary.row.name + " " + predicate + "."};
@@ -152,7 +136,7 @@ Cluster_Verdict judge_with_primary(const Cluster_View& view) {
   if (!situations::clients_cannot_write(view).empty()) {
     return degraded("is the primary, but clients cannot write to it");
   }
-  if (const std::string weakness = find_weakness(view); !weakness.empty()) {
+  if (const std::string weakness = find_weakness(assessment); !weakness.empty()) {
     return degraded("accepts writes, but " + weakness);
   }
   return {
@@ -169,17 +153,16 @@ std::string_view to_string(Health health) {
   return words[static_cast<std::size_t>(health)];
 }
 
-Cluster_Verdict find_verdict(const std::vector<Node_Status>& nodes) {
-  const Cluster_View view(nodes);
+Cluster_Verdict find_verdict(const Assessment& assessment) {
+  const Cluster_View& view = assessment.view;
   if (view.primaries.size() > 1) return {Health::split_brain, describe_split_brain(view)};
   if (!view.primary) return {Health::no_primary, describe_missing_primary(view)};
-  return judge_with_primary(view);
+  return judge_with_primary(assessment);
 }
 
-std::vector<std::string> find_old_primaries(const std::vector<Node_Status>& nodes) {
-  const Cluster_View view(nodes);
+std::vector<std::string> find_old_primaries(const Cluster_View& view) {
   std::vector<std::string> names;
-  for (const Node_Status& node : nodes) {
+  for (const Node_Status& node : view.all) {
     if (is_old_primary(view, node)) names.push_back(node.row.name);
   }
   return names;

@@ -7,9 +7,11 @@
 #include <string_view>
 #include <vector>
 
-#include "cluster/node_status.hpp"
+#include "cluster/cluster_view.hpp"
 
 namespace primgr {
+
+struct Assessment;
 
 enum class Health {
   // One node is the primary, no node has a problem, and the cluster is known to tolerate the
@@ -28,11 +30,10 @@ struct Cluster_Verdict {
   std::string summary;  // what this means for writes, with the most serious reason
 };
 
-// `nodes`: all nodes of the cluster.
-Cluster_Verdict find_verdict(const std::vector<Node_Status>& nodes);
+Cluster_Verdict find_verdict(const Assessment& assessment);
 
 // The names of the former primaries that another node has replaced, and that have not become
 // standbys since.
-std::vector<std::string> find_old_primaries(const std::vector<Node_Status>& nodes);
+std::vector<std::string> find_old_primaries(const Cluster_View& view);
 
 }  // namespace primgr

@@ -245,6 +245,13 @@ int Repmgr_Conf::number(const std::string& name, int otherwise) const {
   return number < 0 ? otherwise : number;
 }
 
+std::vector<std::string> Repmgr_Conf::rewind_programs() const {
+  if (const std::string bindir = value("pg_bindir"); !bindir.empty())
+    return {bindir + "/pg_rewind"};
+  // The PATH is that of systemd or of a login.
+  return {"/usr/local/bin/pg_rewind", "/usr/bin/pg_rewind", "/bin/pg_rewind"};
+}
+
 std::string Repmgr_Conf::unit() const {
   if (!value("service_start_command").empty()) return {};
   std::vector<std::string> parts = split(data_directory, '/');

@@ -28,6 +28,8 @@ struct Repmgr_Conf {
   // The systemd unit of the server, by the layout of Debian's and PostgreSQL's own packages. Empty:
   // repmgr has a command to start it, or the layout is another one.
   std::string unit() const;
+  // Where repmgr looks for pg_rewind. The daemon and --setup both judge by this list.
+  std::vector<std::string> rewind_programs() const;
   // The user that owns the data directory; postgres if that cannot be seen.
   std::string owner() const;
   // The path of its postmaster.pid if that has the number of another process of this user: then the

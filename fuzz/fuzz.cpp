@@ -19,6 +19,7 @@
 #include "base/file.hpp"
 #include "base/text.hpp"
 #include "cli/status.hpp"
+#include "cluster/assessment.hpp"
 #include "cluster/diagnosis.hpp"
 #include "cluster/load_balancers.hpp"
 #include "cluster/outlook.hpp"
@@ -118,25 +119,21 @@ void node(const std::string& bytes) {
   require_harmless(dump(cluster), false);
   require(!Json::parse(dump(cluster), nullptr, false).is_discarded(), "what is passed on is JSON");
   for (const Terminal& terminal : {Terminal(), Terminal{80, false}}) {
-    require_harmless(print_status(cluster, terminal) + print_changes(cluster, terminal), true);
+    require_harmless(print_status(read_cluster_status(cluster), terminal) +
+                         print_changes(read_cluster_status(cluster), terminal),
+                     true);
   }
   Balancer_Sections balancers;
   const std::vector<Node_Status> members = {read_node_status(peer, document)};
-  require_harmless(find_verdict(members).summary, false);
+  require_harmless(find_verdict(Assessment(members)).summary, false);
   balancers.add("n1", members[0].balancers);
   const Outlook found = find_outlook(members, &members[0], foresee_promotion(members, peer));
-  for (const Step& step : make_steps(diagnose(members)))
+  for (const Step& step : make_steps(diagnose(Cluster_View(members))))
     require_harmless(step.command + step.why, false);
   require(found.candidates.size() <= 1, "no more candidates than nodes");
   for (const std::string& problem : found.problems) require_harmless(problem, false);
-  for (const Json& section : balancers.list()) {
-    for (const char* key : {"name", "section", "request", "problem"}) {
-      if (section[key].is_string()) require_harmless(section[key].get<std::string>(), false);
-    }
-  }
-  if (!Json::parse(bytes, nullptr, false).is_discarded()) {
-    const std::string passed_on = printable_json(bytes);
-    require(Json::parse(passed_on, nullptr, false) == Json::parse(bytes), "it says the same");
+  for (const Balancer_Section& section : balancers.list()) {
+    require_harmless(section.name + section.section + section.request + section.problem, false);
   }
 }
 

@@ -95,7 +95,7 @@ std::string operate(Cluster cluster, const Known& known, std::string& story) {
     }
     if (!seen.insert(cluster).second) return "it does not come to an end";
     const std::vector<Node_Status> told = model::tell(cluster, known);
-    const std::vector<Advice> advices = diagnose(told);
+    const std::vector<Advice> advices = diagnose(Cluster_View(told));
     if (advices.empty()) return "nothing is offered";
     const Advice& advice = advices[0];
     const Step words = make_steps(advices)[0];
@@ -241,7 +241,7 @@ Drawn_Faults draw_faults(unsigned seed) {
     for (Host& host : cluster.hosts) host.repmgrd = false;  // as in that lab
     for (int step = 0; step < most_steps && drawn.first.empty(); ++step) {
       const std::vector<Node_Status> told = model::tell(cluster, {.since = 8s});
-      const std::vector<Advice> advices = diagnose(told);
+      const std::vector<Advice> advices = diagnose(Cluster_View(told));
       if (advices.empty()) break;
       drawn.first = make_steps(advices)[0].command;
       obey(cluster, advices[0], {});

@@ -125,7 +125,7 @@ struct Nodes {
   std::vector<std::string> steps() const {
     const std::vector<Node_Status> members = told();
     std::vector<std::string> texts;
-    for (const Step& step : make_steps(diagnose(members))) {
+    for (const Step& step : make_steps(diagnose(Cluster_View(members)))) {
       CAPTURE(step.why);
       CHECK((!step.why.starts_with(" ") && step.why.find("  ") == std::string::npos));
       const std::string command = step.user + "@" + step.node + " " + step.command;

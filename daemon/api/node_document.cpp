@@ -35,12 +35,9 @@ Conf_Notes read_notes(const std::string& path, const Repmgr_Conf& conf) {
     const std::string value = conf.value(number);
     if (!value.empty() && !whole_number(value)) notes.refused = number;
   }
-  // Without pg_bindir, repmgr looks in the PATH, which is that of systemd or of a login.
-  std::vector<std::string> folders = {conf.value("pg_bindir")};
-  if (folders[0].empty()) folders = {"/usr/local/bin", "/usr/bin", "/bin"};
   std::error_code error;
-  notes.finds_rewind = std::ranges::any_of(folders, [&](const std::string& folder) {
-    return std::filesystem::exists(folder + "/pg_rewind", error) || error;
+  notes.finds_rewind = std::ranges::any_of(conf.rewind_programs(), [&](const std::string& program) {
+    return std::filesystem::exists(program, error) || error;
   });
   struct stat status {};
   stat(path.c_str(), &status);

@@ -3,14 +3,14 @@
 #include <nlohmann/json.hpp>
 
 #include "base/text.hpp"
+#include "cluster/steps.hpp"
 
 namespace primgr::ops {
 
 namespace {
 
 std::string print_typed(const Typed_Command& command, const std::string& node) {
-  const char* const prompt = command.user == "root" ? "# " : "$ ";
-  return "    " + printable(command.user + "@" + node + prompt + command.text) + "\n";
+  return "    " + with_prompt(command.user, node, command.text) + "\n";
 }
 
 std::string print_lines(const std::string& heading, const Strings& lines) {

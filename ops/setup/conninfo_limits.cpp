@@ -22,9 +22,16 @@ Conninfo_Values usual_limits() {
           {"tcp_user_timeout", print_milliseconds(usual_user_timeout)}};
 }
 
+// As the daemon judges it: a timeout of 0 is none.
+bool has_user_timeout(const std::string& conninfo) {
+  return whole_number(conninfo_values(conninfo)["tcp_user_timeout"]).value_or(0) > 0;
+}
+
 // Limits that the administrator has chosen are replaced only for --outage.
 std::optional<std::string> with_limits(const Inputs& inputs, const std::string& conninfo) {
-  return conninfo_with(conninfo, usual_limits(), inputs.outage.has_value());
+  auto limited = conninfo_with(conninfo, usual_limits(), inputs.outage.has_value());
+  if (!limited || has_user_timeout(*limited)) return limited;
+  return conninfo_with(*limited, {*usual_limits().find("tcp_user_timeout")}, true);
 }
 
 Conninfo_Values without_limits(const std::string& conninfo) {
@@ -74,7 +81,7 @@ Run_Program register_command(const Inputs& inputs) {
 }  // namespace
 
 bool has_time_limits(const Inputs& inputs, const Registered_Node& node) {
-  return conninfo_values(inputs.registered_conninfo(node)).contains("tcp_user_timeout");
+  return has_user_timeout(inputs.registered_conninfo(node));
 }
 
 void compare_time_limits(const Inputs& inputs, Plan& plan) {

@@ -1,5 +1,5 @@
 // What repmgr needs in order to promote, follow, rejoin and switch over. Except for --outage, a
-// setting of the administrator's is never changed.
+// setting of the administrator's is changed only if it cannot work.
 
 #include <algorithm>
 
@@ -82,6 +82,23 @@ void compare_service_commands(const Inputs& inputs, Plan& plan) {
   }
 }
 
+// After an upgrade of PostgreSQL, pg_bindir may still name the directory of the removed version.
+void correct_bindir(const Host& host, Plan& plan) {
+  const Repmgr_Conf& conf = host.repmgr.conf;
+  const auto exists = [&](const std::string& path) {
+    return host.file(host.postgres.owner, path).exists;
+  };
+  if (conf.value("pg_bindir").empty() || std::ranges::any_of(conf.rewind_programs(), exists))
+    return;
+  if (exists(host.postgres.bindir + "/pg_rewind")) {
+    plan.set_repmgr_keys("Correct pg_bindir, which has no pg_rewind",
+                         {{"pg_bindir", host.postgres.bindir}});
+  } else {
+    plan.add(Task{"There is no pg_rewind in pg_bindir of " + host.repmgr.conf_path +
+                  ", nor beside the server's program. Install it."});
+  }
+}
+
 void compare_failover_settings(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   set_missing_keys(
@@ -91,6 +108,7 @@ void compare_failover_settings(const Inputs& inputs, Plan& plan) {
        {"follow_command",
         quote_command(host.repmgr_command({"standby", "follow", "--upstream-node-id=%n"}))},
        {"pg_bindir", host.postgres.bindir}});
+  correct_bindir(host, plan);
 }
 
 // repmgr checks once a second whether a promotion has finished, and pg_ctl ten times a second. But

@@ -178,7 +178,7 @@ TEST_CASE("an old primary is unregistered as one") {
   nodes.follows(3, "n2");
   nodes.at(3)["nodes"] = nodes.at(2)["nodes"];
   nodes.at(2)["standbys"] = {{{"name", "n3"}, {"lagBytes", 0}}};
-  CHECK(nodes.next().ends_with("postgres@n2 primgr --repair unregister n1"));
+  CHECK(nodes.next().ends_with("root@n2 primgr --repair unregister n1"));
 }
 
 TEST_CASE("if the last primary does not start, a standby does") {
@@ -627,7 +627,7 @@ TEST_CASE("nobody is told to start a host that was declared lost") {
   Nodes nodes;
   nodes.gone(3);
   nodes.at(1)["lost"] = {{"names", {"n3"}}};
-  CHECK(nodes.next() == "postgres@n1 primgr --repair unregister n3");
+  CHECK(nodes.next() == "root@n1 primgr --repair unregister n3");
 }
 
 TEST_CASE("repmgrd replaces no server that is stopped since another one is Primary") {

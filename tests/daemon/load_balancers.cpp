@@ -1,4 +1,5 @@
 #include "cluster/load_balancers.hpp"
+#include "cluster/cluster_status.hpp"
 #include "daemon/api/node_document.hpp"
 
 #include <doctest/doctest.h>
@@ -347,16 +348,21 @@ TEST_CASE("an address has 16 names in an hour, and takes no place from one that 
 }
 
 TEST_CASE("a section of a load balancer over all nodes") {
+  const auto as_json = [](const Balancer_Sections& sections) {
+    Cluster_Status cluster;
+    cluster.balancers = sections.list();
+    return Json::parse(print_cluster_status(cluster))["loadBalancers"];
+  };
   const auto balancer = [](const std::string& server, bool up, int status, bool for_writes) {
     return Json{{"name", "lb1"},          {"server", server},        {"address", "10.0.0.9"},
                 {"request", "OPTIONS /"}, {"status", status},        {"up", up},
                 {"sessions", 3},          {"forWrites", for_writes}, {"intervalSeconds", 0.15}};
   };
-  const auto section = [](const Json& n1, const Json& n2) {
+  const auto section = [&](const Json& n1, const Json& n2) {
     Balancer_Sections sections;
     sections.add("n1", read_node_status({}, {{"loadBalancers", {n1}}}).balancers);
     sections.add("n2", read_node_status({}, {{"loadBalancers", {n2}}}).balancers);
-    const Json list = sections.list();
+    const Json list = as_json(sections);
     REQUIRE(list.size() == 1);
     return list[0];
   };
@@ -396,7 +402,7 @@ TEST_CASE("a section of a load balancer over all nodes") {
   Balancer_Sections twins;
   const Json up = balancer("w/n1", true, 200, true);
   twins.add("n1", read_node_status({}, {{"loadBalancers", {up, up}}}).balancers);
-  CHECK(twins.list()[0]["problem"].is_null());
+  CHECK(twins.list()[0].problem.empty());
   // An HAProxy that reports its name in one section only is one all the same.
   Json silent = balancer("", true, 200, false);
   silent["name"] = nullptr;
@@ -405,7 +411,7 @@ TEST_CASE("a section of a load balancer over all nodes") {
       "n1", read_node_status({}, {{"loadBalancers", {silent, balancer("w/n1", true, 200, true)}}})
                 .balancers);
   REQUIRE(one_name.list().size() == 2);
-  for (const Json& row : one_name.list()) CHECK(row["name"] == "lb1");
+  for (const Json& row : as_json(one_name)) CHECK(row["name"] == "lb1");
   // A section for reads has several.
   CHECK(problem(balancer("r/n1", true, 202, false), balancer("r/n2", true, 202, false)) == "null");
   for (const Json& odd : {Json(), Json(1), Json::array({1, nullptr}), Json{{"up", 3}}}) {

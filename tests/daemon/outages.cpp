@@ -45,10 +45,9 @@ struct Finder : Outage_Finder {
 
 std::string found(const Finder& finder) {
   std::string text;
-  for (const Json& outage : finder.find()) {
-    const double began = outage["agoSeconds"], ended = began - outage["seconds"].get<double>();
-    text +=
-        std::to_string(began) + "-" + std::to_string(ended) + " " + text_at(outage, "next") + "\n";
+  for (const Outage& outage : finder.find()) {
+    const double began = in_seconds(outage.ago), ended = began - in_seconds(outage.lasted);
+    text += std::to_string(began) + "-" + std::to_string(ended) + " " + outage.next + "\n";
   }
   return text;
 }
@@ -122,7 +121,7 @@ TEST_CASE("without a Primary: hostile histories end nothing") {
                            change(10, "Primary", "Down", 5),
                            {{"agoSeconds", value}, {"to", "Primary"}, {"seconds", value}},
                            {{"agoSeconds", 5}, {"to", "Primary"}, {"handoverSeconds", value}}}));
-    for (const Json& outage : finder.find()) CHECK(outage["seconds"] > 0);
+    for (const Outage& outage : finder.find()) CHECK(outage.lasted > 0s);
   }
 }
 
@@ -211,7 +210,7 @@ TEST_CASE("--history: in order of time, with what is missing") {
                         {"agoSeconds", 101.5},
                         {"seconds", 4.5},
                         {"next", "n2"}}}}}}}};
-  const std::string text = print_changes(cluster, {});
+  const std::string text = print_changes(read_cluster_status(cluster), {});
   CAPTURE(text);
   const auto position = [&](const char* what) {
     const auto at = text.find(what);
@@ -226,8 +225,9 @@ TEST_CASE("--history: in order of time, with what is missing") {
   for (const Json& value : {Json(nullptr), Json(1e308), Json("x"), Json::array({1, nullptr})}) {
     cluster["sites"][0]["withoutPrimary"] = value;
     cluster["sites"][0]["nodes"][0]["history"] = value;
-    CHECK(print_changes(cluster, {0, true}).find("58 min") != std::string::npos);
-    CHECK_FALSE(print_changes(value, {80, true}).empty());
+    CHECK(print_changes(read_cluster_status(cluster), {0, true}).find("58 min") !=
+          std::string::npos);
+    CHECK_FALSE(print_changes(read_cluster_status(value), {80, true}).empty());
   }
 }
 

@@ -54,7 +54,7 @@ bool has_text(const std::string& text, const std::string& part) {
 }  // namespace
 
 TEST_CASE("--status on a terminal: the verdict first, and a warning above its command") {
-  CHECK(print_status(cluster_after_failover(), eighty_columns) ==
+  CHECK(print_status(read_cluster_status(cluster_after_failover()), eighty_columns) ==
         R"(DEGRADED: n2 accepts writes, but one more failure could stop them.
 Primary: n2 (seen from n2 at 2026-01-31T12:00:00.000Z)
 
@@ -83,7 +83,7 @@ Only if that host is gone for good: Unregister n1.
 }
 
 TEST_CASE("--status in a pipe has every column, and each sentence on one line") {
-  const std::string text = print_status(cluster_after_failover(), {});
+  const std::string text = print_status(read_cluster_status(cluster_after_failover()), {});
   INFO(text);
   CHECK(has_text(text,
                  "\n Site    | Node | Role        | State       | Since  | Votes  | Timeline | "
@@ -92,7 +92,7 @@ TEST_CASE("--status in a pipe has every column, and each sentence on one line") 
 }
 
 TEST_CASE("--history on a terminal: each date once, and the details wrapped") {
-  CHECK(print_changes(cluster_after_failover(), eighty_columns) ==
+  CHECK(print_changes(read_cluster_status(cluster_after_failover()), eighty_columns) ==
         R"( When (UTC)   | Node | State      | Details
 --------------+------+------------+---------------------------------------------
  2026-01-30   |      |            |
@@ -117,11 +117,11 @@ TEST_CASE("--status and --history fit 80 columns with long names in two sites") 
   standby["position"] = "1A2B/F505EFF0";
   standby["replication"] = {{"replayLagBytes", 5e8}, {"staleBy", "counting"}, {"staleSeconds", 90}};
   for (const auto print : {print_status, print_changes}) {
-    const std::string text = print(cluster, {80, true});
+    const std::string text = print(read_cluster_status(cluster), {80, true});
     INFO(text);
     for (const std::string& line : split(text, '\n')) CHECK(count_columns(line) <= 80);
   }
-  const std::string text = print_status(cluster, eighty_columns);
+  const std::string text = print_status(read_cluster_status(cluster), eighty_columns);
   INFO(text);
   CHECK(has_text(text, "\n frankfurt | db-production-03 | standby "));
   CHECK(has_text(text, "(Columns that need a wider terminal: Since, Position"));
@@ -131,7 +131,7 @@ TEST_CASE("--status never wraps a command") {
   Json cluster = cluster_after_failover();
   cluster["steps"][0]["config"] = "/etc/primgr/the-second-cluster.conf";
   CHECK(has_text(
-      print_status(cluster, {40, false}),
+      print_status(read_cluster_status(cluster), {40, false}),
       "\n    root@n1# primgr --repair rejoin n2 --config /etc/primgr/the-second-cluster.conf\n"));
 }
 
@@ -139,7 +139,7 @@ TEST_CASE("--status is green only for the verdict healthy") {
   const auto first_line = [](const Json& health) {
     Json cluster = cluster_after_failover();
     cluster["verdict"] = {{"health", health}, {"summary", "Why."}};
-    return split(print_status(cluster, {0, true}), '\n').front();
+    return split(print_status(read_cluster_status(cluster), {0, true}), '\n').front();
   };
   CHECK(first_line("healthy") == "\x1b[1;32mHEALTHY\x1b[0m: Why.");
   CHECK(first_line("degraded") == "\x1b[1;33mDEGRADED\x1b[0m: Why.");
@@ -158,7 +158,7 @@ TEST_CASE("--status: no text of an answer passes for a suggested command") {
                         {"authentication", {{"summary", forged}}},
                         {"steps", {{{"why", forged}}, {{"when", forged}, {"risk", forged}}}}};
   for (const Terminal& terminal : {Terminal(), eighty_columns}) {
-    CHECK_FALSE(has_text(print_status(cluster, terminal), "\n" + forged));
+    CHECK_FALSE(has_text(print_status(read_cluster_status(cluster), terminal), "\n" + forged));
   }
 }
 

@@ -4,6 +4,7 @@
 
 #include <doctest/doctest.h>
 
+#include "cluster/assessment.hpp"
 #include "tests/nodes.hpp"
 
 TEST_SUITE_BEGIN("verdict");
@@ -40,10 +41,12 @@ struct Judged_Nodes : Nodes {
   }
 
   std::string verdict() const {
-    const Cluster_Verdict found = find_verdict(reports());
+    const Cluster_Verdict found = find_verdict(Assessment(reports()));
     return std::string(to_string(found.health)) + ": " + found.summary;
   }
-  std::vector<std::string> old_primaries() const { return find_old_primaries(reports()); }
+  std::vector<std::string> old_primaries() const {
+    return find_old_primaries(Cluster_View(reports()));
+  }
 };
 
 }  // namespace
@@ -150,7 +153,8 @@ TEST_CASE("verdict: no primary, and whether that is certain") {
         "noPrimary: No reachable node accepts writes. n1 and n3 are unreachable.");
 
   const Node_Status alone = read_node_status(make_node(0, "n2"), {{"state", "Down"}});
-  CHECK(find_verdict({alone}).summary.ends_with("has not read the list of the other nodes."));
+  CHECK(find_verdict(Assessment({alone}))
+            .summary.ends_with("has not read the list of the other nodes."));
 }
 
 TEST_CASE("verdict: split brain needs two primaries with a quorum") {

@@ -21,6 +21,7 @@
 #include "base/text.hpp"
 #include "base/time.hpp"
 #include "cli/options.hpp"
+#include "cluster/cluster_status.hpp"
 #include "cluster/fields.hpp"
 #include "cluster/steps.hpp"
 #include "daemon/api/endpoints.hpp"
@@ -490,14 +491,14 @@ TEST_CASE("doc/http.md has each field of each endpoint, with its type, and when 
     for (const char* key : {"repair", "replication"}) after_failure[key] = written[key];
     reference.check("/node", after_failure);
   }
-  Json with_alternative = Json::parse(situations.ask("/cluster"));
+  Cluster_Status with_alternative = read_cluster_status(Json::parse(situations.ask("/cluster")));
   Node_Status primary;
   primary.row.name = "n2";
   told.row.name = "n1";
-  write_steps(make_steps(or_else({{Repair::start, told, "Start it."}}, "If it does not start",
-                                 {{Repair::clone, told, primary, "Clone it."}})),
-              with_alternative);
-  reference.check("/cluster", with_alternative);
+  with_alternative.steps =
+      make_steps(or_else({{Repair::start, told, "Start it."}}, "If it does not start",
+                         {{Repair::clone, told, primary, "Clone it."}}));
+  reference.check("/cluster", Json::parse(print_cluster_status(with_alternative)));
   Voter_Lists lost = held_lists();
   lost.voted = {0, 4, 0, 1};
   World voter{World::named("n2"), {[] { return Grant{}; }, nullptr}, {}, lost};

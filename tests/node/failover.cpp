@@ -531,7 +531,8 @@ std::string checked(const Json& cluster, double rate_of_n2 = 1) {
   nodes[0]["uptimeSeconds"] = 110.0;
   nodes[1]["uptimeSeconds"] = 5 + 10 * rate_of_n2;
   std::string problems;
-  for (const checks::Finding& finding : checks::check_answers(cluster, after, std::nullopt)) {
+  for (const checks::Finding& finding : checks::check_answers(
+           read_cluster_status(cluster), read_cluster_status(after), std::nullopt)) {
     if (finding.level == checks::Level::problem) problems += finding.text + "\n";
   }
   return problems;

@@ -58,6 +58,7 @@ Example_Host::Example_Host(int node_id) {
     }
     return results;
   };
+  files["/bin/pg_rewind"] = {.exists = true};
   host.agent = {.config_path = "/etc/primgr.conf",
                 .unit = {"primgr"},
                 .rejoin_timer = {"primgr-rejoin.timer"}};

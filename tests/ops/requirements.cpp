@@ -257,12 +257,25 @@ TEST_CASE("--setup and --check-cluster fit a terminal of 80 columns, and wrap no
               command) == 1);
 }
 
+TEST_CASE("--setup corrects a pg_bindir and a timeout for which --status suggests it") {
+  Example_Host example(2);
+  example.complete_setup();
+  REQUIRE(example.print_plan().all().empty());
+  example.set_repmgr_key("pg_bindir", "/usr/lib/postgresql/13/bin");
+  CHECK(count(example.print_plan().actions, "pg_bindir = '/bin'") == 1);
+  example.files.erase("/bin/pg_rewind");
+  CHECK(count(example.print_plan().tasks, "There is no pg_rewind") == 1);
+  example.set_repmgr_key("conninfo", "host=n2 connect_timeout=9 tcp_user_timeout=0");
+  CHECK(count(example.print_plan().actions, "connect_timeout=9 tcp_user_timeout=3000") == 1);
+}
+
 TEST_CASE("a failover or a clock that cannot be checked is not reported as fine") {
-  const Json cluster = parse_json(R"({"sites": [{"failover": {"candidates": ["n2"]},
-      "nodes": [{"name": "n2", "repmgr": {"running": false}}]}]})");
+  const Cluster_Status cluster =
+      read_cluster_status(parse_json(R"({"sites": [{"failover": {"candidates": ["n2"]},
+      "nodes": [{"name": "n2", "repmgr": {"running": false}}]}]})"));
   const std::string text =
       checks::print_findings(checks::check_answers(cluster, cluster, true), {});
-  CHECK(count(text, "PROBLEM  n2: repmgrd is not running") == 1);
+  CHECK(count(text, "PROBLEM  repmgrd is not running on n2") == 1);
   CHECK(count(text, "UNKNOWN  could not check whether repmgrd would promote") == 1);
   CHECK(count(text, "UNKNOWN  could not compare the clocks") == 1);
 }

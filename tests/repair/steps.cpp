@@ -5,6 +5,7 @@
 #include <doctest/doctest.h>
 
 #include "base/file.hpp"
+#include "cluster/cluster_status.hpp"
 #include "tests/nodes.hpp"
 
 TEST_SUITE_BEGIN("repair");
@@ -14,7 +15,7 @@ TEST_CASE("a command is built from the fixed list, whatever the answer holds") {
     Json step = {{"node", "n1"}, {"user", "root"}, {"repair", "rejoin"}, {"command", "reboot"}};
     step["targets"] = {"n2"};
     step.update(changes);
-    return read_steps({{"steps", {step}}}).at(0).command;
+    return read_cluster_status({{"steps", {step}}}).steps.at(0).command;
   };
   CHECK(command({{"why", ""}}) == "primgr --repair rejoin n2");
   CHECK(command({{"config", "/etc/primgr/b.conf"}}) ==
@@ -26,13 +27,13 @@ TEST_CASE("a command is built from the fixed list, whatever the answer holds") {
   CHECK(command({{"targets", {"--yes"}}}).empty());
 }
 
-TEST_CASE("the page knows every repair") {
+TEST_CASE("the page knows every command that is no --repair") {
   const std::string page = read_file("web/page.html");
   for (const Repair_Definition& repair : repair_definitions) {
-    const std::string name = std::string("\"") + repair.name + "\"";
-    CAPTURE(name);
-    CHECK(page.find(repair.command ? name + ", \"" + repair.command + "\"" : name) !=
-          std::string::npos);
+    if (repair.is_planned_on_host()) continue;
+    const std::string entry = std::string("\"") + repair.name + "\", \"" + repair.command + "\"";
+    CAPTURE(entry);
+    CHECK(page.find(entry) != std::string::npos);
   }
 }
 

@@ -1,0 +1,63 @@
+#include "cli/status_command.hpp"
+
+#include <signal.h>
+#include <unistd.h>
+
+#include <iostream>
+#include <thread>
+
+#include "cli/client.hpp"
+#include "cli/output.hpp"
+#include "cli/status.hpp"
+#include "ops/host/host.hpp"
+
+namespace primgr {
+
+namespace {
+
+// What to do if the daemon of this host does not answer.
+std::string restart_step(Config config) {
+  char host[256] = {};
+  gethostname(host, sizeof host - 1);
+  try {
+    complete_node_name(config);
+  } catch (const std::exception&) {
+    config.node.node_name = host;  // this user may not read repmgr.conf
+    config.found_repmgr_conf = true;
+  }
+  if (!config.found_repmgr_conf && config.file.empty()) {
+    return "\nprimgr runs on the database hosts. Ask one of them:\n"
+           "    primgr --status --url http://HOST:5999\n";
+  }
+  const std::string node = is_plain_name(config.node.node_name) ? config.node.node_name : host;
+  return "\nNext step: Restart primgr on this host.\n    " +
+         with_prompt("root", node, "systemctl restart " + ops::find_agent_unit(config.file)) + "\n";
+}
+
+}  // namespace
+
+int run_status(const Config& config, const Options& options) {
+  const bool history = options.mode == Options::Mode::history, terminal = isatty(STDOUT_FILENO);
+  const Cluster_Request request = cluster_request(config, options.url);
+  // main() ignores SIGHUP, but this command must end when its terminal closes.
+  if (options.watch) signal(SIGHUP, SIG_DFL);
+  for (;; std::this_thread::sleep_for(2s)) {
+    const auto [cluster, text, problem] = fetch_cluster(config, request);
+    if (options.watch && terminal && !options.json) std::cout << "\x1b[H\x1b[J";
+    int status = history || (cluster && !cluster->real_primary.empty()) ? 0 : 2;
+    if (!cluster) {
+      status = report_error(problem);
+      if (request.is_own && !options.json) std::cout << restart_step(config);
+    } else if (options.json) {
+      std::cout << printable_json(text) << '\n';
+    } else {
+      const Terminal output = find_terminal(STDOUT_FILENO);  // it may have been resized
+      std::cout << (history ? print_changes(*cluster, output) : print_status(*cluster, output));
+    }
+    if (!options.watch) return status;
+    if (!terminal && !options.json) std::cout << '\n';
+    flush_output();
+  }
+}
+
+}  // namespace primgr

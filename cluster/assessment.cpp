@@ -1,0 +1,87 @@
+#include "cluster/assessment.hpp"
+
+#include <set>
+#include <utility>
+
+#include "cluster/diagnosis.hpp"
+
+namespace primgr {
+
+namespace {
+
+std::vector<Node_Status> nodes_to_diagnose(const std::vector<Cluster_Node>& members,
+                                           const std::vector<Node>& own_rows) {
+  // A node that does not answer here may be Primary all the same: others know.
+  std::set<std::string> claimed;
+  for (const Cluster_Node& node : members)
+    claimed.insert(node.claimants.begin(), node.claimants.end());
+  std::vector<Node_Status> nodes(members.begin(), members.end());
+  for (Node_Status& node : nodes)
+    node.is_claimant = !node.answered && claimed.contains(node.row.name);
+  use_newest_rows(nodes, own_rows);
+  return nodes;
+}
+
+Site_Status assess_site(const Assessment& assessment, const std::string& name,
+                        std::vector<Cluster_Node> members) {
+  Outage_Finder outages;
+  for (const Cluster_Node& node : members) outages.add(node.row.name, node.history);
+  const auto outlook = assessment.outlooks.find(name);
+  const Promotion promotion = assessment.promotion_in(name);
+  const bool has_estimate = promotion.unknowns.empty();
+  Site_Failover failover{outlook == assessment.outlooks.end() ? Outlook() : outlook->second,
+                         promotion.by, has_estimate ? promotion.after_crash : std::nullopt,
+                         has_estimate ? promotion.after_lost_host : std::nullopt,
+                         promotion.unknowns};
+  return {name, outages.find(), std::move(failover), std::move(members)};
+}
+
+}  // namespace
+
+Assessment::Assessment(const std::vector<Node_Status>& nodes)
+    : view(nodes), advices(diagnose(view)) {
+  std::map<std::string, std::vector<Node_Status>> sites;
+  Balancer_Sections sections;
+  for (const Node_Status& node : nodes) {
+    sites[node.row.site].push_back(node);
+    sections.add(node.row.name, node.balancers);
+  }
+  for (const auto& [site, members] : sites)
+    outlooks[site] = find_outlook(members, view.primary, promotion_in(site));
+  balancers = sections.list();
+}
+
+Promotion Assessment::promotion_in(const std::string& site) const {
+  return view.primary && view.primary->row.site == site ? view.promotion : Promotion();
+}
+
+Cluster_Status assess_cluster(const std::string& from, std::vector<Cluster_Node> members,
+                              const std::vector<Node>& own_rows) {
+  const std::vector<Node_Status> nodes = nodes_to_diagnose(members, own_rows);
+  const Assessment assessment(nodes);
+  const Cluster_View& view = assessment.view;
+  Cluster_Status cluster;
+  cluster.from = from;
+  cluster.at = print_time();
+  if (view.primary) {
+    cluster.real_primary = view.primary->row.name;
+  } else {
+    for (const Node_Status* node : view.primaries) cluster.claimants.push_back(node->row.name);
+  }
+  cluster.verdict = find_verdict(assessment);
+  cluster.old_primaries = find_old_primaries(view);
+  cluster.authentication = summarize_authentication(nodes);
+  cluster.balancers = assessment.balancers;
+  cluster.steps = make_steps(assessment.advices);
+
+  std::map<std::string, std::vector<Cluster_Node>> sites;
+  for (Cluster_Node& node : members) {
+    const std::string site = node.row.site;
+    sites[site].push_back(std::move(node));
+  }
+  for (auto& [name, of_site] : sites)
+    cluster.sites.push_back(assess_site(assessment, name, std::move(of_site)));
+  return cluster;
+}
+
+}  // namespace primgr

@@ -1,0 +1,61 @@
+// The codec of /cluster, against answers that were recorded on hosts.
+
+#include "cluster/cluster_status.hpp"
+
+#include <doctest/doctest.h>
+
+#include <nlohmann/json.hpp>
+
+#include "base/file.hpp"
+#include "cluster/assessment.hpp"
+#include "tests/support.hpp"
+
+TEST_SUITE_BEGIN("status");
+
+namespace {
+
+constexpr const char* recorded_states[] = {"healthy", "no-primary", "after-failover", "host-lost"};
+
+Json recorded_answer(const std::string& state) {
+  return Json::parse(read_file("tests/golden/cluster-" + state + ".json"));
+}
+
+// What depends on the clock of the process that answers.
+void remove_times(Json& answer) {
+  answer.erase("at");
+  for (Json& outage : answer["sites"][0]["withoutPrimary"]) outage.erase("at");
+}
+
+}  // namespace
+
+TEST_CASE("a recorded answer to /cluster is read and written without a change") {
+  for (const std::string state : recorded_states) {
+    CAPTURE(state);
+    const Json answer = recorded_answer(state);
+    CHECK(print_cluster_status(read_cluster_status(answer)) == dump(answer));
+  }
+}
+
+TEST_CASE("the nodes of a recorded answer lead to the same verdict, steps and forecast") {
+  for (const std::string state : recorded_states) {
+    CAPTURE(state);
+    Json expected = recorded_answer(state);
+    const Cluster_Status recorded = read_cluster_status(expected);
+    std::vector<Cluster_Node> members = recorded.sites.at(0).nodes;
+    for (Cluster_Node& node : members) node.row.host = node.row.name;
+    Json made = Json::parse(print_cluster_status(assess_cluster(recorded.from, members, {})));
+    remove_times(expected);
+    remove_times(made);
+    CHECK(Json::diff(expected, made).dump() == "[]");
+  }
+}
+
+TEST_CASE("the fields that only a newer peer knows are passed on") {
+  const Json document = {{"state", "Standby"}, {"votes", {{"weight", 2}}}, {"future", {1, 2}}};
+  const Cluster_Node peer = make_cluster_node({1, "n1"}, document, {});
+  const Json answer = Json::parse(print_cluster_status(assess_cluster("n2", {peer}, {})));
+  CHECK(answer["sites"][0]["nodes"][0]["future"] == document["future"]);
+  CHECK(answer["sites"][0]["nodes"][0]["votes"] == document["votes"]);
+}
+
+TEST_SUITE_END();
