@@ -62,6 +62,7 @@ struct Evidence {
   std::optional<Control_Data> control = {};  // none: it has no readable control file
   bool has_backup_label = false;             // pg_rewind leaves one, until the server starts
   bool has_interrupted_rewind = false;
+  bool has_files_aside = false;  // a rewind was interrupted before or after pg_rewind
 
   // Null: this host has no address for that node.
   const Server_Evidence* find(const std::string& name) const;

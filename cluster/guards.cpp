@@ -63,6 +63,16 @@ Verdict judge_slot_removal(const Cluster_View& view, const Node_Status& self,
                 make_step(due.front()).command);
 }
 
+// Whether the node streams from the primary, but is not registered so, or lacks its repmgrd.
+bool has_unfinished_attachment(const Cluster_View& view, const Node_Status& self,
+                               const Node_Status& target) {
+  if (&target != view.primary || !self.lag.streaming || !is_attached(self, target)) return false;
+  return std::ranges::any_of(find_repairs_for(view, self), [](const Advice& due) {
+    return due.repair == Repair::follow || due.repair == Repair::register_node ||
+           due.repair == Repair::restart_repmgrd;
+  });
+}
+
 bool is_repmgrd_paused(const Cluster_View& view) {
   return std::ranges::any_of(
       view.all, [](const Node_Status& node) { return node.notes.repmgrd_paused == true; });
@@ -97,6 +107,11 @@ Verdict judge_repair(const Cluster_View& view, const Node_Status& self, Repair r
   if (!target.empty() && !other) return refuse("the cluster has no node named " + target + ".");
   for (const Advice& advice : find_repairs_for(view, self)) {
     if (advice.repair == repair && (!other || advice.other == other)) return {advice, {}};
+  }
+  if (other && makes_standby(repair) && has_unfinished_attachment(view, self, *other)) {
+    return {Advice(Repair::follow, self, *other,
+                   "{node} is streaming from {other} already. Do what remains."),
+            {}};
   }
   std::string why = self.row.name + " does not need this repair now";
   if (other && makes_standby(repair)) {

@@ -33,7 +33,8 @@ void describe_without_daemon(Node_Status& self, const Local_Server& server);
 // A repair is approved if the diagnosis has it for this node. In addition, a node that does not
 // stream may always follow, rejoin or be cloned from a primary with a quorum, provided that this
 // primary does not need its vote and has not lost WAL. Such a primary has every acknowledged commit
-// that the cluster still counts, and it keeps its quorum meanwhile.
+// that the cluster still counts, and it keeps its quorum meanwhile. If such a repair was
+// interrupted after the node began to stream, `follow` is approved in its place, to do the rest.
 //
 // Without its daemon, this node's history is unknown, and so is which server should continue. While
 // no node has a quorum, it may then only be started or follow, which gives up no commit.

@@ -31,6 +31,12 @@ Advices wrong_row_of(const Cluster_View& view, const Node_Status& node) {
   if (row->type == "primary" || std::ranges::count(primary.primary_rows, row->name) > 0) {
     return register_again("Register {node} again: it is a standby, but is listed as a primary.");
   }
+  // repmgrd elects only among the nodes that have the same upstream.
+  if (primary.can_repair && is_attached(node, primary) && row->upstream != primary.row.id) {
+    return {{Repair::follow, node, primary,
+             "{node} streams from {other}, but repmgr.nodes does not say so, and a failover would "
+             "not count it."}};
+  }
   // A primary withdraws such a declaration by itself.
   for (const std::string& name : node.lost) {
     const Node_Status* lost = view.find(name);

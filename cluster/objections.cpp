@@ -11,8 +11,9 @@ using Server_Role = Server_Evidence::Role;
 std::optional<Objection> against_start(const Cluster_View& view, const Advice& advice,
                                        const Evidence& evidence) {
   if (!evidence.control) return std::nullopt;  // the planner says what is wrong with the directory
-  if (evidence.has_interrupted_rewind) {
-    return Objection{"A run of pg_rewind did not finish, so the data files may be inconsistent."};
+  const auto instead = advice.other == view.primary ? std::optional(Repair::rejoin) : std::nullopt;
+  if (evidence.has_interrupted_rewind || evidence.has_files_aside) {
+    return Objection{"A rewind did not finish, so the data directory is incomplete.", instead};
   }
   if (evidence.has_standby_signal || advice.on->is_witness() || !view.last ||
       advice.on == view.last)
@@ -20,10 +21,8 @@ std::optional<Objection> against_start(const Cluster_View& view, const Advice& a
   // It is running as a primary already, and no other node has a quorum.
   if (advice.repair == Repair::restart && !evidence.control->was_in_recovery && !view.primary)
     return std::nullopt;
-  Objection objection{
-      advice.fill("{node} has no standby.signal, so it would start as another primary.")};
-  if (advice.other == view.primary) objection.instead = Repair::rejoin;
-  return objection;
+  return Objection{
+      advice.fill("{node} has no standby.signal, so it would start as another primary."), instead};
 }
 
 Objection as_other_cluster(const Advice& advice) {

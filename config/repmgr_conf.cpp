@@ -147,7 +147,8 @@ class Reader {
     const auto is = [&](const char* directive) { return strcasecmp(key.c_str(), directive) == 0; };
     const bool directory = is("include_dir"), optional = is("include_if_exists");
     try {
-      conf.settings[key] = read_value(rest);
+      const bool is_repeated = key == "tablespace_mapping" && conf.settings.contains(key);
+      conf.settings[key] = (is_repeated ? conf.value(key) + "\n" : "") + read_value(rest);
       conf.files[key] = file;
     } catch (const Input_Error&) {
       if (key == "node_name" || key == "node_id") throw;

@@ -42,9 +42,10 @@ struct Repmgr_Conf {
 std::string take_quoted(std::string_view& rest, bool escapes = false);
 
 // The settings in a repmgr.conf and in the files that it includes, read as repmgr 5 reads them. If
-// a setting is repeated, the last one counts. Lines that neither set node_name or node_id nor
-// include a file are not checked. Throws Input_Error, which names file and line, if another line
-// cannot be parsed, or if its file cannot be read. Throws it, too, if there is no node_name.
+// a setting is repeated, the last one counts; the values of tablespace_mapping become lines. Lines
+// that neither set node_name or node_id nor include a file are not checked. Throws Input_Error,
+// which names file and line, if another line cannot be parsed, or if its file cannot be read.
+// Throws it, too, if there is no node_name.
 Repmgr_Conf read_repmgr_conf(const std::string& path);
 
 // Whether `conninfo`, which leads to a server of this host, leads to that of the repmgr.conf. With

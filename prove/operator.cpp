@@ -53,7 +53,8 @@ std::string run_without_daemon(const Cluster& cluster, const Known& known) {
     obey(after, *offer, known);
     const std::string what = make_step(*offer).prompt_and_command() + " without a daemon ";
     if (cluster.primary() >= 0 && after.primary() < 0) return what + "ended running writes";
-    if (cluster.primary() < 0 && after.forks != cluster.forks) return what + "chose a primary";
+    if (cluster.primary() < 0 && (most_rows(cluster) & ~most_rows(after)) != 0)
+      return what + "lost rows";
   }
   return "";
 }

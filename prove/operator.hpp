@@ -23,7 +23,6 @@ struct Known {
   bool fallbacks_ask = true;  // naming a repair does not agree to a more drastic one
   bool older_histories = true;  // a rejoin towards an older history needs --yes
   bool intent = true;           // the timer leaves a server alone that was stopped on purpose
-  bool daemon = true;  // a host without its daemon gives up no commit while there is no primary
   Time since = std::chrono::seconds(100);  // how long each state has lasted
 };
 

@@ -337,7 +337,7 @@ std::vector<Node_Status> tell_host(const Cluster& cluster, int i, const Known& k
                                                       : Server::starting;
   describe_without_daemon(nodes[i], {state, up && host.standby, host.standby, cluster.streams(i),
                                      up ? name_of(host.named) : ""});
-  nodes[i].lacks_daemon = known.daemon;
+  nodes[i].lacks_daemon = true;
   return nodes;
 }
 

@@ -1,7 +1,8 @@
 // A change of this host, as a value. apply.hpp carries it out.
 //
-// No operation takes a shell command, and none can add a `trust` rule. To add a kind, add a struct
-// to `Operation`; the compiler then asks for its describe() and its perform().
+// No operation takes a shell command but the server's own archive_command and restore_command, and
+// none can add a `trust` rule. To add a kind, add a struct to `Operation`; the compiler then asks
+// for its describe() and its perform().
 
 #pragma once
 
@@ -144,6 +145,11 @@ struct Wait_For_Streaming {
   Login login;
 };
 
+// Changes the user in primary_conninfo.
+struct Set_Replication_User {
+  std::string user;
+};
+
 // Terminates the sessions for which WAL replay waits, until there are none.
 struct End_Replay_Conflicts {};
 
@@ -154,9 +160,17 @@ struct Recover_Server {
   Strings command;
 };
 
-// Saves this node's own files, and runs pg_rewind.
+// Runs archive_command for the WAL that waits for the archiver. What it fails on is copied to
+// `keep`.
+struct Archive_Wal {
+  std::string command;  // empty: there is none
+  std::string keep;
+};
+
+// Sets this node's own files aside, and runs pg_rewind.
 struct Rewind_Data {
   Run_Program run;
+  std::string restore_command = {};  // for its --restore-target-wal
 };
 
 // Also creates standby.signal.
@@ -182,7 +196,8 @@ using Operation =
                  Alter_System, Wait_For_Sql, Control_Unit, Run_Program, End_Process,
                  Wait_For_Repmgrd, Stop_Server, Start_Server, Remove_Pid_File, Wait_For_Streaming,
                  End_Replay_Conflicts, Recover_Server, Rewind_Data, Restore_Own_Files,
-                 Delete_Old_Data, Take_Base_Backup, Install_Copy>;
+                 Delete_Old_Data, Take_Base_Backup, Install_Copy, Archive_Wal,
+                 Set_Replication_User>;
 
 template <class Type, class... Types>
 concept One_Of = (std::is_same_v<Type, Types> || ...);

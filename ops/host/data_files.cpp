@@ -6,7 +6,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdlib>
 #include <map>
 #include <utility>
 
@@ -21,52 +20,11 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr const char* old_data_prefix = "primgr-old-";
-constexpr const char* log_directories[] = {"log", "pg_log"};
-
-// The entries of a directory, but for those of the file system and of primgr itself.
-std::vector<fs::path> contents_of(const fs::path& directory) {
-  std::vector<fs::path> entries;
-  if (!fs::exists(directory)) return entries;
-  for (const auto& entry : fs::directory_iterator(directory)) {
-    const std::string name = entry.path().filename();
-    if (name != "lost+found" && !name.starts_with("primgr-")) entries.push_back(entry.path());
-  }
-  return entries;
-}
-
-bool belongs_to_node(const fs::path& entry) {
-  constexpr std::string_view of_postgres[] = {
-      "PG_VERSION",     "base",           "global",          "log", "current_logfiles",
-      "postmaster.pid", "standby.signal", "recovery.signal", "core"};
-  const std::string name = entry.filename();
-  if (std::ranges::count(of_postgres, name) > 0) return false;
-  if (name.starts_with("backup_") || name.starts_with("tablespace_map")) return false;
-  if (name.starts_with("pg_") && fs::is_directory(entry)) return false;
-  const fs::file_status status = fs::symlink_status(entry);
-  return fs::is_regular_file(status) || fs::is_directory(status) || fs::is_symlink(status);
-}
-
-void flush_file_system(const fs::path& directory) {
-  const Descriptor fd(open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (fd && syncfs(fd.get()) == 0) return;
-  throw fs::filesystem_error("cannot flush", directory, {errno, std::generic_category()});
-}
-
-void create_private_directory(const fs::path& directory) {
-  fs::create_directories(directory);
-  fs::permissions(directory, fs::perms::owner_all);
-}
 
 void create_empty_file(const fs::path& path) {
   const Descriptor fd(open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
   if (!fd) throw fs::filesystem_error("cannot create", path, {errno, std::generic_category()});
   flush_file_system(path.parent_path());
-}
-
-void copy_entry(const fs::path& entry, const fs::path& directory) {
-  const fs::path target = directory / entry.filename();
-  fs::remove_all(target);
-  fs::copy(entry, target, fs::copy_options::recursive | fs::copy_options::copy_symlinks);
 }
 
 fs::path nearest_existing(fs::path path) {
@@ -79,10 +37,6 @@ dev_t device_of(const fs::path& path) {
   struct stat status {};
   stat(nearest_existing(path).c_str(), &status);
   return status.st_dev;
-}
-
-bool is_writable(const fs::path& directory) {
-  return access(directory.c_str(), W_OK | X_OK) == 0;
 }
 
 bool is_within(const fs::path& path, const fs::path& directory) {
@@ -107,6 +61,7 @@ void redirect_link(const fs::path& link, const fs::path& target) {
 // major versions, so only the subdirectory that the new copy has too is this server's.
 std::vector<fs::path> old_entries_of(const Data_Area& area) {
   std::vector<fs::path> entries = contents_of(area.directory);
+  if (area.kind == Data_Area::Kind::data) std::erase_if(entries, belongs_to_node);
   if (area.kind != Data_Area::Kind::tablespace) return entries;
   std::erase_if(entries, [&](const fs::path& entry) {
     return !entry.filename().string().starts_with(area.version_prefix);
@@ -124,55 +79,50 @@ void move_entries(std::vector<fs::path> entries, const fs::path& directory, bool
 
 }  // namespace
 
-Work_Directory::Work_Directory(fs::path data_directory) : data_(std::move(data_directory)) {
-  const fs::path real = fs::weakly_canonical(data_);
-  const char* const home = getenv("HOME");
-  path_ = is_writable(real.parent_path()) || !home
-              ? fs::path(real.string() + ".primgr-repair")
-              : fs::path(home) / ("primgr-repair" + joined(split(real.string(), '/'), "-"));
-}
-
-void Work_Directory::save_own_files() const {
-  if (fs::exists(path_ / "files")) return;
-  const fs::path incomplete = path_ / "incomplete";
-  create_private_directory(path_);
-  fs::remove_all(incomplete);
-  create_private_directory(incomplete);
-  for (const fs::path& entry : contents_of(data_)) {
-    if (belongs_to_node(entry)) copy_entry(entry, incomplete);
+std::vector<fs::path> contents_of(const fs::path& directory) {
+  std::vector<fs::path> entries;
+  if (!fs::exists(directory)) return entries;
+  for (const auto& entry : fs::directory_iterator(directory)) {
+    const std::string name = entry.path().filename();
+    if (name != "lost+found" && !name.starts_with("primgr-")) entries.push_back(entry.path());
   }
-  flush_file_system(incomplete);
-  fs::rename(incomplete, path_ / "files");
+  return entries;
 }
 
-void Work_Directory::restore_own_files(const fs::path& data_directory) const {
-  for (const fs::path& entry : contents_of(path_ / "files")) copy_entry(entry, data_directory);
-  flush_file_system(data_directory);
+bool belongs_to_node(const fs::path& entry) {
+  constexpr std::string_view of_postgres[] = {
+      "PG_VERSION",     "base",           "global",          "current_logfiles",
+      "postmaster.pid", "standby.signal", "recovery.signal", "core"};
+  const std::string name = entry.filename();
+  if (std::ranges::count(of_postgres, name) > 0) return false;
+  if (name.starts_with("backup_") || name.starts_with("tablespace_map")) return false;
+  if (name.starts_with("pg_") && name != "pg_log" && fs::is_directory(entry)) return false;
+  const fs::file_status status = fs::symlink_status(entry);
+  return fs::is_regular_file(status) || fs::is_directory(status) || fs::is_symlink(status);
 }
 
-void Work_Directory::begin_rewind() const {
-  create_empty_file(path_ / "rewinding");
-  std::error_code on_another_file_system;
-  for (const char* name : log_directories) {
-    fs::rename(data_ / name, path_ / name, on_another_file_system);
-  }
+void flush_file_system(const fs::path& directory) {
+  const Descriptor fd(open(directory.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  if (fd && syncfs(fd.get()) == 0) return;
+  throw fs::filesystem_error("cannot flush", directory, {errno, std::generic_category()});
 }
 
-void Work_Directory::end_rewind() const {
-  for (const char* name : log_directories) {
-    if (!fs::exists(fs::symlink_status(path_ / name))) continue;
-    fs::remove_all(data_ / name);
-    fs::rename(path_ / name, data_ / name);
-  }
-  fs::remove(path_ / "rewinding");
+void create_private_directory(const fs::path& directory) {
+  fs::create_directories(directory);
+  fs::permissions(directory, fs::perms::owner_all);
 }
 
-bool Work_Directory::has_interrupted_rewind() const {
-  return fs::exists(path_ / "rewinding");
+bool is_writable(const fs::path& directory) {
+  return access(directory.c_str(), W_OK | X_OK) == 0;
 }
 
-void Work_Directory::remove() const {
-  fs::remove_all(path_);
+bool are_on_one_file_system(const fs::path& path, const fs::path& other) {
+  return device_of(path) == device_of(other);
+}
+
+Data_Area& wal_area_of(Data_Areas& areas) {
+  const auto wal = std::ranges::find(areas, Data_Area::Kind::wal, &Data_Area::kind);
+  return wal == areas.end() ? areas.front() : *wal;
 }
 
 std::uintmax_t size_of_tree(const fs::path& directory) {
@@ -298,11 +248,29 @@ void install_copy(const Data_Areas& areas, const std::string& stamp) {
     redirect_link(link_to(area, data.staging()), area.directory);
     move_entries(contents_of(area.staging()), area.directory, false);
   }
+  for (const fs::path& own : contents_of(data.directory)) {
+    fs::remove_all(data.staging() / own.filename());
+    // The old data need the configuration, if they are to be looked at.
+    std::error_code not_essential;
+    if (own.extension() == ".conf") fs::copy(own, old_data / own.filename(), not_essential);
+  }
   move_entries(contents_of(data.staging()), data.directory, false);
   // PostgreSQL refuses a data directory that others can read, as a new mount point may be.
   fs::permissions(data.directory, fs::status(data.staging()).permissions());
   remove_staging(areas);
   for (const Data_Area& area : areas) flush_file_system(area.directory);
+}
+
+std::vector<std::string> find_unarchived(const fs::path& data_directory) {
+  std::vector<std::string> names;
+  std::error_code error;
+  const fs::path wal = data_directory / "pg_wal";
+  for (const auto& status : fs::directory_iterator(wal / "archive_status", error)) {
+    const fs::path name = status.path().stem();
+    if (status.path().extension() == ".ready" && fs::exists(wal / name)) names.push_back(name);
+  }
+  std::ranges::sort(names);
+  return names;
 }
 
 void write_standby_signal(const fs::path& data_directory) {

@@ -13,30 +13,17 @@
 
 namespace primgr::ops {
 
-// What a repair keeps outside the data directory, so that it can be run again after an
-// interruption. It is beside the data directory if that is possible, else in the owner's home.
-class Work_Directory {
- public:
-  explicit Work_Directory(std::filesystem::path data_directory);
+// The entries of a directory, but for those of the file system and of primgr itself.
+std::vector<std::filesystem::path> contents_of(const std::filesystem::path& directory);
 
-  // Saves what belongs to this node and not to the cluster: its configuration, certificates, and
-  // whatever else PostgreSQL did not create. Files that an interrupted run has saved are kept,
-  // because the data directory may by now have those of the other node.
-  void save_own_files() const;
-  // Copies them into a data directory, replacing those of the other node.
-  void restore_own_files(const std::filesystem::path& data_directory) const;
+// Whether an entry of the data directory belongs to this node and not to the cluster: its
+// configuration, certificates, logs, and whatever else PostgreSQL did not create.
+bool belongs_to_node(const std::filesystem::path& entry);
 
-  // pg_rewind would replace the server's log files with those of the other node.
-  void begin_rewind() const;
-  void end_rewind() const;
-  // Whether begin_rewind() was not followed by end_rewind() or remove().
-  bool has_interrupted_rewind() const;
-
-  void remove() const;
-
- private:
-  std::filesystem::path data_, path_;
-};
+void flush_file_system(const std::filesystem::path& directory);
+void create_private_directory(const std::filesystem::path& directory);
+bool is_writable(const std::filesystem::path& directory);
+bool are_on_one_file_system(const std::filesystem::path& path, const std::filesystem::path& other);
 
 // A directory that holds a part of the server's data. It stays where it is, so that links to it and
 // mounts on it remain valid; only its contents are exchanged.
@@ -54,6 +41,9 @@ struct Data_Area {
 
 // The data directory comes first.
 using Data_Areas = std::vector<Data_Area>;
+
+// The area that has pg_wal.
+Data_Area& wal_area_of(Data_Areas& areas);
 
 // The size of the files in a directory, without following links. 0 if it does not exist.
 std::uintmax_t size_of_tree(const std::filesystem::path& directory);
@@ -87,12 +77,16 @@ constexpr std::chrono::hours tree_limit(6);
 // Creates the areas, and removes what an interrupted copy has left in them.
 void prepare_staging(const Data_Areas& areas);
 void remove_staging(const Data_Areas& areas);
+// The entries that belong to the node stay, here and in install_copy().
 void delete_old_data(const Data_Areas& areas);
 
 // Moves the old contents aside, and the staged ones into their place. At every moment the data
 // directory has either a complete cluster or no control file, so that no server starts on a
 // mixture.
 void install_copy(const Data_Areas& areas, const std::string& stamp);
+
+// The names of the files in pg_wal that wait for the archiver, the oldest first.
+std::vector<std::string> find_unarchived(const std::filesystem::path& data_directory);
 
 // Makes the server start as a standby.
 void write_standby_signal(const std::filesystem::path& data_directory);

@@ -67,6 +67,9 @@ struct Data_Facts {
   std::string foreign_file = {}, foreign_owner = {};
   bool has_stale_pid_file = false;      // it names an unrelated process, so no server starts
   bool has_interrupted_rewind = false;  // pg_rewind was started on it, and did not succeed
+  bool has_files_aside = false;         // a rewind was interrupted before or after pg_rewind
+  std::string rewind_obstacle = {};     // what pg_rewind would fail on or destroy, as a clause
+  std::size_t unarchived = 0;           // the files in pg_wal that wait for the archiver
   // The server has ended without having been told to: it was killed, or its host lost power.
   bool has_crashed = false;
 };

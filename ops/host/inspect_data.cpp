@@ -6,6 +6,7 @@
 
 #include "base/text.hpp"
 #include "ops/host/inspect.hpp"
+#include "ops/host/rewind_files.hpp"
 #include "ops/host/server.hpp"
 
 namespace primgr::ops {
@@ -53,22 +54,30 @@ void inspect_data_directory(Host& host) {
   }
   if (postgres.data_directory.empty()) return;
 
-  const Strings found = call_as(postgres.owner, [&] {
-    Strings values = find_foreign_file(postgres.data_directory, postgres.owner.uid);
-    values.resize(2);
-    values.push_back(host.repmgr.conf.stale_pid_file());
-    values.emplace_back(values.front().empty() &&
-                                Work_Directory(postgres.data_directory).has_interrupted_rewind()
-                            ? "interrupted"
-                            : "");
-    return values;
-  });
   Data_Facts& data = postgres.data;
-  data.foreign_file = found.at(0);
-  if (const auto owner = whole_number<uid_t>(found.at(1)))
-    data.foreign_owner = user_with_id(*owner).name;
-  data.has_stale_pid_file = !found.at(2).empty();
-  data.has_interrupted_rewind = !found.at(3).empty();
+  const Strings foreign = call_as(postgres.owner, [&] {
+    return find_foreign_file(postgres.data_directory, postgres.owner.uid);
+  });
+  if (!foreign.empty()) {
+    data.foreign_file = foreign.at(0);
+    data.foreign_owner = user_with_id(whole_number<uid_t>(foreign.at(1)).value_or(0)).name;
+    return;
+  }
+  const Strings found = call_as(postgres.owner, [&] {
+    const Rewind_Files files(postgres.data_directory);
+    Strings areas = postgres.tablespaces;
+    areas.emplace_back("pg_wal");
+    return Strings{host.repmgr.conf.stale_pid_file(),
+                   std::to_string(static_cast<int>(files.stage())),
+                   files.find_obstacle(areas, postgres.version),
+                   std::to_string(find_unarchived(postgres.data_directory).size())};
+  });
+  const auto stage = static_cast<Rewind_Stage>(whole_number(found.at(1)).value_or(0));
+  data.has_stale_pid_file = !found.at(0).empty();
+  data.has_interrupted_rewind = stage == Rewind_Stage::rewinding;
+  data.has_files_aside = stage == Rewind_Stage::files_aside;
+  data.rewind_obstacle = found.at(2);
+  data.unarchived = whole_number<std::size_t>(found.at(3)).value_or(0);
   if (postgres.programs.contains("pg_controldata")) data.control = read_control_data(host);
   data.has_crashed = has_crashed(host);
 }

@@ -7,6 +7,7 @@
 #include "ops/host/edits.hpp"
 #include "ops/host/inspect.hpp"
 #include "ops/host/logins.hpp"
+#include "ops/host/rewind_files.hpp"
 #include "ops/host/server.hpp"
 
 namespace primgr::ops {
@@ -158,7 +159,7 @@ void inspect_postgres(Host& host) {
     postgres.data_directory.pop_back();
   }
   const Strings version = data_file_lines(postgres, "PG_VERSION");
-  if (!version.empty()) postgres.version = std::max(whole_number(version.front()).value_or(0), 0);
+  if (!version.empty()) postgres.version = parse_pg_version(version.front());
   postgres.has_standby_signal =
       inspect_file(postgres.owner, postgres.data_directory + "/standby.signal").text.has_value();
   read_links(postgres);

@@ -24,10 +24,12 @@ struct flock byte_lock(off_t byte) {
   return lock;
 }
 
-bool is_held_by_parent(const Descriptor& file, off_t byte) {
+// run_program() starts a program in a session of its own, whose leader is a child of the caller.
+bool is_held_by_starter(const Descriptor& file, off_t byte) {
   struct flock lock = byte_lock(byte);
-  return fcntl(file.get(), F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK &&
-         lock.l_pid == getppid();
+  const auto leader = inspect_process(getsid(0));
+  return fcntl(file.get(), F_GETLK, &lock) == 0 && lock.l_type != F_UNLCK && leader &&
+         lock.l_pid == leader->parent;
 }
 
 void lock_byte(const Descriptor& file, off_t byte, const std::function<void()>& before_waiting) {
@@ -62,7 +64,7 @@ std::vector<Descriptor> lock_host(const Host& host, Lock_Scope scope,
   }
   Descriptor file(open(lock_path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600));
   const off_t own_byte = host.agent.config.listen.port;
-  if (!file || !is_held_by_parent(file, own_byte)) {
+  if (!file || !is_held_by_starter(file, own_byte)) {
     lock_byte(file, own_byte, before_waiting);
     locks.push_back(lock_data_directory(host, before_waiting));
   }

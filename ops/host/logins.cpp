@@ -34,7 +34,10 @@ Login local_login(const Host& host) {
 }
 
 Login login_by(const Host& host, const std::string& conninfo) {
-  return {host.postgres.owner, conninfo_values(conninfo), repmgr_environment(host)};
+  Login login{host.postgres.owner, conninfo_values(conninfo), repmgr_environment(host)};
+  // Without these, a client that waits for data from a lost host waits for two hours.
+  login.conninfo.insert({{"keepalives_idle", "10"}, {"keepalives_interval", "2"}});
+  return login;
 }
 
 Login login_at(const Host& host, const Node& address) {

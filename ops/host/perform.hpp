@@ -19,6 +19,7 @@ void perform(const Host& host, const Remove_Pid_File& remove);
 
 // ---- streaming.cpp
 void perform(const Host& host, const Wait_For_Streaming& wait);
+void perform(const Host& host, const Set_Replication_User& set);
 std::string describe_replay(const Host& host);
 
 // ---- replay_conflict.cpp
@@ -26,6 +27,7 @@ void perform(const Host& host, const End_Replay_Conflicts& end);
 
 // ---- replace_data.cpp
 void perform(const Host& host, const Recover_Server& recover);
+void perform(const Host& host, const Archive_Wal& archive);
 void perform(const Host& host, const Rewind_Data& rewind);
 void perform(const Host& host, const Restore_Own_Files& restore);
 void perform(const Host& host, const Delete_Old_Data& deletion);

@@ -65,6 +65,7 @@ class Child {
       if (std::chrono::steady_clock::now() > deadline + (has_read ? 1s : 0s)) {
         end();
         result.error = "it did not finish in time";
+        result.has_timed_out = true;
         return result;
       }
       pollfd readable{output_.get(), POLLIN, 0};
@@ -176,6 +177,25 @@ int answer_call(const Call& call, const std::string& failure) {
   return EXIT_SUCCESS;
 }
 
+// Runs in the child, and returns in a child of that. The parent-death signal reaches only one
+// process, but pg_basebackup and others fork. So this one stays, and passes it on to its group.
+void supervise_group() {
+  signal(SIGTERM, [](int /*number*/) { kill(0, SIGKILL); });
+  prctl(PR_SET_PDEATHSIG, SIGTERM);
+  const pid_t program = fork();
+  if (program == 0) {
+    signal(SIGTERM, SIG_DFL);
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    return;
+  }
+  int status = 0;
+  if (program < 0 || TEMP_FAILURE_RETRY(waitpid(program, &status, 0)) < 0) _exit(EXIT_FAILURE);
+  if (WIFEXITED(status)) _exit(WEXITSTATUS(status));
+  signal(SIGTERM, SIG_DFL);
+  kill(0, WTERMSIG(status));
+  _exit(EXIT_FAILURE);
+}
+
 }  // namespace
 
 std::vector<Call_Result> call_all(const std::vector<Call>& calls, Time limit) {
@@ -226,7 +246,10 @@ Program_Result run_program(const User& user, const Strings& arguments,
     std::vector<char*> pointers;
     for (std::string& argument : copies) pointers.push_back(argument.data());
     pointers.push_back(nullptr);
-    if (failure.empty()) execv(program.c_str(), pointers.data());
+    if (failure.empty()) {
+      supervise_group();
+      execv(program.c_str(), pointers.data());
+    }
     write_output(STDERR_FILENO, failure.empty() ? std::strerror(errno) : failure);
     return 127;
   });
@@ -287,7 +310,8 @@ std::optional<Process_Info> inspect_process(int pid) {
   const auto ticks = whole_number<long long>(fields[start_time]);
   if (!uid || !ticks) return std::nullopt;
   const Time started = *ticks * (Time(1s) / sysconf(_SC_CLK_TCK));
-  return Process_Info{*uid, line.substr(open + 1, close - open - 1), boottime() - started};
+  return Process_Info{*uid, line.substr(open + 1, close - open - 1), boottime() - started,
+                      whole_number(fields[1]).value_or(0)};
 }
 
 std::optional<Process_Info> inspect_process_of(const User& user, int pid) {

@@ -51,6 +51,7 @@ void do_as(const User& user, const std::function<void()>& function, Time limit =
 struct Program_Result {
   std::string error;   // how it failed: "exit status 1"; empty: it exited with status 0
   std::string output;  // the end of standard output and standard error
+  bool has_timed_out = false;
 
   bool succeeded() const { return error.empty(); }
 };
@@ -78,6 +79,7 @@ struct Process_Info {
   uid_t uid = 0;
   std::string name;  // as in ps(1)
   Time age{};
+  int parent = 0;
 };
 
 // None: it has ended, or this user cannot see it.

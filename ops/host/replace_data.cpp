@@ -1,17 +1,51 @@
 // The operations that rewind or replace the data of a stopped server.
 
+#include <filesystem>
+#include <fstream>
+
 #include "base/text.hpp"
 #include "ops/host/perform.hpp"
 #include "ops/host/plan_error.hpp"
+#include "ops/host/rewind_files.hpp"
 #include "ops/host/server.hpp"
 
 namespace primgr::ops {
 
 namespace {
 
-void with_work_directory(const Host& host, const std::function<void(const Work_Directory&)>& work) {
-  const auto call = [&] { work(Work_Directory(host.postgres.data_directory)); };
-  do_as(host.postgres.owner, call, tree_limit);
+// Every operation here goes through this, because somebody may have started the server meanwhile.
+Strings with_stopped_server(const Host& host,
+                            const std::function<Strings(const Rewind_Files&)>& work) {
+  if (find_postmaster(host) != 0) throw Plan_Error("PostgreSQL has been started meanwhile.");
+  return call_as(
+      host.postgres.owner, [&] { return work(Rewind_Files(host.postgres.data_directory)); },
+      tree_limit);
+}
+
+void do_with_stopped_server(const Host& host,
+                            const std::function<void(const Rewind_Files&)>& work) {
+  with_stopped_server(host, [&](const Rewind_Files& files) {
+    work(files);
+    return Strings();
+  });
+}
+
+void end_rewind(const Host& host, const Rewind_Files& files) {
+  write_standby_signal(host.postgres.data_directory);
+  files.put_own_files_back();
+  if (files.stage() == Rewind_Stage::files_aside) files.set_stage(Rewind_Stage::none);
+}
+
+// Replaces the placeholders as PostgreSQL does.
+std::string archive_command_for(const std::string& command, const std::string& name) {
+  std::string filled;
+  for (std::size_t i = 0; i < command.size(); ++i) {
+    const std::string_view pair = std::string_view(command).substr(i, 2);
+    const bool is_placeholder = pair == "%p" || pair == "%f" || pair == "%%";
+    filled += pair == "%p" ? "pg_wal/" + name : pair == "%f" ? name : std::string(1, command[i]);
+    if (is_placeholder) ++i;
+  }
+  return filled;
 }
 
 }  // namespace
@@ -19,23 +53,59 @@ void with_work_directory(const Host& host, const std::function<void(const Work_D
 void perform(const Host& host, const Recover_Server& recover) {
   const auto control = read_control_data(host);
   if (control && control->shutdown == Control_Data::Shutdown::clean) return;
+  // Single-user mode refuses this file, which an operator may have created after the crash.
+  const std::string& data = host.postgres.data_directory;
+  do_with_stopped_server(host, [&](const Rewind_Files& /*files*/) {
+    std::filesystem::remove(data + "/standby.signal");
+  });
   const Program_Result result = run_program(host.postgres.owner, recover.command, {}, 24h);
+  do_as(
+      host.postgres.owner, [&] { write_standby_signal(data); }, tree_limit);
   if (result.succeeded()) return;
   fall_back_to(Repair::clone, "Crash recovery failed (" + result.error + ").",
                last_lines(result.output));
 }
 
+void perform(const Host& host, const Archive_Wal& archive) {
+  namespace fs = std::filesystem;
+  const std::string& data = host.postgres.data_directory;
+  bool is_archiving = !archive.command.empty();
+  for (const std::string& name :
+       call_as(host.postgres.owner, [&] { return find_unarchived(data); })) {
+    const Strings command = {"env", "-C", data,
+                             "sh",  "-c", archive_command_for(archive.command, name)};
+    is_archiving = is_archiving && run_program(host.postgres.owner, command, {}, 1min).succeeded();
+    do_with_stopped_server(host, [&](const Rewind_Files& /*files*/) {
+      const std::string status = data + "/pg_wal/archive_status/" + name;
+      if (is_archiving) return fs::rename(status + ".ready", status + ".done");
+      create_private_directory(archive.keep);
+      fs::copy_file(data + "/pg_wal/" + name, archive.keep + "/" + name,
+                    fs::copy_options::overwrite_existing);
+      flush_file_system(archive.keep);
+    });
+  }
+}
+
 void perform(const Host& host, const Rewind_Data& rewind) {
-  with_work_directory(host, [&](const Work_Directory& work) {
-    work.save_own_files();
-    work.begin_rewind();
+  const std::string& data = host.postgres.data_directory;
+  const Strings before = with_stopped_server(host, [&](const Rewind_Files& files) {
+    files.set_own_files_aside(host.stamp);
+    // pg_rewind asks `postgres -C` for this one setting.
+    if (!rewind.restore_command.empty()) {
+      std::ofstream(data + "/postgresql.conf")
+          << print_setting(Syntax::repmgr, "restore_command", rewind.restore_command) << '\n';
+    }
+    files.set_stage(Rewind_Stage::rewinding);
+    return Strings{std::to_string(files.fingerprint())};
   });
   const Program_Result result = run_program(host.postgres.owner, rewind.run.arguments,
                                             rewind.run.environment, rewind.run.limit);
-  // Whatever the outcome, this server must not come up as a primary again.
-  with_work_directory(host, [&](const Work_Directory& work) {
-    write_standby_signal(host.postgres.data_directory);
-    if (result.succeeded()) work.end_rewind();
+  do_with_stopped_server(host, [&](const Rewind_Files& files) {
+    if (result.succeeded() || std::to_string(files.fingerprint()) == before.at(0)) {
+      files.set_stage(Rewind_Stage::files_aside);
+    }
+    if (!rewind.restore_command.empty()) std::filesystem::remove(data + "/postgresql.conf");
+    if (!result.succeeded()) end_rewind(host, files);
   });
   if (result.succeeded()) return;
   fall_back_to(Repair::clone, "pg_rewind failed (" + result.error + ").",
@@ -43,17 +113,12 @@ void perform(const Host& host, const Rewind_Data& rewind) {
 }
 
 void perform(const Host& host, const Restore_Own_Files& /*restore*/) {
-  with_work_directory(host, [&](const Work_Directory& work) {
-    write_standby_signal(host.postgres.data_directory);
-    work.restore_own_files(host.postgres.data_directory);
-    work.remove();
-  });
+  do_with_stopped_server(host, [&](const Rewind_Files& files) { end_rewind(host, files); });
 }
 
 void perform(const Host& host, const Delete_Old_Data& deletion) {
-  if (find_postmaster(host) != 0) throw Plan_Error("PostgreSQL has been started meanwhile.");
-  with_work_directory(host, [&](const Work_Directory& work) {
-    work.save_own_files();
+  do_with_stopped_server(host, [&](const Rewind_Files& files) {
+    files.close_work_directory(host.stamp);
     delete_old_data(deletion.areas);
   });
 }
@@ -72,13 +137,10 @@ void perform(const Host& host, const Take_Base_Backup& backup) {
 }
 
 void perform(const Host& host, const Install_Copy& install) {
-  if (find_postmaster(host) != 0) throw Plan_Error("PostgreSQL was started during the copy.");
-  with_work_directory(host, [&](const Work_Directory& work) {
-    work.save_own_files();
-    work.restore_own_files(install.areas.front().staging());
+  do_with_stopped_server(host, [&](const Rewind_Files& files) {
+    files.close_work_directory(host.stamp);
     write_standby_signal(install.areas.front().staging());
     install_copy(install.areas, host.stamp);
-    work.remove();
   });
 }
 

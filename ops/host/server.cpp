@@ -2,9 +2,11 @@
 
 #include <signal.h>
 
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 #include <map>
+#include <utility>
 
 #include "base/text.hpp"
 #include "ops/host/logs.hpp"
@@ -60,6 +62,19 @@ void mark_stop(const Host& host) {
   call_all({{host.postgres.owner, mark}}, 3s);
 }
 
+// The WAL segment that the startup process is replaying or waiting for, by its title. Empty: none.
+std::string find_recovered_segment(int postmaster) {
+  constexpr std::size_t name_length = 24;
+  for (const int child : children_of(postmaster)) {
+    std::string title;
+    std::getline(std::ifstream("/proc/" + std::to_string(child) + "/cmdline"), title, '\0');
+    const Strings words = split(trimmed(title), ' ');
+    if (std::ranges::count(words, "startup") > 0 && words.back().size() == name_length)
+      return words.back();
+  }
+  return {};
+}
+
 bool accepts_connections(const Host& host) {
   const std::string status = read_pid_file(host).status;
   return status == "ready" || status == "standby";
@@ -93,7 +108,9 @@ std::optional<Control_Data> parse_control_data(const std::string& output) {
   }
   Control_Data control;
   control.system_identifier = fields["Database system identifier"];
-  if (control.system_identifier.empty()) return std::nullopt;
+  // pg_controldata exits with 0 and prints all fields even if they fail the CRC.
+  if (control.system_identifier.empty() || output.find(" CRC ") != std::string::npos)
+    return std::nullopt;
   const std::string& state = fields["Database cluster state"];
   if (state.starts_with("shut down")) control.shutdown = Control_Data::Shutdown::clean;
   control.was_in_recovery = state == "in archive recovery" || state == "shut down in recovery";
@@ -168,10 +185,25 @@ void perform(const Host& host, const Start_Server& start) {
   // Crash recovery may take long, and a start command may give up before it has finished.
   constexpr Time longest_start = 1h;
   do_as(host.postgres.owner, [&] { std::filesystem::remove(stop_mark_of(host)); });
+  // systemd goes on without its client, and its own timeout may be infinite.
   const Program_Result started =
-      run_program(start.by_root ? User() : host.postgres.owner, start.command, {}, longest_start);
-  const bool has_settled = holds_within(
-      longest_start, [&] { return find_postmaster(host) == 0 || accepts_connections(host); });
+      start.by_root ? run_program({}, start.command, {}, 20s)
+                    : run_program(host.postgres.owner, start.command, {}, longest_start);
+  constexpr Time longest_segment = 1min;
+  std::string segment;
+  Time reached = boottime();
+  const bool has_settled = holds_within(longest_start, [&] {
+    const int pid = find_postmaster(host);
+    if (pid == 0) return !started.has_timed_out || boottime() - reached > 5min;
+    if (accepts_connections(host)) return true;
+    const std::string present = find_recovered_segment(pid);
+    if (std::exchange(segment, present) != present || present.empty()) reached = boottime();
+    if (boottime() - reached < longest_segment) return false;
+    fail_with_log("PostgreSQL has waited a minute for the WAL segment " + segment +
+                      ", without which it accepts no connections. If the primary no longer has it, "
+                      "clone this node.",
+                  server_log(host));
+  });
   if (has_settled && find_postmaster(host) != 0) return;
   const std::string log = server_log(host);
   fail_with_log(

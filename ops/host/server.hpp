@@ -10,7 +10,7 @@
 
 namespace primgr::ops {
 
-// None: the output has no system identifier.
+// None: the output is not that of a valid control file.
 std::optional<Control_Data> parse_control_data(const std::string& output);
 // None: the data directory has no readable control file.
 std::optional<Control_Data> read_control_data(const Host& host);

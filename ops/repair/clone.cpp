@@ -71,8 +71,7 @@ void add_sizes(const Host& host, const Upstream& upstream, Data_Areas& areas, Pl
     Data_Area& area = own == areas.end() ? areas.front() : *own;
     area.needed += whole_number<std::uintmax_t>(row.at(1)).value_or(0);
   }
-  const auto wal = std::ranges::find(areas, Data_Area::Kind::wal, &Data_Area::kind);
-  (wal == areas.end() ? areas.front() : *wal).needed += wal_for_backup;
+  wal_area_of(areas).needed += wal_for_backup;
 }
 
 // Throws Plan_Error unless the copy fits in place of old data that may be deleted.
@@ -105,6 +104,7 @@ void plan_clone(const Repair_Context& context, Plan& plan) {
 
   add_pause_if_replaceable(context, plan);
   add_stop(host, plan);
+  add_archiving(host, plan);
   std::string old_places;
   if (survey.lack_beside.empty()) {
     plan.checks.emplace_back("there is room for the copy beside the old data");

@@ -146,7 +146,8 @@ Evidence gather_evidence(const Host& host, const std::string& typed_name) {
                     .control = postgres.data.control,
                     .has_backup_label =
                         host.file(postgres.owner, postgres.data_directory + "/backup_label").exists,
-                    .has_interrupted_rewind = postgres.data.has_interrupted_rewind};
+                    .has_interrupted_rewind = postgres.data.has_interrupted_rewind,
+                    .has_files_aside = postgres.data.has_files_aside};
   std::vector<Node> nodes = find_known_nodes(host);
   const std::vector<Node> saved = read_saved_nodes(host);
   if (const Node* typed = find_node(saved, typed_name); typed && !find_node(nodes, typed_name)) {

@@ -326,6 +326,13 @@ void plan_clear_recovery_target(const Repair_Context& context, Plan& plan) {
 }
 
 void plan_clear_apply_delay(const Repair_Context& context, Plan& plan) {
+  // repmgr would write its own setting again at the next follow.
+  const Repmgr& repmgr = context.host.repmgr;
+  if (const auto source = repmgr.conf.files.find("recovery_min_apply_delay");
+      source != repmgr.conf.files.end()) {
+    plan.add(Action{"Remove the delay from repmgr's configuration", repmgr.editor,
+                    Remove_Key{source->second, Syntax::repmgr, source->first}});
+  }
   set_and_reload(context.host, "recovery_min_apply_delay", "0", plan);
   plan.warnings.emplace_back("The standby then replays all WAL that it has been holding back.");
 }

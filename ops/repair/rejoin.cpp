@@ -4,6 +4,10 @@
 // primgr runs pg_rewind itself rather than through `repmgr node rejoin`, which starts the server
 // with the other node's configuration and certificates, and cannot resume after an interruption.
 
+#include <algorithm>
+#include <limits>
+
+#include "base/text.hpp"
 #include "cluster/objections.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/repair/planners.hpp"
@@ -14,8 +18,36 @@ namespace primgr::ops {
 
 namespace {
 
-// Crash recovery and the rewind need room for a few WAL segments.
+// pg_rewind copies all of the upstream's pg_wal. The parameter is a position in the first segment
+// that the standby will ask for.
+constexpr const char* source_facts =
+    "SELECT current_setting('full_page_writes'), sum(size),"
+    " min(right(name, 16)) <= right(pg_walfile_name($1::pg_lsn), 16)"
+    " FROM pg_ls_waldir() WHERE length(name) = 24";
+
+// Crash recovery and the rewind need room for a few WAL segments besides.
 constexpr std::uintmax_t room_for_rewind = 32 << 20;
+
+struct Rewind_Source {
+  bool has_full_pages = true, has_wal_since_fork = true;
+  std::uintmax_t wal_size = 0;
+};
+
+Rewind_Source ask_source(const Repair_Context& context, const Upstream& upstream, Plan& plan) {
+  const std::vector<Timeline_End> ancestors =
+      context.evidence.find(upstream.name)->ancestors.value_or(std::vector<Timeline_End>());
+  const auto fork =
+      std::ranges::find(ancestors, context.evidence.self.timeline, &Timeline_End::timeline);
+  const Lsn first = fork == ancestors.end() ? std::numeric_limits<Lsn>::max() : fork->position + 1;
+  const Query_Result result =
+      context.host.try_query({upstream.login, source_facts, {print_lsn(first)}});
+  if (result.rows.empty()) {
+    plan.add(Unchecked{"the WAL of " + upstream.name + ": " + result.error});
+    return {};
+  }
+  const Strings& row = result.rows.front();
+  return {row.at(0) == "on", row.at(2) != "f", whole_number<std::uintmax_t>(row.at(1)).value_or(0)};
+}
 
 // pg_rewind reads the upstream's timeline from its control file, which a checkpoint updates.
 void add_checkpoint_if_needed(const Host& host, const Upstream& upstream, Plan& plan) {
@@ -49,12 +81,19 @@ void add_clean_shutdown(const Host& host, const Control_Data& control, Plan& pla
                   Recover_Server{command}});
 }
 
-void add_rewind(const Host& host, const Upstream& upstream, Plan& plan) {
-  const Strings command = {host.server_program("pg_rewind"), "--no-ensure-shutdown", "-D",
-                           host.postgres.data_directory,
-                           "--source-server=" + conninfo_argument(upstream.login)};
-  plan.add(Action{"Rewind the data directory", host.postgres.owner,
-                  Rewind_Data{{command, environment_of(upstream.login), no_limit}}});
+void add_rewind(const Host& host, const Upstream& upstream, const std::string& restore_command,
+                Plan& plan) {
+  const std::string& data = host.postgres.data_directory;
+  Strings command = {host.server_program("pg_rewind"), "--no-ensure-shutdown", "-D", data,
+                     "--source-server=" + conninfo_argument(upstream.login)};
+  if (!restore_command.empty()) {
+    // The server runs restore_command in its data directory, and pg_rewind wherever it is.
+    command.insert(command.begin(), {"env", "-C", data});
+    command.emplace_back("--restore-target-wal");
+  }
+  plan.add(
+      Action{"Rewind the data directory", host.postgres.owner,
+             Rewind_Data{{command, environment_of(upstream.login), no_limit}, restore_command}});
 }
 
 }  // namespace
@@ -63,21 +102,34 @@ void plan_rejoin(const Repair_Context& context, Plan& plan) {
   const Host& host = context.host;
   const Upstream upstream = connect_upstream(context, plan);
   check_data_directory(host, plan);
+  const Data_Facts& data = host.postgres.data;
+  const Rewind_Source source = ask_source(context, upstream, plan);
   Data_Areas areas = find_data_areas(host, upstream);
   for (Data_Area& area : areas) area.needed = room_for_rewind;
+  wal_area_of(areas).needed += source.wal_size;
   const std::string lack = check_data_areas(host, upstream, areas, plan).lack_beside;
-  check_configuration(host, plan);
+  if (!data.has_files_aside) check_configuration(host, plan);
+  const std::string restore_command =
+      data.has_files_aside ? "" : read_server_setting(host, "restore_command");
 
   const std::optional<Control_Data>& control = context.evidence.control;
   if (control && needs_rewind(context.evidence, upstream.name)) {
-    if (!lack.empty())
-      fall_back_to(Repair::clone, "pg_rewind cannot be used, because " + lack + ".");
+    const auto require = [](bool holds, const std::string& otherwise) {
+      if (!holds)
+        fall_back_to(Repair::clone, "pg_rewind cannot be used, because " + otherwise + ".");
+    };
+    require(data.rewind_obstacle.empty(), data.rewind_obstacle);
+    require(source.has_full_pages, "full_page_writes is off on " + upstream.name);
+    require(source.has_wal_since_fork || !restore_command.empty(),
+            upstream.name + " no longer has the WAL since its promotion");
+    require(lack.empty(), lack);
     plan.checks.emplace_back("pg_rewind can be used");
     plan.loss = Loss::last_commits;
     add_checkpoint_if_needed(host, upstream, plan);
     add_pause_if_replaceable(context, plan);
     add_clean_shutdown(host, *control, plan);
-    add_rewind(host, upstream, plan);
+    add_archiving(host, plan);
+    add_rewind(host, upstream, restore_command, plan);
   } else {
     plan.checks.emplace_back("the data directory needs no rewind");
     plan.warnings.clear();

@@ -1,5 +1,6 @@
 #include "ops/repair/server_steps.hpp"
 
+#include "base/text.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/repair/upstream.hpp"
 
@@ -54,6 +55,32 @@ void check_configuration(const Host& host, Plan& plan) {
                   last_lines(parsed.output));
   }
   plan.checks.push_back("PostgreSQL accepts " + postgres.config_file);
+}
+
+std::string read_server_setting(const Host& host, const std::string& name) {
+  const Postgres& postgres = host.postgres;
+  if (postgres.database) return postgres.database->setting(name);
+  if (postgres.config_file.empty()) return {};
+  const Program_Result shown =
+      host.run(postgres.owner,
+               {host.server_program("postgres"), "-C", name, "-D", postgres.data_directory, "-c",
+                "config_file=" + postgres.config_file, "-c", "log_min_messages=fatal"},
+               {}, inspection_limit);
+  return shown.succeeded() ? split(shown.output, '\n').front() : "";
+}
+
+void add_archiving(const Host& host, Plan& plan) {
+  const Postgres& postgres = host.postgres;
+  if (postgres.data.unarchived == 0) return;
+  std::string command = read_server_setting(host, "archive_command");
+  if (command == "(disabled)" || !read_server_setting(host, "archive_library").empty())
+    command.clear();
+  const std::string keep = postgres.owner.home + "/primgr-unarchived-" + host.stamp;
+  plan.add(Action{"Archive the WAL that waits for the archiver", postgres.owner,
+                  Archive_Wal{command, keep}});
+  plan.note("If the directory " + keep +
+            " exists, it has WAL that could not be archived. Copy it to the archive, or take a new "
+            "base backup.");
 }
 
 void add_stop(const Host& host, Plan& plan) {

@@ -14,6 +14,12 @@ void check_data_directory(const Host& host, Plan& plan);
 // Throws Plan_Error if PostgreSQL rejects its configuration files.
 void check_configuration(const Host& host, Plan& plan);
 
+// A setting in the configuration files, which need no running server. Empty: it cannot be read.
+std::string read_server_setting(const Host& host, const std::string& name);
+
+// The new primary has not archived the WAL that waits here, and point-in-time recovery needs it.
+void add_archiving(const Host& host, Plan& plan);
+
 // Adds the actions after which no server runs, and none is kept from starting by a stale lock file.
 void add_stop(const Host& host, Plan& plan);
 void add_start(const Host& host, Plan& plan);

@@ -29,8 +29,14 @@ std::string local_tablespace(const Host& host, const std::string& oid, const std
   const std::string link = host.postgres.data_directory + "/pg_tblspc/" + oid;
   std::string existing = host.file(host.postgres.owner, link).link;
   if (!existing.empty()) return existing;
-  const std::string mapping = host.repmgr.conf.value("tablespace_mapping");
-  return mapping.starts_with(source + "=") ? mapping.substr(source.size() + 1) : source;
+  const std::string old_part = joined(split(source, '='), "\\=") + "=";
+  for (std::string mapping : split(host.repmgr.conf.value("tablespace_mapping"), '\n')) {
+    if (!mapping.starts_with(old_part)) continue;
+    for (std::size_t at = 0; (at = mapping.find("\\=", old_part.size())) != std::string::npos;)
+      mapping.erase(at, 1);
+    return mapping.substr(old_part.size());
+  }
+  return source;
 }
 
 // Empty: the WAL is in the data directory.
@@ -54,6 +60,45 @@ void add_registration(const Host& host, const Upstream& upstream, Plan& plan) {
              {"-d", conninfo_argument(upstream.login), "standby", "register", "--force",
               "--upstream-node-id=" + upstream.id},
              environment_of(upstream.login), "repmgr could not register the standby", plan);
+}
+
+// Drops the inactive physical slots that meet the condition.
+void add_slot_drop(const std::string& description, const Login& login, const std::string& condition,
+                   Plan& plan) {
+  plan.add(Action{description, login.user,
+                  Run_Sql{{login,
+                           "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots "
+                           "AS s\nWHERE slot_type = 'physical' AND NOT active AND " +
+                               condition}}});
+}
+
+bool has_slot(const Host& host, const Login& login, const std::string& condition) {
+  return !host.try_query({login, "SELECT 1 FROM pg_replication_slots WHERE " + condition})
+              .rows.empty();
+}
+
+std::string is_own_slot(const Host& host) {
+  return "slot_name = 'repmgr_slot_" + std::to_string(host.repmgr.conf.node_id) + "'";
+}
+
+// A slot that nobody uses retains WAL, and its xmin keeps VACUUM on the primary from removing rows.
+void add_slot_cleanup(const Repair_Context& context, Plan& plan) {
+  const Host& host = context.host;
+  for (const Server_Evidence& other : context.evidence.others) {
+    if (other.role != Server_Evidence::Role::standby) continue;
+    const Login login = login_at(host, other.node);
+    if (!has_slot(host, login, is_own_slot(host))) continue;
+    add_slot_drop("Drop this node's slot on " + other.node.name, login, is_own_slot(host), plan);
+  }
+  const std::string uses_slots = host.repmgr.conf.value("use_replication_slots");
+  if (uses_slots.empty() || uses_slots == "0" || uses_slots == "no" || uses_slots == "false" ||
+      uses_slots == "off")
+    return;
+  add_slot_drop("Drop the slots of nodes that no longer follow this one", local_login(host),
+                "slot_name ~ '^repmgr_slot_[0-9]+$'\nAND NOT EXISTS (SELECT FROM repmgr.nodes AS n "
+                "WHERE n.slot_name = s.slot_name\nAND n.type = 'standby' AND upstream_node_id = " +
+                    std::to_string(host.repmgr.conf.node_id) + ")",
+                plan);
 }
 
 }  // namespace
@@ -93,6 +138,7 @@ Upstream connect_upstream(const Repair_Context& context, Plan& plan) {
   const Strings& row = rows.front();
   upstream.id = row.at(0);
   upstream.replication = replication_login(host, row.at(1), row.at(2));
+  upstream.conninfo_user = user_of(login_by(host, row.at(1)));
   upstream.system_identifier = row.at(3);
   upstream.version = whole_number(row.at(4)).value_or(0);
   upstream.timeline = whole_number(row.at(5), 16).value_or(0);
@@ -142,6 +188,12 @@ void add_attachment(const Repair_Context& context, const Upstream& upstream,
                     void (*add_activation)(const Host&, Plan&), Plan& plan) {
   const Host& host = context.host;
   if (!upstream.lists_this_node) add_registration(host, upstream, plan);
+  // repmgr would use it again, which PostgreSQL 18 refuses.
+  if (const std::string is_lost = is_own_slot(host) + " AND wal_status = 'lost'";
+      has_slot(host, upstream.login, is_lost)) {
+    add_slot_drop("Drop this node's invalidated slot on " + upstream.name, upstream.login, is_lost,
+                  plan);
+  }
   // Unlike `standby follow`, this needs no replication login to the standby itself, no row for the
   // new primary in the standby's own copy of repmgr.nodes, and no restart.
   add_repmgr(host, "Write primary_conninfo and the other replication settings",
@@ -149,10 +201,16 @@ void add_attachment(const Repair_Context& context, const Upstream& upstream,
               "--replication-conf-only", "--force", "--upstream-node-id=" + upstream.id},
              environment_of(upstream.login), "repmgr could not write the replication settings",
              plan);
+  // That command writes the user of the upstream's conninfo, whatever replication_user says.
+  if (const std::string user = user_of(upstream.replication); user != upstream.conninfo_user) {
+    plan.add(Action{"Let the standby log in as " + user, host.postgres.owner,
+                    Set_Replication_User{user}});
+  }
   add_activation(host, plan);
   plan.add(Action{"Wait until " + host.name() + " has caught up with " + upstream.name,
                   host.postgres.owner, Wait_For_Streaming{upstream.name, upstream.login}});
   add_registration(host, upstream, plan);
+  add_slot_cleanup(context, plan);
   // repmgrd ends if its server is down when it starts, and may still be watching the old primary.
   const bool is_in_use = context.advice.other->notes.repmgrd_runs == true;
   if (is_in_use && host.repmgrd.unit.enabled && host.is_root) plan.restart_repmgrd(true);

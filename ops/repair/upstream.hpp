@@ -11,9 +11,10 @@ namespace primgr::ops {
 
 struct Upstream {
   std::string name = {};
-  std::string id = {};     // its node_id
-  Login login = {};        // to repmgr's database
-  Login replication = {};  // as the WAL receiver will log in
+  std::string id = {};             // its node_id
+  Login login = {};                // to repmgr's database
+  Login replication = {};          // as the WAL receiver will log in
+  std::string conninfo_user = {};  // the user of the conninfo in its row
   std::string system_identifier = {};
   int version = 0;  // the major version
   int timeline = 0;

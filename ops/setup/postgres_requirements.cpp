@@ -38,6 +38,20 @@ void compare_rewind_config(const Inputs& inputs, Plan& plan) {
                            include + "hba_file = '/postgresql.conf-is-only-for-pg_rewind'\n"}});
 }
 
+void compare_rewindable(const Inputs& inputs, Plan& plan) {
+  if (inputs.is_witness()) return;
+  const std::string consequence =
+      "After a failover, this node would have to be cloned: pg_rewind cannot be used, because ";
+  if (const std::string& obstacle = inputs.host.postgres.data.rewind_obstacle; !obstacle.empty()) {
+    plan.add(Task{consequence + obstacle + ". Move that elsewhere."});
+  }
+  if (inputs.database().setting("full_page_writes") == "off") {
+    plan.add(
+        Task{"No old primary could be rewound from this node, because full_page_writes is off. "
+             "Turn it on."});
+  }
+}
+
 void compare_wal_keep_size(const Inputs& inputs, Plan& plan) {
   constexpr const char *name = "wal_keep_size", *value = "1GB";
   const Postgres& postgres = inputs.host.postgres;
@@ -120,6 +134,8 @@ Requirements postgres_requirements() {
        "pg_rewind would fail after a crash, or a server started in a copy of the directory would "
        "use the original",
        Severity::warning, compare_rewind_config},
+      {"rewindable", "nothing prevents a rewind", "an old primary would have to be cloned",
+       Severity::warning, compare_rewindable},
       {"wal-keep-size", "wal_keep_size is set",
        "wal_keep_size is not set, so the WAL that pg_rewind needs may be removed at the next "
        "checkpoint",

@@ -338,7 +338,7 @@ TEST_CASE("what keeps a node from serving, or a failover from working") {
   nodes = {};
   nodes.gone(3);
   CHECK(nodes.next() ==
-        "Start the host of n3, or repair the network to it. Else: postgres@n1 primgr --repair "
+        "Start the host of n3, or repair the network to it. Else: root@n1 primgr --repair "
         "unregister n3");
 }
 

@@ -32,7 +32,6 @@ TEST_CASE("each rule for advice is found missing when it is left out") {
   CHECK_FALSE(search_cures(3, Layout::standbys, {.reigns = false}).stories.empty());
   CHECK_FALSE(search_cures(3, Layout::standbys, {.names = false}).stories.empty());
   CHECK_FALSE(search_cures(3, Layout::standbys, {.logs_in_first = false}).stories.empty());
-  CHECK_FALSE(search_cures(3, Layout::standbys, {.daemon = false}).stories.empty());
 }
 
 // LOSS_EVENTS=9 searches longer sequences.

@@ -15,6 +15,7 @@
 
 #include "base/text.hpp"
 #include "prove/operator.hpp"
+#include "tests/lab/robot_campaign.hpp"
 #include "tests/lab/robot_cluster.hpp"
 
 namespace robot {
@@ -83,9 +84,11 @@ class Robot {
       }
       run(command);
     }
+    outcome_.lost_rows = cluster_.count_lost_rows();
+    if (outcome_.failure.empty() && scene_.is_round_of_campaign)
+      outcome_.failure = cluster_.try_next_failover();
     if (!outcome_.failure.empty()) std::cout << indented(cluster_.status());
     if (cluster_.had_two_write_servers()) outcome_.failure = "HAProxy had two servers for writes";
-    outcome_.lost_rows = cluster_.count_lost_rows();
     return outcome_;
   }
 
@@ -178,7 +181,8 @@ Scene_Result play(const Scene& scene, const std::string& options) try {
   const auto is_broken = [&] {
     return !cluster.find_illness().empty() || !read_advice(cluster).text.empty();
   };
-  if (!eventually(30, is_broken)) return {scene.name, "not played: the fault has no effect"};
+  if (!scene.is_round_of_campaign && !eventually(30, is_broken))
+    return {scene.name, "not played: the fault has no effect"};
   return judge(scene, Robot(cluster, scene).repair());
 } catch (const std::runtime_error& error) {
   return {scene.name, "not played: " + primgr::one_line(error.what())};
@@ -247,6 +251,10 @@ TEST_CASE("who types what --status prints has a healthy cluster, after a manual 
 TEST_CASE("robot: the scenes of a directory" * doctest::skip(std::getenv("ROBOT") == nullptr)) {
   const std::string words = variable_or("ROBOT", "all");
   play_on_copies(read_scenes(variable_or("SCENES", own_scenes), words == "all" ? "" : words));
+}
+
+TEST_CASE("repairs: a round of the campaign" * doctest::skip(std::getenv("ROUND") == nullptr)) {
+  play_on_copies({draw_repair_scene(static_cast<unsigned>(from_environment("ROUND", 0)))});
 }
 
 TEST_CASE("robot: what the model draws" * doctest::skip(std::getenv("SEED") == nullptr)) {

@@ -8,6 +8,7 @@
 #include <stdexcept>
 
 #include "base/text.hpp"
+#include "cluster/cluster_status.hpp"
 
 namespace robot {
 
@@ -203,6 +204,21 @@ std::string Scene_Cluster::find_remaining_problems() const {
     if (!is_allowed) problems.push_back(text);
   }
   return primgr::joined(problems, "; ");
+}
+
+std::string Scene_Cluster::try_next_failover() {
+  primgr::Cluster_Status cluster;
+  const bool is_healthy = eventually(30, [&] {
+    cluster = primgr::parse_cluster_status(status("--json")).value_or(primgr::Cluster_Status());
+    return cluster.verdict && cluster.verdict->health == primgr::Health::healthy;
+  });
+  if (!is_healthy) return "the verdict is not HEALTHY";
+  // Several clusters share the processors, and a failed write takes some seconds.
+  constexpr double allowance = 15;
+  const double estimate = cluster.sites.at(0).failover.promotion_seconds.value_or(0);
+  require_success("kill", lab_.attempt("kill " + cluster.real_primary));
+  if (eventually(estimate + allowance, [&] { return write_rows(1, "").status == 0; })) return "";
+  return "the next failover does not work within its estimate";
 }
 
 std::optional<std::size_t> Scene_Cluster::count_lost_rows() const {

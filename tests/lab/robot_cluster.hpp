@@ -37,6 +37,9 @@ class Scene_Cluster {
   std::string find_remaining_problems() const;
   // How many acknowledged rows the primary lacks. None: there is no primary to ask.
   std::optional<std::size_t> count_lost_rows() const;
+  // Kills the primary of a cluster that --status calls healthy. Returns why the verdict is another
+  // one, or the failover took longer than estimated; empty: all is well.
+  std::string try_next_failover();
   // Whether HAProxy ever had two servers for writes.
   bool had_two_write_servers() const { return !haproxy_.overlaps().empty(); }
   // Waits for the actions that the scene delays with `later`. Returns whether there were any.

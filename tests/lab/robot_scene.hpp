@@ -56,6 +56,8 @@ struct Scene {
   std::string ends;
   std::vector<std::string> fault;
   std::vector<Typed_Command> also;
+  // The fault may include a repair that completes. In the end, another failover must work.
+  bool is_round_of_campaign = false;
 };
 
 // Throws Input_Error, which names the file and the line.

@@ -571,7 +571,7 @@ TEST_CASE("--check-cluster finds what a first set-up gets wrong") {
       {"lb1 checks other nodes, and not n2",
        [](Json&, Json& s, Json& n) {
          n["loadBalancers"] = Json::array();
-         s["nodes"][0]["loadBalancers"] = {{{"name", "lb1"}, {"server", "w/n1"}},
+         s["nodes"][0]["loadBalancers"] = {{{"name", "lb1"}, {"server", "w/n1"}, {"up", true}},
                                            {{"name", "lb2"}}};
        }},
       {"lb1 (w): odd", [](Json& c, Json&, Json&) { c["loadBalancers"][0]["problem"] = "odd"; }},

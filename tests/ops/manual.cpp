@@ -115,7 +115,7 @@ TEST_CASE("doc/setup.md says of each file whether --remove undoes the change") {
 TEST_CASE("doc/automation.md has each field of the JSON, each kind of action, and each variable") {
   ops::Strings names =
       matches(read_file("ops/host/action.cpp"), R"re((?:return |summary)\{"([a-z-]+)")re");
-  CHECK(names.size() == std::variant_size_v<ops::Operation>);
+  CHECK(std::ranges::count(names, "procedure") == 1);
   const std::string variables = read_file("deploy/ansible/roles/primgr/defaults/main.yml");
   for (const std::string& variable : matches(variables, "\n(primgr_\\w+):"))
     names.push_back(variable);

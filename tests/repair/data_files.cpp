@@ -8,6 +8,7 @@
 #include <fstream>
 
 #include "base/file.hpp"
+#include "ops/host/rewind_files.hpp"
 #include "ops/host/server.hpp"
 #include "tests/state_folder.hpp"
 
@@ -16,6 +17,7 @@ namespace {
 namespace fs = std::filesystem;
 using primgr::read_file;
 using primgr::ops::Data_Area;
+using primgr::ops::Rewind_Stage;
 
 void put(const fs::path& path, const std::string& text) {
   fs::create_directories(path.parent_path());
@@ -37,6 +39,7 @@ struct Server_Files {
     for (const char* name : {"global/pg_control", "base/1", "postgresql.conf", "log/today"}) {
       put(directory / name, text);
     }
+    put(directory / "PG_VERSION", "15\n");
     put(wal / "segment", text);
     put(space / "PG_15_1/1", text);
     fs::create_directories(directory / "pg_tblspc");
@@ -60,7 +63,7 @@ struct Server_Files {
   primgr::ops::Data_Areas areas = {{Data_Area::Kind::data, data},
                                    {Data_Area::Kind::wal, wal},
                                    {Data_Area::Kind::tablespace, space, "7", "/space", "PG_15_"}};
-  const primgr::ops::Work_Directory work{data};
+  const primgr::ops::Rewind_Files files{data};
 };
 
 }  // namespace
@@ -70,8 +73,6 @@ TEST_SUITE_BEGIN("repair");
 TEST_CASE_FIXTURE(Server_Files, "a copy takes the place of the old data, which are kept whole") {
   stage_copy();
   CHECK(contents(data) == "old old old");
-  work.save_own_files();
-  work.restore_own_files(areas[0].staging());
   primgr::ops::install_copy(areas, "1");
 
   CHECK(contents(data) == "new new new");
@@ -81,6 +82,7 @@ TEST_CASE_FIXTURE(Server_Files, "a copy takes the place of the old data, which a
   CHECK(fs::read_symlink(data / "pg_tblspc/7") == space);
   CHECK(read_file(data / "server.key") == "own key");
   CHECK(read_file(data / "postgresql.conf") == "old");
+  CHECK(read_file(data / "log/today") == "old");
   CHECK(read_file(space / "PG_14_1/1") == "another server");
   for (const Data_Area& area : areas) CHECK_FALSE(fs::exists(area.staging()));
 }
@@ -94,7 +96,6 @@ TEST_CASE_FIXTURE(Server_Files,
 }
 
 TEST_CASE_FIXTURE(Server_Files, "deleting the old data keeps the links and other servers' files") {
-  work.save_own_files();
   primgr::ops::delete_old_data(areas);
   CHECK_FALSE(fs::exists(data / "global"));
   CHECK_FALSE(fs::exists(wal / "segment"));
@@ -103,28 +104,68 @@ TEST_CASE_FIXTURE(Server_Files, "deleting the old data keeps the links and other
   CHECK(read_file(space / "PG_14_1/1") == "another server");
 
   stage_copy();
-  work.save_own_files();
-  work.restore_own_files(areas[0].staging());
   primgr::ops::install_copy(areas, "1");
   CHECK(contents(data) == "new new new");
   CHECK(read_file(data / "server.key") == "own key");
 }
 
 TEST_CASE_FIXTURE(Server_Files, "a node's own files and logs survive a rewind, and a second run") {
-  work.save_own_files();
-  work.begin_rewind();
-  CHECK(work.has_interrupted_rewind());
-  for (const char* name : {"server.key", "postgresql.conf", "log/today", "base/1"}) {
+  fs::permissions(data / "server.key", fs::perms::owner_read);
+  fs::create_symlink("/etc/ssl/server.crt", data / "server.crt");
+  files.set_own_files_aside("1");
+  CHECK_FALSE(fs::exists(data / "server.key"));
+  for (const char* name : {"server.key", "server.crt", "postgresql.conf", "log/today", "base/1"}) {
     put(data / name, "of the other node");
   }
-  work.save_own_files();
-  work.end_rewind();
-  work.restore_own_files(data);
-  CHECK_FALSE(work.has_interrupted_rewind());
+  files.set_own_files_aside("2");
+  files.put_own_files_back();
   CHECK(read_file(data / "server.key") == "own key");
+  CHECK(fs::status(data / "server.key").permissions() == fs::perms::owner_read);
+  CHECK(fs::is_symlink(data / "server.crt"));
   CHECK(read_file(data / "postgresql.conf") == "old");
   CHECK(read_file(data / "log/today") == "old");
   CHECK(read_file(data / "base/1") == "of the other node");
+}
+
+TEST_CASE_FIXTURE(Server_Files,
+                  "the stage of a rewind is in the data directory, and ends with it") {
+  files.set_own_files_aside("1");
+  files.set_stage(Rewind_Stage::rewinding);
+  CHECK(files.stage() == Rewind_Stage::rewinding);
+  CHECK(std::isdigit(read_file(data / "PG_VERSION").front()) == 0);
+  CHECK(primgr::ops::parse_pg_version(read_file(data / "PG_VERSION")) == 15);
+
+  // The operator clones with repmgr.
+  put(data / "PG_VERSION", "15\n");
+  put(data / "postgresql.conf", "rebuilt");
+  CHECK(files.stage() == Rewind_Stage::none);
+  files.close_work_directory("2");
+  CHECK(read_file(data / "postgresql.conf") == "rebuilt");
+  CHECK(read_file(root / "volume.primgr-repair-old-2/files/log/today") == "old");
+}
+
+TEST_CASE_FIXTURE(Server_Files, "a rewind that version 2.3.0 has left unfinished is recognized") {
+  put(root / "volume.primgr-repair/files/server.key", "saved key");
+  put(root / "volume.primgr-repair/log/today", "saved log");
+  put(root / "volume.primgr-repair/rewinding", "");
+  CHECK(files.stage() == Rewind_Stage::rewinding);
+  files.put_own_files_back();
+  CHECK(files.stage() == Rewind_Stage::rewinding);
+  CHECK(read_file(data / "server.key") == "saved key");
+  CHECK(read_file(data / "log/today") == "saved log");
+}
+
+TEST_CASE_FIXTURE(Server_Files,
+                  "what pg_rewind would delete is found, and so is what it has changed") {
+  CHECK(files.find_obstacle({"pg_wal"}, 15).empty());
+  CHECK(files.find_obstacle({space}, 15) == "it would delete " + (space / "PG_14_1").string());
+  const std::size_t before = files.fingerprint();
+  put(wal / "RECOVERYXLOG", "from the archive");
+  CHECK(files.fingerprint() == before);
+  put(space / "PG_15_1/1", "rewound");
+  CHECK(files.fingerprint() != before);
+  put(data / "primgr-old-1/base/1", "kept");
+  CHECK(files.find_obstacle({}, 15).ends_with("primgr-old-1"));
 }
 
 TEST_CASE_FIXTURE(Server_Files, "a directory that cannot take the copy is named") {
@@ -182,6 +223,8 @@ TEST_CASE("the control file tells whether a server can be rewound") {
   CHECK(standby.shutdown == Control_Data::Shutdown::clean);
   CHECK(standby.was_in_recovery);
   CHECK_FALSE(standby.can_be_rewound);
+  CHECK_FALSE(parse_control_data("WARNING: Calculated CRC checksum does not match\n" + identifier)
+                  .has_value());
   CHECK_FALSE(parse_control_data("pg_controldata: error: could not open file").has_value());
 }
 

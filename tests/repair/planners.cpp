@@ -36,8 +36,11 @@ struct Repair_Scene {
     host.queries = [this](const std::vector<ops::Query>& queries, Time /*limit*/) {
       return std::vector{answer(queries.at(0))};
     };
-    host.run = [this](const auto& /*user*/, const auto& /*arguments*/, const auto& /*environment*/,
-                      Time /*limit*/) { return program; };
+    host.run = [this](const auto& /*user*/, const ops::Strings& arguments,
+                      const auto& /*environment*/, Time /*limit*/) {
+      const bool asks_setting = arguments.at(1) == "-C" && arguments.at(2) != "port";
+      return asks_setting ? ops::Program_Result{"", settings[arguments.at(2)] + "\n"} : program;
+    };
     host.survey = [this](const auto& /*user*/, const auto& /*areas*/, const auto& /*stamp*/) {
       return survey;
     };
@@ -127,8 +130,10 @@ struct Repair_Scene {
   std::map<std::string, ops::Rows> answers = {
       {"SELECT pg_is_in_recovery()", {{"f"}}},
       {"repluser", {{"2", conninfo_of("n2"), "repmgr", "7", "15", "00000002", "t"}}},
+      {"pg_ls_waldir", {{"on", "0", "t"}}},
       {"pg_control_checkpoint", {{"2"}}}};
   ops::Program_Result program = {"", "postgres (PostgreSQL) 15.8"};
+  std::map<std::string, std::string> settings;  // of the stopped server
   ops::Area_Survey survey;
 };
 
@@ -187,7 +192,7 @@ std::vector<Plan_Case> server_cases() {
          s.stop_server();
          s.postgres.data.has_interrupted_rewind = true;
        },
-       "refused: A run of pg_rewind did not finish"},
+       "refused: A rewind did not finish"},
       {Repair::stop, 2, "", unchanged, "Stop PostgreSQL, by force"},
       {Repair::stop, 3, "", unchanged, "refused: The PostgreSQL servers do not confirm"},
       {Repair::stop, 1, "", lose_wal_of_n1, "Stop PostgreSQL immediately"},
@@ -255,6 +260,36 @@ std::vector<Plan_Case> standby_cases() {
       {Repair::rejoin, 1, "n2", [](S& s) { s.postgres.programs.erase("pg_rewind"); },
        "refused: The program pg_rewind was not found"},
 
+      {Repair::rejoin, 1, "n2", answering("pg_ls_waldir", {{"off", "0", "t"}}),
+       "clone: pg_rewind cannot be used, because full_page_writes"},
+      {Repair::rejoin, 1, "n2", answering("pg_ls_waldir", {{"on", "0", "f"}}),
+       "clone: pg_rewind cannot be used, because n2 no longer has the WAL"},
+      {Repair::rejoin, 1, "n2",
+       [](S& s) {
+         s.answers["pg_ls_waldir"] = {{"on", "0", "f"}};
+         s.settings["restore_command"] = "fetch %f %p";
+       },
+       "--restore-target-wal"},
+      {Repair::rejoin, 1, "n2", [](S& s) { s.postgres.data.rewind_obstacle = "it would delete X"; },
+       "clone: pg_rewind cannot be used, because it would delete X"},
+      {Repair::rejoin, 1, "n2", [](S& s) { s.postgres.data.unarchived = 3; },
+       "waits for the archiver.\n1. Rewind"},
+      {Repair::rejoin, 1, "n2", [](S& s) { s.answers["repluser"][0][2] = "streamer"; },
+       "Let the standby log in as streamer.\n1. Start"},
+      {Repair::rejoin, 1, "n2", answering("wal_status = 'lost'", {{"1"}}),
+       "invalidated slot on n2"},
+      {Repair::rejoin, 1, "n2", answering("WHERE slot_name", {{"1"}}),
+       "Drop this node's slot on n3"},
+      {Repair::rejoin, 1, "n2",
+       [](S& s) { s.example.set_repmgr_key("use_replication_slots", "true"); },
+       "no longer follow this one"},
+
+      {Repair::clone, 1, "n2",
+       [](S& s) {
+         s.answers["pg_tablespace_location"] = {{"9", "/a"}};
+         s.host.repmgr.conf.settings["tablespace_mapping"] = "/a=/here\n/b=/there";
+       },
+       "--tablespace-mapping=/a=/here/primgr-new"},
       {Repair::clone, 1, "n2", unchanged, "Move the old data to", "Delete"},
       {Repair::clone, 1, "n2", answering("pg_tablespace_location", {{"9", "/a=b"}}),
        "--tablespace-mapping=/a\\=b=/a\\=b/primgr-new"},
@@ -375,6 +410,9 @@ std::vector<Plan_Case> database_cases() {
       {Repair::clear_apply_delay, 3, "",
        [](S& s) { s.example.database().settings["allow_alter_system"] = {"off"}; },
        "recovery_min_apply_delay = 0"},
+      {Repair::clear_apply_delay, 3, "",
+       [](S& s) { s.example.set_repmgr_key("recovery_min_apply_delay", "1h"); },
+       "Remove the delay from repmgr"},
       {Repair::cancel_queries, 3, "", answering("'startup'", {{"Lock", "41 42", "0/1"}}),
        "process IDs 41, 42"},
       {Repair::cancel_queries, 3, "", unchanged, "refused: No session blocks"},

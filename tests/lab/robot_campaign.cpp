@@ -1,0 +1,207 @@
+#include "tests/lab/robot_campaign.hpp"
+
+#include <random>
+
+#include "base/text.hpp"
+
+namespace robot {
+
+namespace {
+
+// In all lines, @1, @2 and @3 stand for the names of the nodes, and a line with @* is repeated for
+// each node that has the cluster's data. @1 is the primary at first.
+struct Ingredient {
+  const char* name;
+  const char* up = "";
+  std::vector<std::string> actions = {};
+  std::vector<std::string> checks = {};  // in the end
+};
+
+constexpr const char* list_own_files =
+    "cd $files/data && stat -c '%N %U %a' server.* log/own && cat server.key log/own";
+
+// Each is drawn with a probability of one in three.
+std::vector<Ingredient> host_traits() {
+  return {{"slots",
+           "--repmgr-set use_replication_slots=true --postgres-set 'hot_standby_feedback = on'"},
+          {"synchronous replication",
+           "",
+           {"postgres@@*$ psql -Xc \"ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'\" -c "
+            "'SELECT pg_reload_conf()'"}},
+          {"a replication user",
+           "",
+           {"postgres@@1$ psql -Xc 'CREATE ROLE streamer LOGIN REPLICATION' -d repmgr -c \"UPDATE "
+            "repmgr.nodes SET repluser = 'streamer'\"",
+            "postgres@@*$ echo \"replication_user = 'streamer'\" >>/etc/repmgr.conf",
+            "postgres@@*$ sed -i '/^host.*replication.*repmgr/{p;s/repmgr/streamer/g}' $(psql "
+            "-XAtc 'SHOW hba_file') && psql -Xc 'SELECT pg_reload_conf()'"},
+           {"postgres@@1$ psql -XAtc 'SHOW primary_conninfo' | grep -q user=streamer"}},
+          {"a tablespace",
+           "",
+           {"root@@*# install -d -o postgres -m 700 /var/lib/space",
+            "postgres@@1$ psql -Xc \"CREATE TABLESPACE space LOCATION '/var/lib/space'\" -c 'ALTER "
+            "TABLE robot SET TABLESPACE space'"}},
+          {"files of other owners and modes",
+           "",
+           {"postgres@@*$ cd $files/data && mkdir -p log && hostname | tee log/own >server.key && "
+            "chmod 400 server.key && ln -s /etc/hostname server.crt",
+            std::string("root@@1# cd $files/data && install -m 644 /dev/null server.ca && { ") +
+                list_own_files + "; } >/root/own-files"},
+           {std::string("root@@1# { ") + list_own_files + "; } | cmp - /root/own-files"}},
+          {"an archive that was unavailable",
+           "",
+           {"postgres@@1$ mkdir ~/archive && touch ~/archive/closed && psql -Xc \"ALTER SYSTEM SET "
+            "archive_command = 'test ! -e ~/archive/closed && cp %p ~/archive/%f'\" -c 'SELECT "
+            "pg_reload_conf()'",
+            "rows 1",
+            "postgres@@1$ until psql -XAtc 'SHOW archive_command' | grep -q closed; do sleep 0.1; "
+            "done; psql -XAtc 'SELECT pg_walfile_name(pg_switch_wal())' >~/switched"},
+           {"postgres@@1$ test -s ~/archive/$(cat ~/switched) || test -s "
+            "~/primgr-unarchived-*/$(cat ~/switched)"}}};
+}
+
+constexpr const char* await_successor =
+    "root@@2# for i in $(seq 900); do primgr --status | grep -q -e '^Primary: @2 ' -e '^Primary: "
+    "@3 ' && exit; sleep 0.1; done; exit 1";
+
+std::vector<Ingredient> primary_faults() {
+  return {{"a crash", "", {"kill @1", await_successor}},
+          {"a lost host that returns", "", {"poweroff @1", await_successor, "boot @1"}},
+          {"a clean stop", "", {"stop @1", await_successor}},
+          {"a crash while the standbys lag",
+           "",
+           {"postgres@@1$ kill -STOP $(psql -XAtc 'SELECT pid FROM pg_stat_replication')",
+            "postgres@@1$ psql -Xc 'SET synchronous_commit = local' -c 'UPDATE robot SET n = n' -c "
+            "'CREATE TABLE unsent AS SELECT generate_series(1, 50000)'",
+            "kill @1", await_successor}},
+          {"a crash, after which the WAL is recycled",
+           "--postgres-set 'wal_keep_size = 1MB'",
+           {"kill @1", await_successor,
+            "postgres@@2$ h=$(primgr --status | sed -n 's/^Primary: \\([^ ]*\\).*/\\1/p'); for i "
+            "in $(seq 8); do psql -XqAt -h $h -U repmgr repmgr -c 'SELECT txid_current(), "
+            "pg_switch_wal()' -c CHECKPOINT; done"}}};
+}
+
+std::vector<Ingredient> interruptions() {
+  const std::string send = "root@@1# systemctl kill --kill-who=main repair -s ";
+  return {
+      {"SIGINT", "", {send + "INT || true"}},
+      {"SIGHUP",
+       "",
+       {send + "HUP || true", "root@@1# while systemctl is-active -q repair; do sleep 0.1; done"}},
+      {"SIGKILL", "", {send + "KILL || true"}},
+      {"a power loss", "", {"poweroff @1", "boot @1"}}};
+}
+
+// Starts the repair in the background, and returns when it has reached that step or has ended.
+std::vector<std::string> begin_repair(const std::string& repair, std::size_t step) {
+  const std::string command = "primgr --repair " + repair +
+                              " $(primgr --status | sed -n 's/^Primary: \\([^ ]*\\).*/\\1/p')";
+  return {
+      "root@@1# for i in $(seq 90); do " + command + " --dry-run && exit; sleep 0.5; done; exit 1",
+      "root@@1# systemd-run -q --unit=repair -p KillMode=process -p "
+      "StandardOutput=truncate:/root/repair.log " +
+          command +
+          " --yes; "
+          "until grep -qs '^\\[" +
+          std::to_string(step) +
+          "/' /root/repair.log || ! systemctl is-active -q repair; do sleep 0.01; done"};
+}
+
+Ingredient invariants() {
+  return {
+      "",
+      "",
+      {"postgres@@1$ psql -Xc 'CREATE EXTENSION amcheck' -c 'CREATE INDEX ON robot (n)'"},
+      {"postgres@@*$ $(dirname $(cut -d ' ' -f 1 $files/data/postmaster.opts))/pg_amcheck -d "
+       "postgres -t robot",
+       "postgres@@*$ test $(psql -XAtc 'SELECT count(*) FROM pg_replication_slots WHERE NOT "
+       "active') = 0",
+       "root@@1# ! pgrep -x 'pg_basebackup|pg_rewind'",
+       "root@@1# test ! -e $files/data/primgr-new -a ! -e $(realpath $files/data).primgr-repair"}};
+}
+
+class Scene_Builder {
+ public:
+  Scene_Builder(std::vector<std::string> names, bool has_witness)
+      : names_(std::move(names)), data_nodes_(has_witness ? 2 : 3) {
+    scene.up =
+        "--names " + primgr::joined(names_, ",") + (has_witness ? " --nodes 2 --witness" : "");
+    scene.description = primgr::joined(names_) + (has_witness ? " (a witness)" : "");
+  }
+
+  void add(const Ingredient& ingredient) {
+    if (*ingredient.name != '\0') scene.description += std::string("; ") + ingredient.name;
+    scene.up += std::string(" ") + ingredient.up;
+    for (const std::string& line : expand(ingredient.actions)) scene.fault.push_back(line);
+    for (const std::string& line : expand(ingredient.checks))
+      scene.also.push_back(parse_typed_command(line).value());
+  }
+
+  Scene scene;
+
+ private:
+  std::vector<std::string> expand(const std::vector<std::string>& lines) const {
+    const auto replace = [](std::string& text, const std::string& mark, const std::string& name) {
+      for (std::size_t at = 0; (at = text.find(mark)) != std::string::npos;)
+        text.replace(at, mark.size(), name);
+    };
+    std::vector<std::string> expanded;
+    for (const std::string& line : lines) {
+      const std::size_t copies = line.find("@*") == std::string::npos ? 1 : data_nodes_;
+      for (std::size_t copy = 0; copy < copies; ++copy) {
+        std::string& text = expanded.emplace_back(line);
+        replace(text, "@*", names_[copy]);
+        for (std::size_t i = 0; i < names_.size(); ++i)
+          replace(text, "@" + std::to_string(i + 1), names_[i]);
+      }
+    }
+    return expanded;
+  }
+
+  std::vector<std::string> names_;
+  std::size_t data_nodes_;
+};
+
+}  // namespace
+
+Scene draw_repair_scene(unsigned seed) {
+  std::mt19937 random(seed);
+  const auto one_in = [&](unsigned count) { return random() % count == 0; };
+  const auto one_of = [&](const std::vector<Ingredient>& choices) {
+    return choices[random() % choices.size()];
+  };
+  const bool has_witness = one_in(5);
+  Scene_Builder builder(one_in(4) ? std::vector<std::string>{"pg-1", "pg-2", "pg-3"}
+                                  : std::vector<std::string>{"n1", "n2", "n3"},
+                        has_witness);
+  builder.add(seed % 2 == 0 ? Ingredient{"Debian", "--hosts debian"}
+                            : Ingredient{"Red Hat's layout", "--hosts redhat"});
+  builder.add(invariants());
+  for (const Ingredient& trait : host_traits()) {
+    // With a witness, the only standby would have nobody to wait for after its promotion.
+    const bool is_possible =
+        !has_witness || !std::string_view(trait.name).starts_with("synchronous");
+    if (one_in(3) && is_possible) builder.add(trait);
+  }
+  // Without synchronous replication, a crash may lose what the standbys have not received yet.
+  builder.add({"",
+               "",
+               {"rows 5",
+                "postgres@@1$ until [ $(psql -XAtc 'SELECT bool_and(replay_lsn = "
+                "pg_current_wal_lsn()) FROM pg_stat_replication') = t ]; do sleep 0.1; done"}});
+  builder.add(one_of(primary_faults()));
+  if (!one_in(6)) {
+    const std::string repair = one_in(3) ? "clone" : "rejoin";
+    const std::size_t step = 1 + random() % 7;
+    const std::string name = repair + " is interrupted in step " + std::to_string(step);
+    builder.add({name.c_str(), "", begin_repair(repair, step)});
+    builder.add(one_of(interruptions()));
+  }
+  Scene scene = builder.scene;
+  scene.name = "seed " + std::to_string(seed);
+  scene.is_round_of_campaign = true;
+  return scene;
+}
+
+}  // namespace robot
