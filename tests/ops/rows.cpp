@@ -311,6 +311,8 @@ Row_Cases postgres_cases() {
        on_primary,
        [](auto& e) { e.files["/data/postgresql.conf"].text = "port = 1\n"; },
        {}},
+      {"rewindable", "lost+found", on_primary, [](auto& e) { e.host.postgres.data.rewind_obstacle = "it may not read lost+found"; }, {.task = "because it may not read lost+found"}},
+      {"rewindable", "no full pages", on_primary, [](auto& e) { e.database().settings["full_page_writes"] = {"off"}; }, {.task = "full_page_writes is off"}},
       {"wal-keep-size",
        "not set",
        on_primary,

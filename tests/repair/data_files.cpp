@@ -63,7 +63,6 @@ struct Server_Files {
   primgr::ops::Data_Areas areas = {{Data_Area::Kind::data, data},
                                    {Data_Area::Kind::wal, wal},
                                    {Data_Area::Kind::tablespace, space, "7", "/space", "PG_15_"}};
-  const primgr::ops::Rewind_Files files{data};
 };
 
 }  // namespace
@@ -110,6 +109,7 @@ TEST_CASE_FIXTURE(Server_Files, "deleting the old data keeps the links and other
 }
 
 TEST_CASE_FIXTURE(Server_Files, "a node's own files and logs survive a rewind, and a second run") {
+  const primgr::ops::Rewind_Files files(data);
   fs::permissions(data / "server.key", fs::perms::owner_read);
   fs::create_symlink("/etc/ssl/server.crt", data / "server.crt");
   files.set_own_files_aside("1");
@@ -129,6 +129,7 @@ TEST_CASE_FIXTURE(Server_Files, "a node's own files and logs survive a rewind, a
 
 TEST_CASE_FIXTURE(Server_Files,
                   "the stage of a rewind is in the data directory, and ends with it") {
+  const primgr::ops::Rewind_Files files(data);
   files.set_own_files_aside("1");
   files.set_stage(Rewind_Stage::rewinding);
   CHECK(files.stage() == Rewind_Stage::rewinding);
@@ -145,6 +146,7 @@ TEST_CASE_FIXTURE(Server_Files,
 }
 
 TEST_CASE_FIXTURE(Server_Files, "a rewind that version 2.3.0 has left unfinished is recognized") {
+  const primgr::ops::Rewind_Files files(data);
   put(root / "volume.primgr-repair/files/server.key", "saved key");
   put(root / "volume.primgr-repair/log/today", "saved log");
   put(root / "volume.primgr-repair/rewinding", "");
@@ -157,6 +159,7 @@ TEST_CASE_FIXTURE(Server_Files, "a rewind that version 2.3.0 has left unfinished
 
 TEST_CASE_FIXTURE(Server_Files,
                   "what pg_rewind would delete is found, and so is what it has changed") {
+  const primgr::ops::Rewind_Files files(data);
   CHECK(files.find_obstacle({"pg_wal"}, 15).empty());
   CHECK(files.find_obstacle({space}, 15) == "it would delete " + (space / "PG_14_1").string());
   const std::size_t before = files.fingerprint();
