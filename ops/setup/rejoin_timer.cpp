@@ -15,8 +15,8 @@ Documentation=man:primgr(8)
 
 [Timer]
 OnActiveSec=1s
-OnUnitInactiveSec=5s
-AccuracySec=1s
+OnUnitInactiveSec=2s
+AccuracySec=100ms
 
 [Install]
 WantedBy=timers.target

@@ -248,6 +248,10 @@ TEST_CASE("who types what --status prints has a healthy cluster, after a manual 
   play_all(read_scenes(own_scenes, "promoted-without-repmgr"), "--hosts debian");
 }
 
+TEST_CASE("an interrupted repair on drawn hosts is completed, and the next failover works") {
+  play_all({draw_repair_scene(2)}, "");
+}
+
 TEST_CASE("robot: the scenes of a directory" * doctest::skip(std::getenv("ROBOT") == nullptr)) {
   const std::string words = variable_or("ROBOT", "all");
   play_on_copies(read_scenes(variable_or("SCENES", own_scenes), words == "all" ? "" : words));

@@ -84,13 +84,15 @@ std::vector<Ingredient> primary_faults() {
 
 std::vector<Ingredient> interruptions() {
   const std::string send = "root@@1# systemctl kill --kill-who=main repair -s ";
+  const std::string await_end = "root@@1# while systemctl is-active -q repair; do sleep 0.1; done";
   return {
       {"SIGINT", "", {send + "INT || true"}},
-      {"SIGHUP",
-       "",
-       {send + "HUP || true", "root@@1# while systemctl is-active -q repair; do sleep 0.1; done"}},
+      {"SIGHUP", "", {send + "HUP || true", await_end}},
       {"SIGKILL", "", {send + "KILL || true"}},
-      {"a power loss", "", {"poweroff @1", "boot @1"}}};
+      {"a power loss", "", {"poweroff @1", "boot @1"}},
+      {"a restart of the source",
+       "",
+       {"sh lab/lab restart $(lab/lab states | awk '$3 == \"Primary\" { print $1 }')", await_end}}};
 }
 
 // Starts the repair in the background, and returns when it has reached that step or has ended.
