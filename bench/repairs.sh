@@ -9,13 +9,18 @@ have_replayed_all() {
   [[ $(sql_on "$(current_primary)" "SELECT count(*) FROM pg_stat_replication WHERE pg_current_wal_lsn() - replay_lsn < 1e6") == 2 ]]
 }
 
+# pg_basebackup streams too, under its own name.
+both_nodes_stream() {
+  [[ $(sql_on "$(current_primary)" "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming' AND application_name ~ '^n.\$'") == 2 ]]
+}
+
 is_down() { lab wait "$1" Down 1 >/dev/null 2>&1; }
 
 # time_until_streaming NAME COMMAND…: adds the time from the start of the command to the file of that name.
 time_until_streaming() {
   local began=$EPOCHREALTIME
   "${@:2}" &
-  wait_for 300 "$1: both standbys stream" both_standbys_stream
+  wait_for 300 "$1: both standbys stream" both_nodes_stream
   seconds_since "$began" >>"$TMP/$1"
   wait $! || exit
 }
@@ -70,7 +75,7 @@ boot_round() {
   lab kill "$old"
   wait_for 180 'commits after the loss of the host' has_commits_since "$began" "$old"
   lab heal "$old"
-  time_until_streaming "boot.$1" on "$old" root "systemctl start $units"
+  time_until_streaming "boot.$1" on "$old" root "systemctl start --no-block $units"
 }
 
 ratio_of() { awk "BEGIN { print $(column "$1" 1) / $(column "$2" 1) }"; }

@@ -102,7 +102,7 @@ Options of --setup:
                           needs. A path, or a name such as pg_hba.conf. May be
                           repeated
   -A, --auto-rejoin       install a systemd timer that runs --repair
-                          --unattended every 5 s
+                          --unattended every 2 s
   -R, --remove            undo the setup
 
 Options of --repair:

@@ -105,6 +105,14 @@ std::optional<Objection> find_objection(const Cluster_View& view, const Advice& 
   return std::nullopt;
 }
 
+bool may_archive(const Cluster_View& view, const Advice& advice, const Evidence& evidence) {
+  const std::string& other = advice.other->row.name;
+  const Server_Evidence* source = evidence.find(other);
+  return source && source->timeline > evidence.self.timeline &&
+         !has_own_timeline(evidence, other) && advice.on->was_primary() &&
+         advice.on != view.lacks_wal;
+}
+
 bool needs_rewind(const Evidence& evidence, const std::string& other) {
   const Server_Evidence* source = evidence.find(other);
   if (!evidence.control || !evidence.control->was_in_recovery || !source) return true;

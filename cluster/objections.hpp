@@ -30,6 +30,10 @@ struct Objection {
 std::optional<Objection> find_objection(const Cluster_View& view, const Advice& advice,
                                         const Evidence& evidence);
 
+// Whether this node's WAL may go to the archive. Only the primary of a timeline that the other node
+// has left is sure to have no segment with the name of another one, but other contents.
+bool may_archive(const Cluster_View& view, const Advice& advice, const Evidence& evidence);
+
 // False for a standby that is on the timeline of `other` already, or has just been rewound.
 bool needs_rewind(const Evidence& evidence, const std::string& other);
 

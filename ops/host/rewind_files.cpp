@@ -49,6 +49,23 @@ void move_entry(const fs::path& entry, const fs::path& directory) {
   fs::remove_all(removed);
 }
 
+// pg_rewind and restore_command may need a certificate or a script in the data directory. These
+// copies are plain and writable, so pg_rewind can replace them.
+void copy_small_files(const fs::path& entry, const fs::path& directory) {
+  constexpr std::uintmax_t largest = 1 << 20;
+  const fs::path copy = directory / entry.filename();
+  std::error_code unreadable;
+  if (fs::is_directory(fs::symlink_status(entry)) && !entry.filename().string().ends_with("log")) {
+    create_private_directory(copy);
+    for (const auto& inner : fs::directory_iterator(entry, unreadable))
+      copy_small_files(inner, copy);
+  } else if (fs::file_size(entry, unreadable) <= largest &&
+             fs::copy_file(entry, copy, unreadable)) {
+    fs::permissions(copy, fs::status(entry).permissions() & fs::perms::owner_all);
+    fs::permissions(copy, fs::perms::owner_write, fs::perm_options::add);
+  }
+}
+
 bool is_own_and_readable(const fs::path& entry) {
   struct stat status {};
   return lstat(entry.c_str(), &status) == 0 && status.st_uid == geteuid() &&
@@ -111,6 +128,7 @@ void Rewind_Files::set_own_files_aside(const std::string& stamp) const {
     if (belongs_to_node(entry)) move_entry(entry, work_ / "files");
   }
   flush_file_system(work_);
+  for (const fs::path& entry : contents_of(work_ / "files")) copy_small_files(entry, data_);
 }
 
 void Rewind_Files::put_own_files_back() const {

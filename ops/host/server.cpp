@@ -62,17 +62,22 @@ void mark_stop(const Host& host) {
   call_all({{host.postgres.owner, mark}}, 3s);
 }
 
-// The WAL segment that the startup process is replaying or waiting for, by its title. Empty: none.
-std::string find_recovered_segment(int postmaster) {
+// The WAL segment that a standby replays or waits for while it does not stream, by the titles of
+// its processes. Empty: there is none.
+std::string find_awaited_segment(const Host& host, int postmaster) {
   constexpr std::size_t name_length = 24;
+  std::string segment;
   for (const int child : children_of(postmaster)) {
     std::string title;
     std::getline(std::ifstream("/proc/" + std::to_string(child) + "/cmdline"), title, '\0');
     const Strings words = split(trimmed(title), ' ');
+    if (std::ranges::count(words, "streaming") > 0) return {};
     if (std::ranges::count(words, "startup") > 0 && words.back().size() == name_length)
-      return words.back();
+      segment = words.back();
   }
-  return {};
+  const Postgres& postgres = host.postgres;
+  return host.file(postgres.owner, postgres.data_directory + "/standby.signal").exists ? segment
+                                                                                       : "";
 }
 
 bool accepts_connections(const Host& host) {
@@ -192,11 +197,13 @@ void perform(const Host& host, const Start_Server& start) {
   constexpr Time longest_segment = 1min;
   std::string segment;
   Time reached = boottime();
+  bool is_queued = started.has_timed_out;  // systemd may not have come to it yet
   const bool has_settled = holds_within(longest_start, [&] {
     const int pid = find_postmaster(host);
-    if (pid == 0) return !started.has_timed_out || boottime() - reached > 5min;
+    if (pid == 0) return !is_queued || boottime() - reached > 5min;
+    is_queued = false;
     if (accepts_connections(host)) return true;
-    const std::string present = find_recovered_segment(pid);
+    const std::string present = find_awaited_segment(host, pid);
     if (std::exchange(segment, present) != present || present.empty()) reached = boottime();
     if (boottime() - reached < longest_segment) return false;
     fail_with_log("PostgreSQL has waited a minute for the WAL segment " + segment +

@@ -104,7 +104,7 @@ void plan_clone(const Repair_Context& context, Plan& plan) {
 
   add_pause_if_replaceable(context, plan);
   add_stop(host, plan);
-  add_archiving(host, plan);
+  add_archiving(context, plan);
   std::string old_places;
   if (survey.lack_beside.empty()) {
     plan.checks.emplace_back("there is room for the copy beside the old data");

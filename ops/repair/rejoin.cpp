@@ -128,7 +128,7 @@ void plan_rejoin(const Repair_Context& context, Plan& plan) {
     add_checkpoint_if_needed(host, upstream, plan);
     add_pause_if_replaceable(context, plan);
     add_clean_shutdown(host, *control, plan);
-    add_archiving(host, plan);
+    add_archiving(context, plan);
     add_rewind(host, upstream, restore_command, plan);
   } else {
     plan.checks.emplace_back("the data directory needs no rewind");

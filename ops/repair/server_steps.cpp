@@ -1,6 +1,7 @@
 #include "ops/repair/server_steps.hpp"
 
 #include "base/text.hpp"
+#include "cluster/objections.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/repair/upstream.hpp"
 
@@ -69,12 +70,14 @@ std::string read_server_setting(const Host& host, const std::string& name) {
   return shown.succeeded() ? split(shown.output, '\n').front() : "";
 }
 
-void add_archiving(const Host& host, Plan& plan) {
+void add_archiving(const Repair_Context& context, Plan& plan) {
+  const Host& host = context.host;
   const Postgres& postgres = host.postgres;
   if (postgres.data.unarchived == 0) return;
   std::string command = read_server_setting(host, "archive_command");
   if (command == "(disabled)" || !read_server_setting(host, "archive_library").empty())
     command.clear();
+  if (!may_archive(context.view, context.advice, context.evidence)) command.clear();
   const std::string keep = postgres.owner.home + "/primgr-unarchived-" + host.stamp;
   plan.add(Action{"Archive the WAL that waits for the archiver", postgres.owner,
                   Archive_Wal{command, keep}});

@@ -18,7 +18,7 @@ void check_configuration(const Host& host, Plan& plan);
 std::string read_server_setting(const Host& host, const std::string& name);
 
 // The new primary has not archived the WAL that waits here, and point-in-time recovery needs it.
-void add_archiving(const Host& host, Plan& plan);
+void add_archiving(const Repair_Context& context, Plan& plan);
 
 // Adds the actions after which no server runs, and none is kept from starting by a stale lock file.
 void add_stop(const Host& host, Plan& plan);

@@ -113,7 +113,9 @@ TEST_CASE_FIXTURE(Server_Files, "a node's own files and logs survive a rewind, a
   fs::permissions(data / "server.key", fs::perms::owner_read);
   fs::create_symlink("/etc/ssl/server.crt", data / "server.crt");
   files.set_own_files_aside("1");
-  CHECK_FALSE(fs::exists(data / "server.key"));
+  CHECK(fs::status(data / "server.key").permissions() ==
+        (fs::perms::owner_read | fs::perms::owner_write));
+  CHECK_FALSE(fs::exists(data / "log"));
   for (const char* name : {"server.key", "server.crt", "postgresql.conf", "log/today", "base/1"}) {
     put(data / name, "of the other node");
   }

@@ -471,6 +471,21 @@ TEST_CASE("a plan says what it destroys") {
   CHECK(old_primary.plan(Repair::clone, "n2").loss == Loss::own_timeline);
 }
 
+TEST_CASE("only the primary of an earlier timeline sends its WAL to the archive") {
+  const auto command = [](Repair_Scene& scene) {
+    scene.stop_server();
+    scene.postgres.data.unarchived = 1;
+    scene.settings["archive_command"] = "save %p";
+    const ops::Plan plan = scene.plan(Repair::clone, "n2");
+    return std::get<ops::Archive_Wal>(plan.actions().at(0).operation).command;
+  };
+  Repair_Scene old_primary(1), second_writer(3);
+  CHECK(command(old_primary) == "save %p");
+  CHECK(command(second_writer).empty());
+  old_primary.servers["n1"].timeline = 2;
+  CHECK(command(old_primary).empty());
+}
+
 TEST_CASE("the plans have the actions that were recorded on hosts") {
   using S = Repair_Scene;
   const std::vector<Plan_Case> recorded = {
