@@ -52,7 +52,8 @@ class Rejoining_Cluster {
         60, [&] { return hosts_.run("n1", "root", "primgr --repair stop").status == 0; }));
     lab_.sql(primary, "SELECT repmgr.repmgrd_pause(false)");
     await_standstill("n1", "stopped on purpose");
-    lab_.run("start n1");
+    // The timer may stop the server before systemd has finished starting it, which fails this.
+    lab_.attempt("start n1");
     await_streaming("n1", primary);
     await_finished_repair("n1");
   }
