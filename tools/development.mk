@@ -139,7 +139,7 @@ $(CROSS:%=check-%): check-%:
 	@$(MAKE) ARCH=$* all check-alone
 
 sanitize: $(B)/tests-asan $(B)/tests-tsan ## run the tests that need no cluster under the sanitizers
-	printf '%s\n' $(B)/tests-asan $(B)/tests-tsan | SIM_SEEDS=10 xargs -I {} -P 2 env {} --test-suite-exclude=lab,prove --test-case-exclude='each rule*'
+	printf '%s\n' $(B)/tests-asan $(B)/tests-tsan | SIM_SEEDS=10 CURE_FAULTS=2 LOSS_EVENTS=5 xargs -I {} -P 2 env {} --test-suite-exclude=lab,prove --test-case-exclude='each rule*'
 
 sanitize-lab: $(B)/tests $(B)/primgr-asan $(B)/primgr-tsan test-deps ## run the cluster tests against a sanitized primgr
 	for s in asan tsan; do PRIMGR=$(B)/primgr-$$s $(B)/tests --test-suite=lab || exit; done
