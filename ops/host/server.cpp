@@ -190,7 +190,7 @@ void perform(const Host& host, const Start_Server& start) {
   // Crash recovery may take long, and a start command may give up before it has finished.
   constexpr Time longest_start = 1h;
   do_as(host.postgres.owner, [&] { std::filesystem::remove(stop_mark_of(host)); });
-  // systemd goes on without its client, and its own timeout may be infinite.
+  // systemctl may wait for ever (TimeoutSec=0). Killing it does not cancel the start job.
   const Program_Result started =
       start.by_root ? run_program({}, start.command, {}, 20s)
                     : run_program(host.postgres.owner, start.command, {}, longest_start);
