@@ -142,13 +142,6 @@ int setting_number(const Repmgr_Settings& settings, const char* name, int otherw
   return number < least ? otherwise : number;
 }
 
-bool setting_is_on(const Repmgr_Settings& settings, const char* name) {
-  const std::string value = setting_text(settings, name);
-  const auto words = {"on", "true", "yes", "1"};
-  return std::ranges::any_of(
-      words, [&](const char* word) { return strcasecmp(value.c_str(), word) == 0; });
-}
-
 // Whether a shell command runs only that program, with all of these among its arguments.
 bool runs_only(const std::string& command, std::string_view program,
                std::initializer_list<std::string_view> arguments) {
@@ -358,6 +351,13 @@ std::string describe_failover(const Repmgr_Settings& settings) {
          whole_seconds(interruption) +
          " or longer, with round trips of up to 50 ms and at most 1 % packet loss.\n"
          "Each node needs the same settings.";
+}
+
+bool setting_is_on(const Repmgr_Settings& settings, const char* name) {
+  const std::string value = setting_text(settings, name);
+  const auto words = {"on", "true", "yes", "1"};
+  return std::ranges::any_of(
+      words, [&](const char* word) { return strcasecmp(value.c_str(), word) == 0; });
 }
 
 }  // namespace primgr

@@ -98,4 +98,7 @@ std::string describe_downtime(const Repmgrd_Times& times);
 // a failover, and which network they need. One sentence or two on each line.
 std::string describe_failover(const Repmgr_Settings& settings);
 
+// Whether a Boolean setting is there, and true.
+bool setting_is_on(const Repmgr_Settings& settings, const char* name);
+
 }  // namespace primgr

@@ -262,12 +262,19 @@ void install_copy(const Data_Areas& areas, const std::string& stamp) {
 }
 
 std::vector<std::string> find_unarchived(const fs::path& data_directory) {
+  // The names get into archive_command, and pg_rewind copies this directory from another host. So
+  // only those count that PostgreSQL's archiver accepts.
+  const auto is_wal_name = [](const std::string& name) {
+    return name.size() >= 16 && name.size() <= 40 &&
+           name.find_first_not_of("0123456789ABCDEF.history.backup.partial") == name.npos;
+  };
   std::vector<std::string> names;
   std::error_code error;
   const fs::path wal = data_directory / "pg_wal";
   for (const auto& status : fs::directory_iterator(wal / "archive_status", error)) {
     const fs::path name = status.path().stem();
-    if (status.path().extension() == ".ready" && fs::exists(wal / name)) names.push_back(name);
+    if (status.path().extension() == ".ready" && is_wal_name(name) && fs::exists(wal / name))
+      names.push_back(name);
   }
   std::ranges::sort(names);
   return names;

@@ -9,9 +9,8 @@
 #include "base/text.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/host/shell_words.hpp"
-#include "ops/repair/planners.hpp"
 #include "ops/repair/server_steps.hpp"
-#include "ops/repair/upstream.hpp"
+#include "ops/repair/standby_goal.hpp"
 
 namespace primgr::ops {
 
@@ -92,10 +91,11 @@ void check_deletable(const Host& host, const Upstream& upstream, const Area_Surv
 
 }  // namespace
 
-void plan_clone(const Repair_Context& context, Plan& plan) {
+void fit_data_by_clone(const Standby_Goal& goal, Plan& plan) {
+  const Repair_Context& context = goal.context;
   const Host& host = context.host;
   const User& owner = host.postgres.owner;
-  const Upstream upstream = connect_upstream(context, plan);
+  const Upstream& upstream = goal.upstream;
   check_data_directory(host, plan);
   check_version(host, upstream);
   Data_Areas areas = find_data_areas(host, upstream);
@@ -127,7 +127,6 @@ void plan_clone(const Repair_Context& context, Plan& plan) {
       Action{(old_places.empty() ? "Put" : "Move the old data to " + old_places + ", and put") +
                  " the copy in place with this node's own configuration and certificates",
              owner, Install_Copy{areas}});
-  add_attachment(context, upstream, add_start, plan);
   if (!old_places.empty()) {
     plan.note("The old data are in " + old_places +
               ". Delete them when they are no longer needed.");

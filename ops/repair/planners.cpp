@@ -9,7 +9,7 @@
 #include "ops/host/logins.hpp"
 #include "ops/host/replay_conflict.hpp"
 #include "ops/repair/server_steps.hpp"
-#include "ops/repair/upstream.hpp"
+#include "ops/repair/standby_goal.hpp"
 
 namespace primgr::ops {
 
@@ -431,11 +431,9 @@ Planner planner_of(Repair repair) {
     case Repair::promote:
       return plan_promote;
     case Repair::follow:
-      return plan_follow;
     case Repair::rejoin:
-      return plan_rejoin;
     case Repair::clone:
-      return plan_clone;
+      return plan_standby;
     case Repair::switchover:
       return plan_switchover;
     case Repair::register_node:

@@ -22,9 +22,4 @@ struct Repair_Context {
 // Throws Plan_Error if a precondition does not hold.
 Plan plan_repair(const Repair_Context& context);
 
-// The planners that have files of their own.
-void plan_follow(const Repair_Context& context, Plan& plan);
-void plan_rejoin(const Repair_Context& context, Plan& plan);
-void plan_clone(const Repair_Context& context, Plan& plan);
-
 }  // namespace primgr::ops

@@ -10,9 +10,8 @@
 #include "base/text.hpp"
 #include "cluster/objections.hpp"
 #include "ops/host/logins.hpp"
-#include "ops/repair/planners.hpp"
 #include "ops/repair/server_steps.hpp"
-#include "ops/repair/upstream.hpp"
+#include "ops/repair/standby_goal.hpp"
 
 namespace primgr::ops {
 
@@ -98,9 +97,10 @@ void add_rewind(const Host& host, const Upstream& upstream, const std::string& r
 
 }  // namespace
 
-void plan_rejoin(const Repair_Context& context, Plan& plan) {
+void fit_data_by_rewind(const Standby_Goal& goal, Plan& plan) {
+  const Repair_Context& context = goal.context;
   const Host& host = context.host;
-  const Upstream upstream = connect_upstream(context, plan);
+  const Upstream& upstream = goal.upstream;
   check_data_directory(host, plan);
   const Data_Facts& data = host.postgres.data;
   const Rewind_Source source = ask_source(context, upstream, plan);
@@ -135,10 +135,6 @@ void plan_rejoin(const Repair_Context& context, Plan& plan) {
     plan.warnings.clear();
     add_stop(host, plan);
   }
-  plan.add(
-      Action{"Restore this node's own configuration and certificates, and create standby.signal",
-             host.postgres.owner, Restore_Own_Files{}});
-  add_attachment(context, upstream, add_start, plan);
 }
 
 }  // namespace primgr::ops

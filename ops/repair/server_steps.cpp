@@ -19,6 +19,16 @@ bool is_controlled_by_unit(const Host& host) {
   return host.is_root && unit.exists && is_equivalent;
 }
 
+// `postgres -C` reads the configuration files, and needs no running server.
+Program_Result show_setting(const Host& host, const std::string& name, const Strings& options) {
+  const Postgres& postgres = host.postgres;
+  Strings command = {
+      host.server_program("postgres"),      "-C", name, "-D", postgres.data_directory, "-c",
+      "config_file=" + postgres.config_file};
+  command.insert(command.end(), options.begin(), options.end());
+  return host.run(postgres.owner, command, {}, inspection_limit);
+}
+
 }  // namespace
 
 void check_data_directory(const Host& host, Plan& plan) {
@@ -45,11 +55,7 @@ void check_configuration(const Host& host, Plan& plan) {
     plan.add(Unchecked{"the configuration of PostgreSQL, because its file is not known"});
     return;
   }
-  const Program_Result parsed =
-      host.run(postgres.owner,
-               {host.server_program("postgres"), "-C", "port", "-D", postgres.data_directory, "-c",
-                "config_file=" + postgres.config_file},
-               {}, inspection_limit);
+  const Program_Result parsed = show_setting(host, "port", {});
   if (!parsed.succeeded()) {
     fail_with_log("PostgreSQL rejects its configuration (" + postgres.config_file +
                       ", or a file that it includes).",
@@ -62,11 +68,7 @@ std::string read_server_setting(const Host& host, const std::string& name) {
   const Postgres& postgres = host.postgres;
   if (postgres.database) return postgres.database->setting(name);
   if (postgres.config_file.empty()) return {};
-  const Program_Result shown =
-      host.run(postgres.owner,
-               {host.server_program("postgres"), "-C", name, "-D", postgres.data_directory, "-c",
-                "config_file=" + postgres.config_file, "-c", "log_min_messages=fatal"},
-               {}, inspection_limit);
+  const Program_Result shown = show_setting(host, name, {"-c", "log_min_messages=fatal"});
   return shown.succeeded() ? split(shown.output, '\n').front() : "";
 }
 

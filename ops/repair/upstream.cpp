@@ -6,7 +6,6 @@
 #include "ops/host/logins.hpp"
 #include "ops/host/saved_nodes.hpp"
 #include "ops/host/shell_words.hpp"
-#include "ops/repair/server_steps.hpp"
 
 namespace primgr::ops {
 
@@ -18,11 +17,6 @@ constexpr const char* upstream_facts =
     " left(pg_walfile_name(pg_current_wal_lsn()), 8),"
     " EXISTS (SELECT FROM repmgr.nodes WHERE node_id = $2::int AND node_name = $3)"
     " FROM repmgr.nodes WHERE node_name = $1 AND type = 'primary' AND active";
-
-std::string user_of(const Login& login) {
-  const auto user = login.conninfo.find("user");
-  return user == login.conninfo.end() ? login.user.name : user->second;
-}
 
 // Where this host keeps a tablespace that has that location on the primary.
 std::string local_tablespace(const Host& host, const std::string& oid, const std::string& source) {
@@ -55,53 +49,12 @@ std::string local_wal_directory(const Host& host) {
   return {};
 }
 
-void add_registration(const Host& host, const Upstream& upstream, Plan& plan) {
-  add_repmgr(host, "Register " + host.name() + " as a standby of " + upstream.name,
-             {"-d", conninfo_argument(upstream.login), "standby", "register", "--force",
-              "--upstream-node-id=" + upstream.id},
-             environment_of(upstream.login), "repmgr could not register the standby", plan);
-}
-
-// Drops the inactive physical slots that meet the condition.
-void add_slot_drop(const std::string& description, const Login& login, const std::string& condition,
-                   Plan& plan) {
-  plan.add(Action{description, login.user,
-                  Run_Sql{{login,
-                           "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots "
-                           "AS s\nWHERE slot_type = 'physical' AND NOT active AND " +
-                               condition}}});
-}
-
-bool has_slot(const Host& host, const Login& login, const std::string& condition) {
-  return !host.try_query({login, "SELECT 1 FROM pg_replication_slots WHERE " + condition})
-              .rows.empty();
-}
-
-std::string is_own_slot(const Host& host) {
-  return "slot_name = 'repmgr_slot_" + std::to_string(host.repmgr.conf.node_id) + "'";
-}
-
-// A slot that nobody uses retains WAL, and its xmin keeps VACUUM on the primary from removing rows.
-void add_slot_cleanup(const Repair_Context& context, Plan& plan) {
-  const Host& host = context.host;
-  for (const Server_Evidence& other : context.evidence.others) {
-    if (other.role != Server_Evidence::Role::standby) continue;
-    const Login login = login_at(host, other.node);
-    if (!has_slot(host, login, is_own_slot(host))) continue;
-    add_slot_drop("Drop this node's slot on " + other.node.name, login, is_own_slot(host), plan);
-  }
-  const std::string uses_slots = host.repmgr.conf.value("use_replication_slots");
-  if (uses_slots.empty() || uses_slots == "0" || uses_slots == "no" || uses_slots == "false" ||
-      uses_slots == "off")
-    return;
-  add_slot_drop("Drop the slots of nodes that no longer follow this one", local_login(host),
-                "slot_name ~ '^repmgr_slot_[0-9]+$'\nAND NOT EXISTS (SELECT FROM repmgr.nodes AS n "
-                "WHERE n.slot_name = s.slot_name\nAND n.type = 'standby' AND upstream_node_id = " +
-                    std::to_string(host.repmgr.conf.node_id) + ")",
-                plan);
-}
-
 }  // namespace
+
+std::string user_of(const Login& login) {
+  const auto user = login.conninfo.find("user");
+  return user == login.conninfo.end() ? login.user.name : user->second;
+}
 
 Login login_to(const Repair_Context& context, const Node_Status& node) {
   const Host& host = context.host;
@@ -182,39 +135,6 @@ Area_Survey check_data_areas(const Host& host, const Upstream& upstream, const D
   for (const Data_Area& area : areas) names.push_back(area.directory);
   plan.checks.push_back(host.postgres.owner.name + " can write to " + joined(names));
   return survey;
-}
-
-void add_attachment(const Repair_Context& context, const Upstream& upstream,
-                    void (*add_activation)(const Host&, Plan&), Plan& plan) {
-  const Host& host = context.host;
-  if (!upstream.lists_this_node) add_registration(host, upstream, plan);
-  // repmgr would use it again, which PostgreSQL 18 refuses.
-  if (const std::string is_lost = is_own_slot(host) + " AND wal_status = 'lost'";
-      has_slot(host, upstream.login, is_lost)) {
-    add_slot_drop("Drop this node's invalidated slot on " + upstream.name, upstream.login, is_lost,
-                  plan);
-  }
-  // Unlike `standby follow`, this needs no replication login to the standby itself, no row for the
-  // new primary in the standby's own copy of repmgr.nodes, and no restart.
-  add_repmgr(host, "Write primary_conninfo and the other replication settings",
-             {"-d", conninfo_argument(upstream.login), "standby", "clone",
-              "--replication-conf-only", "--force", "--upstream-node-id=" + upstream.id},
-             environment_of(upstream.login), "repmgr could not write the replication settings",
-             plan);
-  // That command writes the user of the upstream's conninfo, whatever replication_user says.
-  if (const std::string user = user_of(upstream.replication); user != upstream.conninfo_user) {
-    plan.add(Action{"Let the standby log in as " + user, host.postgres.owner,
-                    Set_Replication_User{user}});
-  }
-  add_activation(host, plan);
-  plan.add(Action{"Wait until " + host.name() + " has caught up with " + upstream.name,
-                  host.postgres.owner, Wait_For_Streaming{upstream.name, upstream.login}});
-  add_registration(host, upstream, plan);
-  add_slot_cleanup(context, plan);
-  // repmgrd ends if its server is down when it starts, and may still be watching the old primary.
-  const bool is_in_use = context.advice.other->notes.repmgrd_runs == true;
-  if (is_in_use && host.repmgrd.unit.enabled && host.is_root) plan.restart_repmgrd(true);
-  plan.result = host.name() + " is streaming from " + upstream.name;
 }
 
 }  // namespace primgr::ops

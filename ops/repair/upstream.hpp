@@ -1,5 +1,4 @@
-// The primary that this node is to follow, and the parts of follow, rejoin and clone that concern
-// it.
+// The primary that this node is to follow, and where this host keeps its data.
 
 #pragma once
 
@@ -21,6 +20,9 @@ struct Upstream {
   bool lists_this_node = false;  // in repmgr.nodes, under its present name
 };
 
+// The role as which that login is made.
+std::string user_of(const Login& login);
+
 // login_at() the address that the evidence has for that node. Throws Plan_Error if it has none.
 Login login_to(const Repair_Context& context, const Node_Status& node);
 
@@ -34,10 +36,5 @@ Data_Areas find_data_areas(const Host& host, const Upstream& upstream);
 // Throws Plan_Error if one of the areas cannot be used.
 Area_Survey check_data_areas(const Host& host, const Upstream& upstream, const Data_Areas& areas,
                              Plan& plan);
-
-// Adds the actions that make a server with the upstream's history stream from it, and register it.
-// `add_activation`: add_start() for a stopped server, add_reload() for a running one.
-void add_attachment(const Repair_Context& context, const Upstream& upstream,
-                    void (*add_activation)(const Host&, Plan&), Plan& plan);
 
 }  // namespace primgr::ops

@@ -183,6 +183,7 @@ class Http_Clients {
         for (int n = i; !ending_; ++n) {
           const int status = client.send("GET", paths[n % 4], fields).status;
           ++(status == 200 ? answered : wrong);
+          if (status != 200) wrong_status = status;
         }
       });
     }
@@ -195,6 +196,7 @@ class Http_Clients {
   }
 
   std::atomic<long> answered = 0, wrong = 0;
+  std::atomic<int> wrong_status = -1;  // the last one; 0: no answer
 
  private:
   std::atomic<bool> ending_ = false;
@@ -225,7 +227,8 @@ TEST_CASE("200 clients at full speed cost the database nothing") {
     clients.end();
     MESSAGE(clients.answered.load(), " answers, ", asked, " rounds of queries in ", took,
             " s, connections: ", most);
-    CHECK(clients.wrong == 0);
+    CHECK_MESSAGE(clients.wrong == 0, "status ", clients.wrong_status.load(), "\n",
+                  lab.attempt("logs n1").output);
     CHECK(clients.answered > 1000);
     CHECK(most >= 1);
     CHECK(most <= 3);

@@ -15,6 +15,7 @@ struct Ingredient {
   const char* up = "";
   std::vector<std::string> actions = {};
   std::vector<std::string> checks = {};  // in the end
+  bool needs_two_standbys = false;
 };
 
 constexpr const char* list_own_files =
@@ -22,42 +23,71 @@ constexpr const char* list_own_files =
 
 // Each is drawn with a probability of one in three.
 std::vector<Ingredient> host_traits() {
-  return {{"slots",
-           "--repmgr-set use_replication_slots=true --postgres-set 'hot_standby_feedback = on'"},
-          {"synchronous replication",
-           "",
-           {"postgres@@*$ psql -Xc \"ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'\" -c "
-            "'SELECT pg_reload_conf()'"}},
-          {"a replication user",
-           "",
-           {"postgres@@1$ psql -Xc 'CREATE ROLE streamer LOGIN REPLICATION' -d repmgr -c \"UPDATE "
-            "repmgr.nodes SET repluser = 'streamer'\"",
-            "postgres@@*$ echo \"replication_user = 'streamer'\" >>/etc/repmgr.conf",
-            "postgres@@*$ sed -i '/^host.*replication.*repmgr/{p;s/repmgr/streamer/g}' $(psql "
-            "-XAtc 'SHOW hba_file') && psql -Xc 'SELECT pg_reload_conf()'"},
-           {"postgres@@1$ psql -XAtc 'SHOW primary_conninfo' | grep -q user=streamer"}},
-          {"a tablespace",
-           "",
-           {"root@@*# install -d -o postgres -m 700 /var/lib/space",
-            "postgres@@1$ psql -Xc \"CREATE TABLESPACE space LOCATION '/var/lib/space'\" -c 'ALTER "
-            "TABLE robot SET TABLESPACE space'"}},
-          {"files of other owners and modes",
-           "",
-           {"postgres@@*$ cd $files/data && mkdir -p log && hostname | tee log/own >server.key && "
-            "chmod 400 server.key && ln -s /etc/hostname server.crt",
-            std::string("root@@1# cd $files/data && install -m 644 /dev/null server.ca && { ") +
-                list_own_files + "; } >/root/own-files"},
-           {std::string("root@@1# { ") + list_own_files + "; } | cmp - /root/own-files"}},
-          {"an archive that was unavailable",
-           "",
-           {"postgres@@1$ mkdir ~/archive && touch ~/archive/closed && psql -Xc \"ALTER SYSTEM SET "
-            "archive_command = 'test ! -e ~/archive/closed && cp %p ~/archive/%f'\" -c 'SELECT "
-            "pg_reload_conf()'",
-            "rows 1",
-            "postgres@@1$ until psql -XAtc 'SHOW archive_command' | grep -q closed; do sleep 0.1; "
-            "done; psql -XAtc 'SELECT pg_walfile_name(pg_switch_wal())' >~/switched"},
-           {"postgres@@1$ test -s ~/archive/$(cat ~/switched) || test -s "
-            "~/primgr-unarchived-*/$(cat ~/switched)"}}};
+  return {
+      {"slots",
+       "--repmgr-set use_replication_slots=true --postgres-set 'hot_standby_feedback = on'"},
+      {"synchronous replication",
+       "",
+       {"postgres@@*$ psql -Xc \"ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'\" -c "
+        "'SELECT pg_reload_conf()'"},
+       {},
+       true},
+      {"a replication user",
+       "",
+       {"postgres@@1$ psql -Xc 'CREATE ROLE streamer LOGIN REPLICATION' -d repmgr -c \"UPDATE "
+        "repmgr.nodes SET repluser = 'streamer'\"",
+        "postgres@@*$ echo \"replication_user = 'streamer'\" >>/etc/repmgr.conf",
+        "postgres@@*$ sed -i '/^host.*replication.*repmgr/{p;s/repmgr/streamer/g}' $(psql "
+        "-XAtc 'SHOW hba_file') && psql -Xc 'SELECT pg_reload_conf()'"},
+       {"postgres@@1$ psql -XAtc 'SHOW primary_conninfo' | grep -q user=streamer"}},
+      {"passwords",
+       "",
+       {"postgres@@1$ psql -XAtc \"SELECT format('ALTER ROLE %I PASSWORD %L;', rolname, 'a:b c') "
+        "FROM pg_roles WHERE rolname IN ('repmgr', 'streamer')\" | psql -X",
+        "postgres@@*$ umask 077 && echo '*:*:*:*:a\\:b c' >~/.pgpass",
+        "postgres@@*$ sed -i -E '/^host.*(repmgr|streamer)/s/trust/scram-sha-256/' $(psql -XAtc "
+        "'SHOW hba_file') && psql -Xc 'SELECT pg_reload_conf()'"}},
+      {"a cascade",
+       "",
+       {"postgres@@3$ repmgr standby follow --upstream-node-id=2",
+        "root@@3# systemctl restart repmgrd || systemctl restart 'repmgr-*'"},
+       {},
+       true},
+      {"a linked pg_wal",
+       "",
+       {"root@@1# cd $files/data && pkill -STOP -x postgres && mv pg_wal /var/lib/wal && "
+        "ln -s /var/lib/wal pg_wal && chown -h postgres: pg_wal && pkill -CONT -x postgres"},
+       {"root@@1# test $(realpath $files/data/pg_wal) = /var/lib/wal"}},
+      {"a mount point",
+       "",
+       {"root@@1# mount --bind $files/data $files/data && mkdir -m 700 $files/data/lost+found"},
+       {"root@@1# test -d $files/data/lost+found"}},
+      {"a tablespace",
+       "",
+       {"root@@*# install -d -o postgres -m 700 /var/lib/space",
+        "postgres@@1$ psql -Xc \"CREATE TABLESPACE space LOCATION '/var/lib/space'\" -c 'ALTER "
+        "TABLE robot SET TABLESPACE space'"}},
+      {"files of other owners and modes",
+       "",
+       {"postgres@@*$ cd $files/data && mkdir -p log && hostname | tee log/own >server.key && "
+        "chmod 400 server.key && ln -s /etc/hostname server.crt",
+        std::string("root@@1# cd $files/data && install -m 644 /dev/null server.ca && { ") +
+            list_own_files + "; } >/root/own-files"},
+       {std::string("root@@1# { ") + list_own_files + "; } | cmp - /root/own-files"}},
+      {"an archive that was unavailable",
+       "",
+       {"postgres@@1$ mkdir ~/archive && touch ~/archive/closed && psql -Xc \"ALTER SYSTEM SET "
+        "archive_command = 'test ! -e ~/archive/closed && cp %p ~/archive/%f'\" -c 'SELECT "
+        "pg_reload_conf()'",
+        "rows 1",
+        "postgres@@1$ until psql -XAtc 'SHOW archive_command' | grep -q closed; do sleep 0.1; "
+        "done; psql -XAtc 'SELECT pg_walfile_name(pg_switch_wal())' >~/switched"},
+       {"postgres@@1$ test -s ~/archive/$(cat ~/switched) || test -s "
+        "~/primgr-unarchived-*/$(cat ~/switched)"}},
+      // A clone then fits only in place of the old data.
+      {"little disk space",
+       "",
+       {"root@@1# mount -o remount,size=$(($(df -m --output=used /run | tail -n 1) + 72))m /run"}}};
 }
 
 constexpr const char* await_successor =
@@ -85,14 +115,19 @@ std::vector<Ingredient> primary_faults() {
 std::vector<Ingredient> interruptions() {
   const std::string send = "root@@1# systemctl kill --kill-who=main repair -s ";
   const std::string await_end = "root@@1# while systemctl is-active -q repair; do sleep 0.1; done";
+  const std::string find_source =
+      "sh source=$(lab/lab states | awk '$3 == \"Primary\" { print $1 }'); ";
   return {
       {"SIGINT", "", {send + "INT || true"}},
       {"SIGHUP", "", {send + "HUP || true", await_end}},
       {"SIGKILL", "", {send + "KILL || true"}},
       {"a power loss", "", {"poweroff @1", "boot @1"}},
-      {"a restart of the source",
+      {"a restart of the source", "", {find_source + "lab/lab restart $source", await_end}},
+      // This is a second failure as well.
+      {"the loss of the source's host",
        "",
-       {"sh lab/lab restart $(lab/lab states | awk '$3 == \"Primary\" { print $1 }')", await_end}}};
+       {find_source + "lab/lab poweroff $source; lab/lab on @1 root 'while systemctl is-active -q "
+                      "repair; do sleep 0.1; done'; lab/lab boot $source"}}};
 }
 
 // Starts the repair in the background, and returns when it has reached that step or has ended.
@@ -174,17 +209,14 @@ Scene draw_repair_scene(unsigned seed) {
     return choices[random() % choices.size()];
   };
   const bool has_witness = one_in(5);
-  Scene_Builder builder(one_in(4) ? std::vector<std::string>{"pg-1", "pg-2", "pg-3"}
-                                  : std::vector<std::string>{"n1", "n2", "n3"},
-                        has_witness);
+  const std::vector<std::string> names[] = {
+      {"n1", "n2", "n3"}, {"n1", "n2", "n3"}, {"pg-1", "pg-2", "pg-3"}, {"db.a", "db.b", "db.c"}};
+  Scene_Builder builder(names[random() % std::size(names)], has_witness);
   builder.add(seed % 2 == 0 ? Ingredient{"Debian", "--hosts debian"}
                             : Ingredient{"Red Hat's layout", "--hosts redhat"});
   builder.add(invariants());
   for (const Ingredient& trait : host_traits()) {
-    // With a witness, the only standby would have nobody to wait for after its promotion.
-    const bool is_possible =
-        !has_witness || !std::string_view(trait.name).starts_with("synchronous");
-    if (one_in(3) && is_possible) builder.add(trait);
+    if (one_in(3) && !(has_witness && trait.needs_two_standbys)) builder.add(trait);
   }
   // Without synchronous replication, a crash may lose what the standbys have not received yet.
   builder.add({"",

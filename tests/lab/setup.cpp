@@ -238,10 +238,12 @@ TEST_CASE("--setup converges with the standbys first, and when it is killed at e
   const Hosts& hosts = bare.hosts;
   CHECK(count(bare.set_up("n2"), "To do on n1,n3: Set up the other nodes") == 1);
   // Each run is killed when it announces its second step, or its third if that one needs a reload.
+  // It has a pipe of its own, because a child of the run before may still have that run's open.
   const std::string runs = bare.output(
       "n1",
-      "exec 2>/dev/null; mkfifo out; for run in $(seq 60); do ./primgr --setup >out & "
-      "grep -qm 1 \"^$((2 + run % 2))\\.\" out || break; kill -9 $!; wait; done; wait; echo $run");
+      "exec 2>/dev/null; for run in $(seq 60); do mkfifo out$run; ./primgr --setup >out$run & "
+      "grep -qm 1 \"^$((2 + run % 2))\\.\" out$run || break; kill -9 $!; wait; done; wait; echo "
+      "$run");
   CHECK(std::stoi(runs) > 3);
   CHECK(std::stoi(runs) < 60);
   bare.set_up("n1");

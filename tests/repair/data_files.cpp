@@ -204,6 +204,15 @@ TEST_CASE_FIXTURE(Server_Files, "areas on one file system share its free space")
   CHECK(find_lack_of_space(areas, false).empty());
 }
 
+TEST_CASE_FIXTURE(Server_Files, "only the names of WAL files are passed to archive_command") {
+  const std::vector<std::string> valid = {"000000010000000000000003", "00000002.history"};
+  for (const std::string& name : {valid[0], valid[1], std::string("0000000100000000$(id)")}) {
+    put(wal / name, "");
+    put(wal / "archive_status" / (name + ".ready"), "");
+  }
+  CHECK(primgr::ops::find_unarchived(data) == valid);
+}
+
 TEST_CASE("the control file tells whether a server can be rewound") {
   using primgr::Control_Data;
   using primgr::ops::parse_control_data;
