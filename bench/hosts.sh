@@ -25,7 +25,7 @@ seconds_since() { awk "BEGIN { printf \"%.2f\n\", $EPOCHREALTIME - $1 }"; }
 primgr_hosts() {
   local host
   cluster "primgr hosts $1 $EPOCHREALTIME" --hosts debian --ssh
-  for host in "${HOSTS[@]}"; do [[ -z $1 ]] || on "$host" root "primgr --setup --outage $1"; done
+  for host in "${HOSTS[@]}"; do [[ -z $1 ]] || on "$host" root "primgr --setup --outage ${1/,/ --max-loss }"; done
 }
 
 # write_forever PSQL PACE: starts a new client every PACE seconds, whatever became of the earlier
@@ -33,7 +33,7 @@ primgr_hosts() {
 write_forever() {
   while :; do
     timeout 2 "$1" -XAtq -F ' ' 'host=10.99.0.254 port=5000 user=app dbname=postgres sslmode=disable' \
-      -c 'INSERT INTO written VALUES (1) RETURNING extract(epoch FROM clock_timestamp()), host(inet_server_addr())' 2>/dev/null &
+      -c 'INSERT INTO written VALUES (extract(epoch FROM clock_timestamp())) RETURNING at, host(inet_server_addr())' 2>/dev/null &
     sleep "$2"
   done
 }
@@ -43,7 +43,7 @@ start_writer() {
   local bin
   # shellcheck disable=SC2154  # set by cluster
   bin=$(sed -n 's/^PGBIN=//p' <<<"$lab_env")
-  wait_for 60 'HAProxy lets clients write' lab write 'CREATE TABLE written (n int)' >/dev/null 2>"$TMP/write.log"
+  wait_for 60 'HAProxy lets clients write' lab write 'CREATE TABLE written (at numeric)' >/dev/null 2>"$TMP/write.log"
   start writer lab exec -- bash -c "$(declare -f write_forever); write_forever $bin/psql $1"
 }
 
@@ -54,6 +54,12 @@ commits_since() {
 
 # longest_gap TIME: the longest time without a commit since then, in seconds.
 longest_gap() { commits_since "$1" | awk 'NR > 1 && $1 - last > most { most = $1 - last } { last = $1 } END { printf "%.2f\n", most }'; }
+
+# count_lost_commits: how many of the acknowledged ones the primary lacks, and how many there are.
+count_lost_commits() {
+  cut -d ' ' -f 1 "$TMP/writer.log" | sort >"$TMP/acknowledged"
+  echo "$(lab psql "$(current_primary)" -d postgres -Atc 'TABLE written' | sort | comm -23 "$TMP/acknowledged" - | wc -l) $(wc -l <"$TMP/acknowledged")"
+}
 
 # The host that acknowledged the last commit.
 current_primary() { tail -n 1 "$TMP/writer.log" | sed 's/.*\./n/'; }

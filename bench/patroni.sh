@@ -10,15 +10,18 @@
 #   SYSTEM_rejoin OLD          what an operator has to do after the host of the old primary has booted
 
 # A name, the system, its settings, and the row's label. Patroni's are ttl, loop_wait and retry_timeout:
-# its defaults, and the shortest ones that its documentation allows.
+# its defaults, and the shortest ones that its documentation allows; and then synchronous_mode. primgr's are
+# --outage, and then --max-loss.
 # shellcheck disable=SC2016  # Markdown
 readonly CONTENDERS='
-primgr-default    primgr   -         primgr, `--setup`
-primgr-15s        primgr   15s       primgr, `--outage 15s`
-primgr-8s         primgr   8s        primgr, `--outage 8s`
-patroni-default   patroni  30,10,10  Patroni, defaults
-patroni-shortest  patroni  20,1,3    Patroni, shortest'
-readonly MAX_PATRONI_ROUNDS=5 MAX_LOST_HOST_RATIO=0.42 SHORTEST_OUTAGE=8
+primgr-default       primgr   -            primgr, `--setup`
+primgr-15s           primgr   15s          primgr, `--outage 15s`
+primgr-8s            primgr   8s           primgr, `--outage 8s`
+primgr-no-loss       primgr   8s,0         primgr, `--outage 8s --max-loss 0`
+patroni-default      patroni  30,10,10     Patroni, defaults
+patroni-shortest     patroni  20,1,3       Patroni, shortest
+patroni-synchronous  patroni  20,1,3,true  Patroni, shortest, `synchronous_mode`'
+readonly MAX_PATRONI_ROUNDS=5 MAX_LOST_HOST_RATIO=0.42 SHORTEST_OUTAGE=8 MAX_VETO_SECONDS=0.3
 
 # ---- primgr -------------------------------------------------------------------------------------
 
@@ -73,7 +76,7 @@ ETCD_INITIAL_CLUSTER=n1=http://10.99.0.1:2380,n2=http://10.99.0.2:2380,n3=http:/
 CONF
 }
 
-# patroni_yaml HOST TTL LOOP_WAIT RETRY_TIMEOUT
+# patroni_yaml HOST TTL LOOP_WAIT RETRY_TIMEOUT [SYNCHRONOUS_MODE]
 patroni_yaml() {
   cat <<CONF
 scope: bench
@@ -85,6 +88,7 @@ bootstrap:
     ttl: $2
     loop_wait: $3
     retry_timeout: $4
+    synchronous_mode: ${5:-false}
     postgresql: {use_pg_rewind: true}
 postgresql:
   listen: "0.0.0.0:5432"
@@ -155,6 +159,14 @@ before_event() {
   sleep "$2"
 }
 
+# time_veto HOST: how long the veto takes there while the primary's host is lost, for 0 and for a size. repmgrd runs it when
+# the daemons have noticed the loss, too.
+time_veto() {
+  wait_for 10 "$1 misses the primary" lab on "$1" root "curl -s localhost:5999/node | grep -q '\"unanswered\":\\[{'"
+  # shellcheck disable=SC2016  # for the shell there
+  lab on "$1" postgres 'TIMEFORMAT=%R; for limit in 0 16MB; do time primgr --validate-failover $limit >/dev/null; done 2>&1 | xargs'
+}
+
 # contender_round NAME SYSTEM PAUSE: adds a line to each of $TMP/NAME.EVENT.
 contender_round() {
   local file=$TMP/$1 system=$2 pause=$3 old began units
@@ -178,6 +190,7 @@ contender_round() {
   lab cut "$old"
   on "$old" root "systemctl kill -s KILL $units; systemctl stop $units"
   lab kill "$old"
+  [[ $1 != primgr-no-loss ]] || time_veto "n$((${old#n} % 3 + 1))" >>"$file.veto"
   wait_for 180 'commits after the loss of the host' has_commits_since "$began" "$old"
   longest_gap "$began" >>"$file.lost"
 
@@ -218,6 +231,7 @@ measure_contender() {
   read -r -a units < <("${system}_units")
   daemons_on "$(current_primary)" "${units[@]}" >"$TMP/$name.daemons"
   stop writer
+  count_lost_commits >"$TMP/$name.commits"
 }
 
 median_and_longest() { printf '%.1f (%.1f)' "$(column "$1" 1)" "$(high "$1" 1 100)"; }
@@ -239,10 +253,10 @@ part_patroni() {
   done <<<"${CONTENDERS#?}"
 
   section patroni "Other software: Patroni $(version_of patroni), etcd $(version_of etcd-server), repmgr $(version_of repmgr-common), HAProxy $(version_of haproxy). Each configuration has $rounds rounds. The processors were $(busy_percent "${ticks[@]}") % busy, and the hosts had real-time priority."
-  table 'write downtime in s: median (longest)' switchover crash 'lost host' 'old primary returns'
+  table 'write downtime in s: median (longest)' switchover crash 'lost host' 'old primary returns' 'commits lost'
   while read -r name _ _ label; do
     line "$label" "$(median_and_longest "$name.switchover")" "$(median_and_longest "$name.crash")" \
-      "$(median_and_longest "$name.lost")" "$(median_and_longest "$name.back-gap")"
+      "$(median_and_longest "$name.lost")" "$(median_and_longest "$name.back-gap")" "$(sed 's/ / of /' "$TMP/$name.commits")"
   done <<<"${CONTENDERS#?}"
 
   table 'old primary and daemons' 'rejoins' 'boot to streaming, s' 'commits on it' 'daemons per host' 'memory (PSS), MB'
@@ -261,5 +275,8 @@ part_patroni() {
   table 'lost host, medians' measured target ''
   target '--outage 8s' "$(column primgr-8s.lost 1)" '<=' "$SHORTEST_OUTAGE" ' s'
   target '--outage 8s / Patroni, shortest' "$(awk "BEGIN { print $(column primgr-8s.lost 1) / $(column patroni-shortest.lost 1) }")" '<=' "$MAX_LOST_HOST_RATIO" ''
+  target '--outage 8s --max-loss 0 / Patroni, shortest' "$(awk "BEGIN { print $(column primgr-no-loss.lost 1) / $(column patroni-shortest.lost 1) }")" '<=' "$MAX_LOST_HOST_RATIO" ''
+  target 'the veto of --max-loss 0' "$(column primgr-no-loss.veto 1)" '<=' "$MAX_VETO_SECONDS" ' s'
+  target 'the veto of a size' "$(column primgr-no-loss.veto 2)" '<=' "$MAX_VETO_SECONDS" ' s'
   target '--outage 15s / Patroni, defaults' "$(awk "BEGIN { print $(column primgr-15s.lost 1) / $(column patroni-default.lost 1) }")" '<' 1 ''
 }

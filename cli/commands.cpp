@@ -14,6 +14,7 @@
 #include "cli/repair.hpp"
 #include "cli/setup.hpp"
 #include "cli/status_command.hpp"
+#include "cli/validate_failover.hpp"
 #include "daemon/run/daemon.hpp"
 #include "node/database/conninfo.hpp"
 
@@ -46,6 +47,7 @@ int run_command(const Options& options, const char* httplib_version) {
   if (mode == Mode::look) return run_look(options);
   if (mode == Mode::help) return print_result(usage);
   if (mode == Mode::repair) return run_repair(options);
+  if (mode == Mode::validate_failover) return run_validate_failover(options);
   if (mode == Mode::example_config) return print_result(example_file);
   if (mode == Mode::version) {
     return print_result("primgr " PRIMGR_VERSION " (cpp-httplib " + std::string(httplib_version) +

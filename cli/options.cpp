@@ -13,6 +13,7 @@
 #include "base/file.hpp"
 #include "base/text.hpp"
 #include "cluster/repairs.hpp"
+#include "config/loss_limit.hpp"
 #include "config/repmgrd_times.hpp"
 
 namespace primgr {
@@ -179,6 +180,9 @@ constexpr Option option_table[] = {
     {'r', "repair", Mode::repair, nullptr, 6},
     {'y', "yes", &Options::yes, nullptr, 6},
     {'U', "unattended", &Options::unattended, nullptr, 6},
+    {'M', "max-loss", &Options::max_loss, [](const std::string& value) { parse_loss_limit(value); },
+     7},
+    {'v', "validate-failover", Mode::validate_failover, nullptr, 7},
     {'h', "help", Mode::help}};
 
 // Whether this beginning of the option's name stands for it. It does if it did when the option was
@@ -245,6 +249,9 @@ void check_combinations(const Options& options) {
   }
   if (!options.outage.empty() && (!options.is({Mode::setup}) || options.remove)) {
     throw Input_Error("--outage requires --setup, and cannot be used with --remove");
+  }
+  if (!options.max_loss.empty() && (!options.is({Mode::setup}) || options.remove)) {
+    throw Input_Error("--max-loss requires --setup, and cannot be used with --remove");
   }
   if (options.auto_rejoin && (!options.is({Mode::setup}) || options.remove)) {
     throw Input_Error("--auto-rejoin requires --setup, and cannot be used with --remove");
@@ -319,6 +326,11 @@ Options parse_options(int argc, char** argv) {
     }
   }
   if (options.mode == Mode::repair) read_repair(options, argc, argv);
+  if (options.mode == Mode::validate_failover) {
+    if (optind == argc) throw Input_Error("--validate-failover needs the value of --max-loss");
+    options.validated_limit = argv[optind++];
+    with_context("--validate-failover: ", [&] { parse_loss_limit(options.validated_limit); });
+  }
   while (options.mode == Mode::lost && optind < argc) {
     if (options.lost.emplace_back(argv[optind++]).empty()) {
       throw Input_Error("--lost: the name of a node is empty");

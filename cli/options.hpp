@@ -28,6 +28,7 @@ struct Options {
     example_config,
     setup,
     repair,
+    validate_failover,
     version,
     help
   } mode = Mode::daemon;
@@ -45,6 +46,8 @@ struct Options {
   std::vector<std::string> keep;         // with --setup: the files that it must not change
   bool dry_run = false, remove = false;  // with --setup
   std::string outage;                    // with --setup; empty: leaves repmgr's times as they are
+  std::string max_loss;                  // with --setup; empty: leaves the limit as it is
+  std::string validated_limit;           // of --validate-failover
   std::string repair;                    // of --repair: its name; empty: whichever is due
   std::string repair_target;             // the node that the repair names; empty: none
   bool auto_rejoin = false;              // with --setup

@@ -137,6 +137,7 @@ class Setup_Run : Reporter {
       return;
     }
     inputs_ = ops::gather_inputs(inputs_.host);
+    if (!options_.max_loss.empty()) inputs_.max_loss = parse_loss_limit(options_.max_loss);
     inputs_.auto_rejoin = options_.auto_rejoin;
     inputs_.find_older_nodes = [this] { return find_older_nodes(inputs_); };
     if (!options_.outage.empty()) {

@@ -95,7 +95,9 @@ Table::Cell lag_cell(const Cluster_Node& node) {
   const Lag& lag = node.lag;
   std::string text = lag.replay ? describe_size(static_cast<double>(*lag.replay)) : "unknown";
   if (lag.delay && *lag.delay > 0s) text += ", " + describe_duration(*lag.delay);
-  if (!node.may_be_stale) return {text, lag.replay ? Colour::none : Colour::red};
+  // Without a sender, the lag is only that of the WAL which it has already.
+  if (!lag.streaming) text = lag.replay > 0U ? text + ", not streaming" : "not streaming";
+  if (!node.may_be_stale) return {text, lag.replay && lag.streaming ? Colour::none : Colour::red};
   return {
       text + (lag.stale ? "; up to " + describe_duration(*lag.stale) + " stale" : "; may be stale"),
       Colour::red};
@@ -176,6 +178,7 @@ std::string print_notes(const Cluster_Status& cluster, const Terminal& terminal)
   for (const Site_Status& site : cluster.sites) {
     const std::string summary = site.failover.summary;
     if (!summary.empty()) text += print_sentence(site_prefix(cluster, site) + summary, terminal);
+    if (!site.failover.loss.empty()) text += print_sentence(site.failover.loss, terminal);
   }
   const std::string authentication = cluster.authentication.summary;
   return authentication.empty() ? text : text + print_sentence(authentication, terminal);
@@ -236,6 +239,15 @@ void add_node_history(History_Rows& rows, const Site_Status& site, const Cluster
                  Table::Row{at_margin(change.time), site.name, name,
                             change.to ? state_cell(std::string(to_string(*change.to))) : "(end)",
                             describe_change(change)});
+  }
+  for (const Discarded_Commits& discarded : node.discarded) {
+    const std::string details =
+        "a repair discarded " + discarded.describe() + ", after " +
+        print_lsn(discarded.position.value_or(0)) + " on timeline " +
+        std::to_string(discarded.timeline) +
+        (discarded.kept_in.empty() ? "" : "; their WAL is in " + discarded.kept_in);
+    rows.emplace(discarded.ago, Table::Row{at_margin(discarded.time), site.name, name,
+                                           Table::Cell("data loss", Colour::red), details});
   }
   // The last time that a load balancer stopped sending writes to the node.
   for (const Load_Balancer& balancer : node.balancers) {

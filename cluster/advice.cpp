@@ -18,7 +18,7 @@ std::vector<std::string> Advice::targets() const {
   const Repair_Definition* definition = find_repair(repair);
   if (!definition || definition->targets == Targets::none) return {};
   if (definition->targets == Targets::several) return lost;
-  if (definition->targets == Targets::slot) return {value};
+  if (definition->targets == Targets::value) return {value};
   if (other == on) return {};
   return {other->row.name};
 }
@@ -51,6 +51,16 @@ Advices or_else(Advices advices, std::string_view when, const Advices& others) {
   if (others.empty()) return advices;
   advices.push_back(others.front());
   advices.back().when = when;
+  return advices;
+}
+
+Advices repeat_on_each(Repair repair, const std::vector<const Node_Status*>& nodes,
+                       std::string_view why) {
+  Advices advices;
+  for (const Node_Status* node : nodes) {
+    advices.emplace_back(repair, *node, why);
+    if (advices.size() > 1) advices.back().when = "The same on {node}";
+  }
   return advices;
 }
 

@@ -26,7 +26,7 @@ struct Advice {
   // Replaces the warning of the repair; an empty text removes it.
   Advice with_warning(std::string_view text) &&;
 
-  // The names that follow the command. That of a slot is `value`.
+  // The names that follow the command. For Targets::value, that is `value`.
   std::vector<std::string> targets() const;
   // The first of them; empty: there is none.
   std::string target() const;
@@ -52,5 +52,9 @@ using Advices = std::vector<Advice>;
 
 // Appends the first of `others` as an alternative that is right under the condition `when`.
 Advices or_else(Advices advices, std::string_view when, const Advices& others);
+
+// The same step on each of the nodes.
+Advices repeat_on_each(Repair repair, const std::vector<const Node_Status*>& nodes,
+                       std::string_view why);
 
 }  // namespace primgr

@@ -4,6 +4,8 @@
 #include <utility>
 
 #include "cluster/diagnosis.hpp"
+#include "cluster/failover_loss.hpp"
+#include "cluster/situations.hpp"
 
 namespace primgr {
 
@@ -22,6 +24,20 @@ std::vector<Node_Status> nodes_to_diagnose(const std::vector<Cluster_Node>& memb
   return nodes;
 }
 
+void add_loss(const Cluster_View& view, const std::string& site, Site_Failover& failover) {
+  if (!view.last || view.last->row.site != site) return;
+  const Promotion& promotion = view.promotion;
+  if (!promotion.veto.empty()) {
+    failover.veto = "primgr vetoes the promotion of " + promotion.by + ": " + promotion.veto + ".";
+  }
+  const Node_Status* candidate =
+      promotion.by.empty() ? view.best_standby() : view.find(promotion.by);
+  if (!view.primary || !candidate) return;
+  const Loss_Forecast forecast = foresee_loss(*view.primary, *candidate);
+  failover.loss = forecast.sentence;
+  failover.loss_bytes = forecast.bytes;
+}
+
 Site_Status assess_site(const Assessment& assessment, const std::string& name,
                         std::vector<Cluster_Node> members) {
   Outage_Finder outages;
@@ -33,6 +49,7 @@ Site_Status assess_site(const Assessment& assessment, const std::string& name,
                          promotion.by, has_estimate ? promotion.after_crash : std::nullopt,
                          has_estimate ? promotion.after_lost_host : std::nullopt,
                          promotion.unknowns};
+  add_loss(assessment.view, name, failover);
   return {name, outages.find(), std::move(failover), std::move(members)};
 }
 
@@ -49,6 +66,9 @@ Assessment::Assessment(const std::vector<Node_Status>& nodes)
   for (const auto& [site, members] : sites)
     outlooks[site] = find_outlook(members, view.primary, promotion_in(site));
   balancers = sections.list();
+  // More urgent advice must not hide this.
+  for (const Advice& advice : situations::loss_limit_is_not_kept(view))
+    outlooks[view.primary->row.site].problems.push_back(advice.fill(advice.why));
 }
 
 Promotion Assessment::promotion_in(const std::string& site) const {

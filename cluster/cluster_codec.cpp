@@ -46,6 +46,7 @@ void fields(Fields& f, Site_Failover& failover) {
   f("losses", failover.losses)("works", failover.works)("promotes", failover.promotes);
   f("promotionSeconds", failover.promotion_seconds)("lostHostSeconds", failover.lost_host_seconds);
   f("dependsOn", failover.depends_on)("problems", failover.problems);
+  f("loss", failover.loss)("lossBytes", failover.loss_bytes)("veto", failover.veto);
 }
 
 namespace {

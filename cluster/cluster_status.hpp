@@ -30,6 +30,9 @@ struct Site_Failover : Outlook {
   std::string promotes;
   std::optional<double> promotion_seconds, lost_host_seconds;
   std::vector<std::string> depends_on;
+  std::string veto = {};  // a sentence; empty: primgr vetoes no promotion now
+  std::string loss = {};  // a sentence; empty: there is no primary, or no standby
+  std::optional<Lsn> loss_bytes = {};
 };
 
 struct Site_Status {

@@ -45,9 +45,6 @@ struct Cluster_View {
   Promotion promotion;                     // what repmgrd does when `last` fails
 };
 
-// With less WAL than this between two standbys, location and priority decide which is promoted.
-constexpr Lsn negligible_wal = 16 << 20;
-
 // 0: not known.
 int timeline_of(const Node_Status& node);
 // Whether repmgr.nodes on `node` names `primary` as the primary.

@@ -10,12 +10,13 @@
 
 namespace primgr {
 
-// What a plan destroys of this node's data. Each value includes those before it.
+// Which commits a plan destroys. Each value includes those before it.
 enum class Loss {
   none,
   last_commits,  // those that it made or received after the other node's history had left its own
   all_data,      // they are deleted before there is a new copy
   own_timeline,  // all commits since a promotion that the other node has not followed
+  beyond_limit,  // a promotion loses more of the old primary's commits than --max-loss allows
 };
 
 // What the command line and the terminal say.

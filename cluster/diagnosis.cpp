@@ -34,6 +34,7 @@ constexpr Situation by_urgency[] = {
     situations::missing_prerequisite,     // there would be no failover, or no rejoin
     situations::standby_is_starting,      // it serves nothing yet
     situations::node_is_gone,             // its vote is missing
+    situations::loss_limit_is_not_kept,   // a failover could lose more than was promised
     situations::slot_retains_wal,         // the disk will fill up
     situations::read_only_database,       // it may be intended
     situations::unexpected_standby,       // it may be intended
@@ -52,7 +53,7 @@ bool has_just_failed(const Advice& advice) {
   const Repair_Definition* repair = find_repair(advice.repair);
   if (!failed || !repair || failed->name != repair->name) return false;
   if (advice.targets().empty()) return true;
-  if (repair->targets == Targets::slot) return failed->target == advice.value;
+  if (repair->targets == Targets::value) return failed->target == advice.value;
   const Node_Status& target = *advice.other;
   const bool target_has_changed = (target.answered && target.time_in_state < failed->ago) ||
                                   target.notes.configured.value_or(1e9) < in_seconds(failed->ago);

@@ -1,6 +1,7 @@
 #include "cluster/evidence.hpp"
 
 #include <algorithm>
+#include <limits>
 
 #include "base/text.hpp"
 #include "node/rules/voting.hpp"
@@ -133,6 +134,27 @@ bool has_own_timeline(const Evidence& evidence, const std::string& other) {
   const Server_Evidence* source = evidence.find(other);
   return source && source->system_identifier == evidence.self.system_identifier &&
          passes_through(*source, evidence.self) == false;
+}
+
+std::optional<Timeline_End> find_fork(const Evidence& evidence, const std::string& other) {
+  const Server_Evidence* source = evidence.find(other);
+  if (!source || !source->ancestors || !evidence.self.ancestors) return std::nullopt;
+  if (source->system_identifier != evidence.self.system_identifier) return std::nullopt;
+  const auto history_of = [](const Server_Evidence& server) {
+    std::vector<Timeline_End> history = *server.ancestors;
+    history.push_back({server.timeline, std::numeric_limits<Lsn>::max()});
+    return history;
+  };
+  const std::vector<Timeline_End> own = history_of(evidence.self), theirs = history_of(*source);
+  const auto [mine, other_end] = std::ranges::mismatch(own, theirs);
+  if (mine == own.end() || other_end == theirs.end()) return std::nullopt;
+  if (mine->timeline != other_end->timeline) {
+    if (mine == own.begin()) return std::nullopt;
+    return Timeline_End{mine->timeline, std::prev(mine)->position};
+  }
+  if (other_end->position < mine->position)
+    return Timeline_End{mine->timeline, other_end->position};
+  return Timeline_End{std::next(mine)->timeline, mine->position};
 }
 
 std::string find_doubt(const Evidence& evidence, Repair repair, const std::string& other) {

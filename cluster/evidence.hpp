@@ -33,6 +33,7 @@ struct Control_Data {
   std::string system_identifier = {};
   int timeline = 0;
   bool can_be_rewound = false;  // wal_log_hints or data checksums were on
+  Lsn checkpoint = 0;           // where the record of the last one begins
 };
 
 struct Server_Evidence {
@@ -86,6 +87,10 @@ std::vector<std::string> describe_unconfirmed(const Evidence& evidence, Repair r
 // node's history left that of `other` are then not the tail that a failover leaves behind, but
 // everything since a promotion.
 bool has_own_timeline(const Evidence& evidence, const std::string& other);
+
+// Where this node's history leaves that of `other`, and the timeline on which this node went on.
+// None: a history could not be read, or both servers are on the same timeline.
+std::optional<Timeline_End> find_fork(const Evidence& evidence, const std::string& other);
 
 // Why the servers do not prove that this node may follow or rejoin `other` without an operator;
 // empty: they do. A majority of the voters of `other` must name it. For a rejoin, see

@@ -204,6 +204,7 @@ Advices no_writer(const Cluster_View& view) {
   }
   const Node_Status* best = view.best_standby();
   if (!best) return no_standby_runs(view, start);
+  if (Advices vetoed = failover_is_vetoed(view, start, *best); !vetoed.empty()) return vetoed;
   if (Advices wait = await_repmgrd(view, *best); !wait.empty()) return wait;
   return start_or_promote(view, start, *best);
 }

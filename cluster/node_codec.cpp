@@ -52,6 +52,17 @@ void fields(Fields& f, Failed_Repair& failure) {
   f("needsYes", failure.needs_yes);
 }
 
+void fields(Fields& f, Discarded_Commits& discarded) {
+  f("at", discarded.time)("agoSeconds", discarded.ago)("commits", discarded.count);
+  f("firstCommit", discarded.first)("lastCommit", discarded.last);
+  f("timeline", discarded.timeline).position("position", discarded.position);
+  f("keptIn", discarded.kept_in);
+}
+
+void fields(Fields& f, Primary_Position& seen) {
+  f("name", seen.name).position("position", seen.position)("ageSeconds", seen.age);
+}
+
 void fields(Fields& f, Replication_Slot& slot) {
   f("name", slot.name)("logical", slot.is_logical)("active", slot.is_active);
   f("failover", slot.survives_failover)("retainedBytes", slot.retained);
@@ -68,7 +79,7 @@ void fields(Fields& f, Elsewhere& node) {
 void fields(Fields& f, Attached_Standby& standby) {
   f("name", standby.name)("address", standby.address)("state", standby.state);
   f("sync", standby.sync)("lagBytes", standby.behind)("lagSeconds", standby.lag);
-  f("silentSeconds", standby.silent);
+  f("silentSeconds", standby.silent)("flushLagBytes", standby.unsent);
 }
 
 void fields(Fields& f, Node& row) {
@@ -149,7 +160,7 @@ void fields(Fields& f, Node_Status& status) {
     r("childNodes", conf.child_nodes);
     r("findsRewind", conf.finds_rewind)("changedSeconds", conf.changed);
     r("refused", conf.refused)("noData", conf.no_data)("noSpace", conf.no_space);
-    r("stalePidFile", conf.stale_pid_file);
+    r("stalePidFile", conf.stale_pid_file)("maxLossBytes", conf.max_loss);
   });
   f("nodes", status.nodes)("claimants", status.claimants)("primary", status.primary);
   bool is_candidate = status.votes.of > 0;
@@ -173,10 +184,11 @@ void fields(Fields& f, Node_Status& status) {
   });
   f("lostWal", status.lost_wal)("timeline", replication.timeline)
       .position("position", status.position);
-  f.position("lastPosition", status.last_position);
+  f.position("lastPosition", status.last_position)("primaryPosition", status.primary_position);
   f.object("replication", status.in_recovery, [&](Fields& r) {
     Lag& lag = status.lag;
     r("streaming", lag.streaming)("streamedAgoSeconds", status.streamed);
+    r.position("receivedPosition", replication.received);
     r("from", replication.from)("receiveLagBytes", lag.receive);
     r("replayLagBytes", lag.replay)("replayLagSeconds", lag.delay)("staleSeconds", lag.stale);
     r.shown("staleBy", to_string(lag.rule))("replayPaused", replication.paused);
@@ -197,6 +209,7 @@ void fields(Fields& f, Node_Status& status) {
   f("slotDetails", notes.slot_details).object("repair", status.can_repair, [&](Fields& r) {
     r("config", status.config_file)("failed", status.failed_repair);
   });
+  f("discarded", status.discarded);
 
   for (const auto& [value, word] : servers) {
     if (word == server) status.server = value;

@@ -9,6 +9,7 @@
 
 #include "base/json.hpp"
 #include "cluster/load_balancers.hpp"
+#include "config/loss_limit.hpp"
 #include "config/repmgrd_times.hpp"
 #include "node/rules/report.hpp"
 
@@ -27,6 +28,7 @@ struct Conf_Notes {
   std::string refused;            // a setting without a valid value, for which repmgrd ends
   bool no_data = false, no_space = false;  // the data directory is empty, its disk full
   std::string stale_pid_file;              // as Repmgr_Conf::stale_pid_file()
+  Loss_Limit max_loss;
 };
 
 // The last `primgr --repair` on its host, if that has failed recently.
@@ -38,6 +40,24 @@ struct Failed_Repair {
   bool wal_diverged = false;
   Time ago{};
   bool needs_yes = false;  // it was refused, because it would lose what `cause` says
+};
+
+// The commits in a server's WAL after its history has left that of the primary.
+struct Diverged_Commits {
+  std::optional<std::uint64_t> count = {};  // none: they could not be counted
+  std::string first = {}, last = {};        // their times, in UTC: "2026-01-31 12:00:00"
+
+  // "312 commits, from 2026-01-31 12:03:04 to 12:03:09 UTC".
+  std::string describe() const;
+};
+
+// The commits that a repair has discarded on its host.
+struct Discarded_Commits : Diverged_Commits {
+  int timeline = 0;
+  std::optional<Lsn> position = {};  // from which on
+  std::string kept_in = {};          // the directory that has their WAL; empty: none
+  std::string time = {};             // of the repair
+  Time ago{};
 };
 
 struct Reported_Change : State_Change {
@@ -75,6 +95,7 @@ struct Node_Status : Report {
   bool can_repair = false;  // its version has --repair
   std::string config_file;  // of its primgr; empty: the default one
   std::optional<Failed_Repair> failed_repair;
+  std::vector<Discarded_Commits> discarded;
 
   // A repair has found that this standby has WAL which its primary has lost.
   bool has_diverged() const { return failed_repair && failed_repair->wal_diverged; }
@@ -115,8 +136,13 @@ struct Node_Status : Report {
 // The one list of the fields of /node. doc/http.md describes each.
 void fields(Fields& fields, Node_Status& status);
 
+void fields(Fields& fields, Discarded_Commits& discarded);
+
 // Reads an answer to /node. It is not trusted: parts that do not match doc/http.md are ignored.
 Node_Status read_node_status(const Node& row, const Json& document);
+
+// With less WAL than this between two standbys, location and priority decide which is promoted.
+constexpr Lsn negligible_wal = 16 << 20;
 
 // The node of that name; null: there is none.
 const Node_Status* find_status(const std::vector<Node_Status>& nodes, const std::string& name);

@@ -30,22 +30,22 @@ Objection as_other_cluster(const Advice& advice) {
       "{node} and {other} have different system identifiers, so they are not one cluster.")};
 }
 
-bool has_replayed_past_fork(const Server_Evidence& self, const Server_Evidence& source) {
+bool has_left_history(const Server_Evidence& self, const Server_Evidence& source) {
   if (self.timeline == source.timeline || !source.ancestors) return false;
   // The control file may lag behind a timeline switch that the standby has already replayed.
   const Node* named = named_primary(self.rows);
   if (named && names_equal(named->name, source.node.name)) return false;
   const auto fork = std::ranges::find(*source.ancestors, self.timeline, &Timeline_End::timeline);
-  return fork == source.ancestors->end() || self.replayed > fork->position;
+  return fork == source.ancestors->end() ||
+         has_wal_past_fork(self.replayed, self.wal_end, fork->position);
 }
 
 std::optional<Objection> against_follow(const Advice& advice, const Evidence& evidence,
                                         const Server_Evidence& source) {
   if (evidence.self.system_identifier != source.system_identifier) return as_other_cluster(advice);
-  if (!has_own_timeline(evidence, source.node.name) &&
-      !has_replayed_past_fork(evidence.self, source))
+  if (!has_own_timeline(evidence, source.node.name) && !has_left_history(evidence.self, source))
     return std::nullopt;
-  return Objection{advice.fill("{node} has replayed WAL that {other} does not have, so it cannot "
+  return Objection{advice.fill("{node} has WAL that {other} does not have, so it cannot "
                                "follow without a rewind."),
                    Repair::rejoin};
 }
@@ -103,6 +103,10 @@ std::optional<Objection> find_objection(const Cluster_View& view, const Advice& 
   if (repair == Repair::follow) return against_follow(advice, evidence, *source);
   if (repair == Repair::rejoin) return against_rejoin(view, advice, evidence, *source);
   return std::nullopt;
+}
+
+bool has_wal_past_fork(Lsn replayed, Lsn wal_end, Lsn fork) {
+  return replayed > fork || (replayed < fork && wal_end > fork);
 }
 
 bool may_archive(const Cluster_View& view, const Advice& advice, const Evidence& evidence) {

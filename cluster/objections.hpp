@@ -21,14 +21,20 @@ struct Objection {
 //
 // - A server without standby.signal starts only if it was the primary last. The daemon cannot see
 //   into the data directory, and may take an old primary for a standby.
-// - A standby follows only a history that contains all WAL that it has replayed. Otherwise it would
-//   never stream.
+// - A standby follows only a history that contains all of its WAL. Otherwise it would never
+//   stream, or would drop commits.
 // - A server is rewound only if pg_rewind would notice where it has diverged, and has the WAL since
 //   then. Otherwise the result would be a corrupt standby.
 // - A server that accepts writes registers only while no other node has a quorum, because
 //   repmgr.nodes would then name two primaries.
 std::optional<Objection> find_objection(const Cluster_View& view, const Advice& advice,
                                         const Evidence& evidence);
+
+// Whether a standby has commits that a history which leaves its own at `fork` lacks. If its replay
+// lags, following that history would silently drop what it has only received. If replay stands at
+// the fork, the rest is either a part of a record, which is no commit, or is replayed next, and
+// then the standby never streams.
+bool has_wal_past_fork(Lsn replayed, Lsn wal_end, Lsn fork);
 
 // Whether this node's WAL may go to the archive. Only the primary of a timeline that the other node
 // has left is sure to have no segment with the name of another one, but other contents.

@@ -1,10 +1,6 @@
 #include "cluster/outlook.hpp"
 
-#include <strings.h>
-
 #include <algorithm>
-#include <cstdlib>
-#include <cstring>
 #include <functional>
 #include <iterator>
 #include <map>
@@ -13,7 +9,8 @@
 
 #include "base/text.hpp"
 #include "cluster/diagnosis.hpp"
-#include "cluster/repairs.hpp"
+#include "cluster/failover_loss.hpp"
+#include "cluster/synchronous.hpp"
 #include "node/rules/voting.hpp"
 
 namespace primgr {
@@ -24,46 +21,12 @@ std::string listed(const std::vector<std::string>& names) {
   return joined(first) + " and " + names.back();
 }
 
-std::string print_standby_names(std::vector<std::string> names) {
-  for (std::string& name : names) {
-    const bool is_keyword =
-        strcasecmp(name.c_str(), "any") == 0 || strcasecmp(name.c_str(), "first") == 0;
-    if (is_word(name, "_") && !is_keyword && !whole_number(name.substr(0, 1))) continue;
-    name = '"' + joined(split(name, '"'), "\"\"") + '"';
-  }
-  return joined(names);
-}
-
 namespace {
-
-// synchronous_standby_names of a server.
-struct Synchronous {
-  explicit Synchronous(const Node_Status& primary) {
-    const std::string& text = primary.notes.synchronous;
-    if (text.empty() || primary.notes.synchronous_commit == false) return;
-    // ANY 2 (n2, n3), FIRST 1 (…), 1 (…), or names alone, which mean one of them.
-    const std::size_t list = text.find('('), number = text.find_first_of("0123456789");
-    needed = number < list && list != text.npos ? std::atol(&text[number]) : 1;
-    for (const std::string& part : split(text.substr(list == text.npos ? 0 : list + 1), ',')) {
-      std::string& name = names.emplace_back();
-      std::ranges::remove_copy_if(part, std::back_inserter(name),
-                                  [](char c) { return std::strchr(" \"()", c); });
-    }
-  }
-  bool has(const std::string& standby) const {
-    return std::ranges::any_of(names, [&](const std::string& name) {
-      return name == "*" || strcasecmp(name.c_str(), standby.c_str()) == 0;
-    });
-  }
-
-  long needed = 0;
-  std::vector<std::string> names;
-};
 
 // Whether commits on `primary` wait for ever without that node.
 bool waits_without(const std::vector<Node_Status>& nodes, const Node_Status& primary,
                    const std::string& lost) {
-  const Synchronous synchronous(primary);
+  const Synchronous synchronous = synchronous_of(primary);
   if (synchronous.needed == 0) return false;  // most are so, and a cluster may have 1,000 nodes
   return std::ranges::count_if(nodes, [&](const Node_Status& node) {
            return node.is_up() && !node.is_witness() && &node != &primary &&
@@ -74,14 +37,14 @@ bool waits_without(const std::vector<Node_Status>& nodes, const Node_Status& pri
 }  // namespace
 
 bool is_waited_for(const Node_Status& primary, const std::string& standby) {
-  return Synchronous(primary).has(standby);
+  return synchronous_of(primary).has(standby);
 }
 
 bool commits_wait(const Node_Status& primary) {
   return primary.replication.known &&
          std::ranges::count_if(primary.replication.standbys, [](const Attached_Standby& standby) {
            return standby.sync != "async" && standby.sync != "potential";
-         }) < Synchronous(primary).needed;
+         }) < synchronous_of(primary).needed;
 }
 
 namespace {
@@ -266,7 +229,8 @@ std::optional<std::size_t> spare_child_nodes(const std::vector<Node_Status>& nod
 
 Promotion foresee_promotion(const std::vector<Node_Status>& nodes, const Node& primary) {
   Promotion promotion;
-  find_waits(nodes, primary, promotion);
+  // With --max-loss 0, commits are meant to wait when too many nodes are lost.
+  if (strictest_loss_limit(nodes) != 0U) find_waits(nodes, primary, promotion);
   promotion.spare_child_nodes = spare_child_nodes(nodes, primary);
   std::size_t attached = 0;
   std::vector<const Node_Status*> visible;
@@ -293,10 +257,14 @@ Promotion foresee_promotion(const std::vector<Node_Status>& nodes, const Node& p
   if (!promotion.known || promotion.manual) return promotion;
   // Each repmgrd finds the same node: that with the most WAL, then by priority, then by node_id. It
   // skips a node whose repmgrd was stopped cleanly, but not one whose repmgrd was killed.
-  // A standby that streams has received all that matters.
-  const auto worth = [](const Node_Status* m) {
-    const Lsn received = m->lag.streaming ? 0 : m->position.value_or(0);
-    return std::tuple(m->lag.streaming, received, m->row.priority, -m->row.id);
+  // While the primary runs, the standbys that keep up with it overtake each other.
+  const Node_Status* const status = find_status(nodes, primary.name);
+  const bool has_failed = !status || (!status->writes() && !status->is_primary());
+  const auto worth = [&](const Node_Status* m) {
+    const bool keeps_up =
+        !has_failed && m->lag.streaming && foresee_loss(*status, *m).bytes <= negligible_wal;
+    const Lsn received = m->replication.received.value_or(m->position.value_or(0));
+    return std::tuple(keeps_up, keeps_up ? 0 : received, m->row.priority, -m->row.id);
   };
   const bool none_runs = stopped.size() == candidates.size() + excluded.size();
   const bool has_candidates = !candidates.empty();
@@ -328,6 +296,12 @@ Promotion foresee_promotion(const std::vector<Node_Status>& nodes, const Node& p
     promotion.by = chosen.row.name;
     if (waits_without(nodes, chosen, primary.name)) {
       promotion.why_not = "commits on " + chosen.row.name + " would wait for a lost standby";
+      return promotion;
+    }
+    if (has_failed) promotion.veto = find_reported_veto(nodes, chosen);
+    if (!promotion.veto.empty() || (!has_failed && foresee_loss(*status, chosen).exceeds_limit)) {
+      promotion.why_not = has_failed ? "primgr vetoes the promotion of " + chosen.row.name
+                                     : chosen.row.name + " lacks more WAL than --max-loss allows";
       return promotion;
     }
     if (chosen.repmgrd_is_outdated()) return promotion;  // it goes by other times

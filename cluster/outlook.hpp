@@ -15,6 +15,7 @@ namespace primgr {
 struct Promotion {
   std::string by;       // the standby that it would promote; empty: none
   std::string why_not;  // why it would promote none, or nobody could write there
+  std::string veto;  // why primgr vetoes `by`, now that the primary has failed; empty: it does not
   // For how long nobody can write, about: after a crash, and if the host is lost. None: not known,
   // or up to a quarter of an hour.
   std::optional<double> after_crash, after_lost_host;
@@ -57,10 +58,6 @@ bool commits_wait(const Node_Status& primary);
 
 // Whether synchronous_standby_names of that node has the standby.
 bool is_waited_for(const Node_Status& primary, const std::string& standby);
-
-// A value of synchronous_standby_names that lists these nodes, in quotes where PostgreSQL needs
-// them.
-std::string print_standby_names(std::vector<std::string> names);
 
 // "n2", "n2 and n3", "n2, n3 and n4".
 std::string listed(const std::vector<std::string>& names);

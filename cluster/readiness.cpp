@@ -91,15 +91,6 @@ void describe_lack(const Prerequisite& prerequisite, const Node_Pointers& found,
   texts.push_back(text);
 }
 
-Advices repeat_on_each(Repair repair, const Node_Pointers& nodes, std::string_view why) {
-  Advices advices;
-  for (const Node_Status* node : nodes) {
-    advices.emplace_back(repair, *node, why);
-    if (advices.size() > 1) advices.back().when = "The same on {node}";
-  }
-  return advices;
-}
-
 }  // namespace
 
 Advices situations::commits_would_wait(const Cluster_View& view) {

@@ -11,7 +11,7 @@ bool accepts_count(Targets targets, std::size_t count) {
     case Targets::none:
       return count == 0;
     case Targets::optional:
-    case Targets::slot:
+    case Targets::value:
       return count <= 1;
     case Targets::one:
       return count == 1;

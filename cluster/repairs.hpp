@@ -49,14 +49,15 @@ enum class Repair {
   restart_primgr,
   set_up,
   set_outage,
+  set_max_loss,
   undrain,
   declare_lost,
   withdraw_lost,
   forget_timeline,
 };
 
-// Which names follow the command: those of nodes, or optionally that of a replication slot.
-enum class Targets { none, optional, one, several, slot };
+// Which words follow the command: names of nodes, or optionally a value such as the name of a slot.
+enum class Targets { none, optional, one, several, value };
 
 struct Repair_Definition {
   Repair repair;
@@ -72,8 +73,7 @@ struct Repair_Definition {
 };
 
 inline constexpr const char* discards_commits =
-    "This discards any commits that exist only on {node}. If they matter, copy its data directory "
-    "first.";
+    "This discards any commits that exist only on {node}. The repair counts them first.";
 
 // Every repair that has a command. web/page.html has the same whole commands; a test compares them.
 inline constexpr Repair_Definition repair_definitions[] = {
@@ -126,7 +126,7 @@ inline constexpr Repair_Definition repair_definitions[] = {
     {Repair::wait_for_any_standby, "wait-for-any-standby", Targets::none,
      "list all other nodes in synchronous_standby_names",
      "Each commit is then guaranteed to be on one standby only."},
-    {Repair::drop_slots, "drop-slots", Targets::slot,
+    {Repair::drop_slots, "drop-slots", Targets::value,
      "drop SLOT, an inactive replication slot that retains much WAL",
      "The standby, subscriber or backup tool that uses the slot {value} has to be rebuilt."},
 
@@ -136,6 +136,7 @@ inline constexpr Repair_Definition repair_definitions[] = {
      "systemctl restart primgr || primgr --check-config"},
     {Repair::set_up, "setup", Targets::none, "", "", "primgr --setup"},
     {Repair::set_outage, "set-outage", Targets::none, "", "", "primgr --setup --outage 15s"},
+    {Repair::set_max_loss, "set-max-loss", Targets::value, "", "", "primgr --setup --max-loss"},
     {Repair::undrain, "undrain", Targets::none, "", "", "primgr --undrain"},
     {Repair::declare_lost, "lost", Targets::several, "",
      "If one of these nodes is still running, two nodes can accept writes (split brain).",

@@ -75,6 +75,13 @@ std::string common_consensus(const Cluster_View& view);
 Advices commits_would_wait(const Cluster_View& view);
 Advices missing_prerequisite(const Cluster_View& view);
 
+// ---- loss_promise.cpp: --max-loss
+
+// `start`: the step that brings a server back; empty: there is none. REQUIRES: no server accepts
+// writes, and there is a view.last.
+Advices failover_is_vetoed(const Cluster_View& view, const Advices& start, const Node_Status& best);
+Advices loss_limit_is_not_kept(const Cluster_View& view);
+
 // ---- slots.cpp: replication slots
 
 Advices slot_retains_wal(const Cluster_View& view);

@@ -76,8 +76,8 @@ Advices histories_have_forked(const Cluster_View& view, const Node_Status& prima
 Advice stop_in_favour_of(const Node_Status& node, const Node_Status& other, std::string_view why) {
   return Advice(Repair::stop, node, other, why)
       .with_warning(
-          "Commits that exist only on {node} are no longer part of the cluster. If they matter, "
-          "copy its data directory before it rejoins.");
+          "Commits that exist only on {node} are no longer part of the cluster. A rejoin counts "
+          "them, and keeps their WAL.");
 }
 
 const Node_Status* find_better_primary(const Cluster_View& view, const Node_Status& writer) {

@@ -9,6 +9,7 @@
 #include "base/error.hpp"
 #include "base/json.hpp"
 #include "base/text.hpp"
+#include "config/loss_limit.hpp"
 #include "node/database/conninfo.hpp"
 
 namespace primgr {
@@ -185,7 +186,9 @@ std::vector<std::string> operator_commands(const Repmgr_Settings& settings) {
     const std::string command = setting_text(settings, name);
     if (!command.empty() && !is_known(command)) names.emplace_back(name);
   };
-  add_unless("failover_validation_command", [](const std::string&) { return false; });
+  add_unless(validation_key, [](const std::string& command) {
+    return read_validation_command(command).operators_own.empty();
+  });
   add_unless("promote_command", [](const std::string& command) {
     return runs_only(command, "repmgr", {"standby", "promote"});
   });

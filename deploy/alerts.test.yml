@@ -425,6 +425,19 @@ tests:
           - {labels: 'ALERTS{alertname="PrimgrOnChangeFails", alertstate="firing", severity="warning", job="primgr", instance="n1"}', value: 1}
       - {eval_time: 75m, expr: 'ALERTS{alertstate="firing"}'}
 
+  - name: a veto, which ends when the primary is back
+    interval: 15s
+    input_series:
+      - {series: 'up{job="primgr", instance="n1"}', values: 1x20}
+      - {series: 'primgr_failover_vetoed{job="primgr", instance="n2"}', values: 0x3 1x7 0x8}
+    promql_expr_test:
+      - {eval_time: 45s, expr: 'ALERTS{alertstate="firing", alertname="PrimgrFailoverVetoed"}'}
+      - eval_time: 90s
+        expr: ALERTS{alertstate="firing", alertname="PrimgrFailoverVetoed"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PrimgrFailoverVetoed", alertstate="firing", severity="critical"}', value: 1}
+      - {eval_time: 4m, expr: 'ALERTS{alertstate="firing", alertname="PrimgrFailoverVetoed"}'}
+
   # Time begins at 0 here: n1's ends after 14 days, n2's a second sooner, n3's after 3 days, n4's a
   # second sooner.
   - name: certificates

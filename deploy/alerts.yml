@@ -234,6 +234,18 @@ groups:
             command that corrects this. If you promote standbys only by hand, set `failover = manual` in repmgr.conf,
             which also silences this alert.
 
+      - alert: PrimgrFailoverVetoed
+        expr: max by (cluster) (primgr_failover_vetoed) == 1
+        for: 15s
+        labels: {severity: critical}
+        annotations:
+          runbook: /usr/share/doc/primgr/doc/runbook.md#a-failover-is-vetoed
+          summary: primgr vetoes a failover{{ with $labels.cluster }} in cluster {{ . }}{{ end }}
+          description: >-
+            The promotion would lose more than `--max-loss` allows, so clients cannot write until you act. `primgr
+            --status` on a database host shows the amount. Bring the old primary back, or accept the loss with
+            `primgr --repair promote --yes`.
+
       - alert: PrimgrSlotRetainsWal
         expr: primgr_inactive_slot_retained_bytes >= 1073741824
         for: 5m

@@ -11,8 +11,8 @@ TEST_FOLDERS = tests $(patsubst %/,%,$(sort $(dir $(wildcard tests/*/*.cpp))))
 TESTS_OF     = $(TEST_FOLDERS:=/all) tests
 # The tests that need no cluster. Only these are built with the sanitizers.
 ALONE        = $(filter-out tests/lab/%,$(TESTS_OF))
-# The model checkers, which the tests run in part: over step(), and over what an operator types.
-SEARCHES     = prove/core/all prove/operator prove/operator_model
+# The model checkers, which the tests run in part: over step(), over what an operator types, and over --max-loss 0.
+SEARCHES     = prove/core/all prove/operator prove/operator_model prove/loss
 
 # Some distributions package the sanitizers' libraries with clang, so they are looked for after it is installed.
 $(TOP)/clang.stamp: | $(B)/packages.stamp
@@ -96,8 +96,8 @@ FAULTS     = 100
 NODES      = 3
 QUIET      = 60
 FAULT_SEED = 1
-faults: primgr $(B)/tests lab-deps ## random faults on a real cluster: FAULTS=100 NODES=3 QUIET=60 FAULT_SEED=1 KINDS="kill takeover members"
-	KINDS='$(KINDS)' FAULTS=$(FAULTS) NODES=$(NODES) QUIET=$(QUIET) FAULT_SEED=$(FAULT_SEED) $(B)/tests --test-case='faults*'
+faults: primgr $(B)/tests lab-deps ## random faults on a real cluster: FAULTS=100 NODES=3 QUIET=60 FAULT_SEED=1 KINDS="kill takeover members" MAX_LOSS=0
+	MAX_LOSS='$(MAX_LOSS)' KINDS='$(KINDS)' FAULTS=$(FAULTS) NODES=$(NODES) QUIET=$(QUIET) FAULT_SEED=$(FAULT_SEED) $(B)/tests --test-case='faults*'
 
 ROBOT  = all
 SCENES = tests/lab/scenes

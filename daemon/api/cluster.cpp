@@ -12,8 +12,9 @@
 
 namespace primgr {
 
-Cluster::Cluster(const Repmgr_Node& node, const Process& process, Http_Get get)
-    : node_(node), process_(process), get_(std::move(get)) {}
+Cluster::Cluster(const Repmgr_Node& node, const Process& process, Http_Get get,
+                 const Stderr_Log& log)
+    : node_(node), process_(process), get_(std::move(get)), log_(log) {}
 
 Answer Cluster::get(bool may_wait) {
   const Mutex_Lock lock(mutex_);
@@ -46,7 +47,22 @@ Answer Cluster::get(bool may_wait) {
   return answer_;
 }
 
-Answer Cluster::collect() const {
+bool Cluster::is_failover_vetoed() {
+  const Mutex_Lock lock(mutex_);
+  return vetoed_at_ && std::chrono::steady_clock::now() < *vetoed_at_ + 1min;
+}
+
+void Cluster::note_veto(const Cluster_Status& cluster) {
+  std::string veto;
+  for (const Site_Status& site : cluster.sites) veto += site.failover.veto;
+  if (!veto.empty() && !is_failover_vetoed())
+    log_(Log_Level::warning, veto + " See primgr --status.");
+  const Mutex_Lock lock(mutex_);
+  vetoed_at_.reset();
+  if (!veto.empty()) vetoed_at_ = std::chrono::steady_clock::now();
+}
+
+Answer Cluster::collect() {
   std::vector<Node> nodes = node_.get_all_nodes();
   const bool is_saved = nodes.empty();
   if (is_saved) {
@@ -71,9 +87,16 @@ Answer Cluster::collect() const {
     get_(nodes[i], "/node?history=" + std::to_string(changes), timeout,
          [promise](Http_Reply reply) { promise->set_value(std::move(reply)); });
   }
-  const Deadline until = std::chrono::steady_clock::now() + timeout + 100ms;
+  const Deadline asked_at = std::chrono::steady_clock::now();
+  const std::vector<Missing_Vote> silent = node_.get_report().unanswered;
   std::vector<Http_Reply> replies;
   for (auto& reply : asked) {
+    const bool is_silent = std::ranges::any_of(silent, [&](const Missing_Vote& peer) {
+      const Cause cause = peer.why.cause();
+      return peer.name == nodes[replies.size()].name &&
+             (cause == Cause::timed_out || cause == Cause::unreachable);
+    });
+    const Deadline until = asked_at + (is_silent ? 150ms : timeout + 100ms);
     const bool is_there = reply.valid() && reply.wait_until(until) == std::future_status::ready;
     replies.push_back(is_there ? reply.get() : Http_Reply{0, {}, Cause::timed_out, {}});
   }
@@ -101,8 +124,9 @@ Answer Cluster::collect() const {
     members.push_back(make_cluster_node({0, node_.name(), "", "", false, ""},
                                         make_node_document(node_, process_), {}));
   }
-  return {nodes.empty() ? 503 : 200, print_cluster_status(assess_cluster(
-                                         node_.name(), std::move(members), node_.get_all_nodes()))};
+  Cluster_Status cluster = assess_cluster(node_.name(), std::move(members), node_.get_all_nodes());
+  note_veto(cluster);
+  return {nodes.empty() ? 503 : 200, print_cluster_status(std::move(cluster))};
 }
 
 }  // namespace primgr

@@ -8,39 +8,50 @@
 #include <vector>
 
 #include "base/json.hpp"
+#include "base/log.hpp"
 #include "base/mutex.hpp"
+#include "cluster/cluster_status.hpp"
 #include "daemon/api/node_document.hpp"
 #include "daemon/http/http.hpp"
 
 namespace primgr {
 
 // Answers `/cluster`. Requests `/node` from all peers in parallel, and waits for peer_timeout at
-// most, and for no longer than 3 s: a connection has 5 s for a request and its answer.
+// most, and for no longer than 3 s: a connection has 5 s for a request and its answer. It hardly
+// waits for a peer that has not answered its last request, because the veto of a failover needs
+// this answer while the primary's host is lost.
 //
 // Thread-safe. The mutex guards the last answer and whether a collection is running. It is not held
 // while the peers are asked. A request that comes during a collection, or within 200 ms after it,
 // gets the same answer. So many clients cause no more requests to the peers than one client.
 class Cluster {
  public:
-  Cluster(const Repmgr_Node& node, const Process& process, Http_Get get);
+  Cluster(const Repmgr_Node& node, const Process& process, Http_Get get, const Stderr_Log& log);
 
   // Blocks for 4 s at most, and only if `may_wait`. Without `may_wait`, it returns the last answer
   // if that is younger than 5 s and the time for which it waits for peers, else a 503 without
   // "sites".
   Answer get(bool may_wait);
 
+  // Whether a failover was vetoed when the cluster was last assessed, if that was recently.
+  // `primgr --validate-failover` causes an assessment in each election. Does not block.
+  bool is_failover_vetoed();
+
  private:
-  Answer collect() const;
+  Answer collect();
+  void note_veto(const Cluster_Status& cluster);
   // For how long it waits for the peers.
   Time timeout() const { return std::min<Time>(process_.config.node.peer_timeout, 3s); }
 
   const Repmgr_Node& node_;
   const Process& process_;
   const Http_Get get_;
+  const Stderr_Log& log_;
   Mutex mutex_;
   Condition changed_;
   bool collecting_ GUARDED_BY(mutex_) = false;
   Deadline collected_at_ GUARDED_BY(mutex_){};
+  std::optional<Deadline> vetoed_at_ GUARDED_BY(mutex_);
   Answer answer_ GUARDED_BY(mutex_){503, R"({"error":"nothing is known yet"})"};
 };
 

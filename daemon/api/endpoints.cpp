@@ -162,7 +162,7 @@ Endpoints::Endpoints(const Config& config, Repmgr_Node& node, const Tls& tls, co
       log_(log),
       balancers_(least_balancer_time),
       process_{config, balancers_},
-      cluster_(node, process_, std::move(peers)),
+      cluster_(node, process_, std::move(peers), log),
       waiting_for_nodes_(max_waiting),
       waiting_for_votes_(max_waiting),
       addresses_(config.peers) {}
@@ -350,7 +350,10 @@ Answer Endpoints::cluster(const Request& request) {
 
 Answer Endpoints::metrics(const Request&) {
   Metrics metrics;
-  write_node_metrics(metrics, node_.get_report(), process_, node_.get_history());
+  const Report report = node_.get_report();
+  write_node_metrics(metrics, report, process_, node_.get_history());
+  metrics.gauge("failover_vetoed", "1 while primgr vetoes a failover because of --max-loss.",
+                report.claimants.empty() && cluster_.is_failover_vetoed());
   metrics.gauge("tls_certificate_expiry_timestamp_seconds",
                 "Expiry time of tls_cert, in seconds since the Unix epoch.", tls_.expiry());
   metrics.family("http_requests_total", "counter",

@@ -13,6 +13,7 @@
 #include "config/repmgr_conf.hpp"
 #include "daemon/state/failed_repair.hpp"
 #include "node/rules/voting.hpp"
+#include "ops/host/diverged_wal.hpp"
 
 namespace primgr {
 
@@ -28,6 +29,7 @@ Conf_Notes read_notes(const std::string& path, const Repmgr_Conf& conf) {
   notes.automatic = conf.value("failover") == "automatic";
   notes.times = read_times(conf.settings);
   notes.visibility = notes.times.consensus;
+  notes.max_loss = read_validation_command(conf.value(validation_key)).limit;
   notes.child_nodes = read_child_node_limits(conf.settings);
   for (const char* number : {"reconnect_attempts", "reconnect_interval", "monitor_interval_secs",
                              "priority", "promote_check_timeout", "promote_check_interval",
@@ -139,6 +141,8 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
     if (standby.replayed && written) {
       standby.behind = *written - std::min(*written, *standby.replayed);
     }
+    if (standby.flushed && written)
+      standby.unsent = *written - std::min(*written, *standby.flushed);
   }
   status.history = last_changes(node.get_history(), changes);
   // Absolute paths, null if they are not set.
@@ -160,6 +164,10 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   if (config.file != "/etc/primgr.conf") status.config_file = absolute(config.file);
   status.failed_repair =
       read_failed_repair(failed_repair_path(status.row.name, config.listen.port));
+  status.discarded = process.discarded_commits.get(
+      ops::discarded_commits_path(status.row.name, config.listen.port),
+      [](const std::string& path) { return std::optional(ops::read_discarded_commits(path)); }, now,
+      {.fresh = 3s, .patience = 100ms, .takes_old = false});
   Json document;
   Fields written(document);
   fields(written, status);

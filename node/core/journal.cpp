@@ -131,8 +131,20 @@ void Journal::before_decision(const Core& core, Time now) {
   over_at_ = decided_at_ && ended >= *decided_at_ ? ended : now;
 }
 
+void Journal::note_primary_position(const Core& core, Now now) {
+  const Node* primary = core.primary_at(now);
+  if (!primary) return;
+  const auto& reported = core.members[primary->id].reported;
+  if (!reported || reported->second == primary_asked_at_) return;
+  const auto& [report, asked_at] = *reported;
+  if (report.state != State::primary || !report.position) return;
+  primary_position_ = {primary->name, report.position};
+  primary_asked_at_ = asked_at;
+}
+
 void Journal::decided(const Core& core, Now at, Wall_Time wall) {
   if (!core.looks.first_over) return;
+  note_primary_position(core, at);
   const Time now = at.time;
   decided_at_ = now;
   const Decision decision = decision_at(core, at);
@@ -334,6 +346,8 @@ Report Journal::report(const Core& core, Now at) const {
   if (is_up) report.replication = facts.replication;
   if (is_up) report.notes = facts.notes;
   report.last_position = last_position_;
+  report.primary_position = primary_position_;
+  if (primary_position_) report.primary_position->age = now - primary_asked_at_;
   if (streamed_at_) report.streamed = now - *streamed_at_;
   report.position = report.replication.position;
   if (report.position && report.in_recovery) {

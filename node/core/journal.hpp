@@ -60,6 +60,7 @@ class Journal {
   // node is. Only replies to questions that were sent after this node became Primary count: an
   // earlier reply may be from before a handover.
   std::vector<std::string> other_primaries(const Core& core, Now now) const;
+  void note_primary_position(const Core& core, Now now);
   Reason state_error(const Core& core, int peer) const;
   Failover_Votes failover_votes(const Core& core, Now now) const;
 
@@ -75,6 +76,8 @@ class Journal {
   std::optional<Time> looked_at_;
   std::optional<Lsn> last_position_;  // as in Report
   std::optional<Time> streamed_at_;   // when its server streamed WAL the last time
+  std::optional<Primary_Position> primary_position_;
+  Time primary_asked_at_{};  // for that position
   // What was logged or waits for the log, so that each change is logged once.
   bool superuser_logged_ = false;
   // The time at which the list that was logged as stale was read; empty: no list is logged as

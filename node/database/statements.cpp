@@ -217,7 +217,7 @@ const Database::Statement Database::statements[] = {
      " CASE WHEN EXISTS (SELECT FROM pg_replication_slots AS s"
      " WHERE s.active_pid = r.pid AND s.slot_type = 'logical') THEN 'logical' ELSE state END,"
      " sync_state, replay_lsn, extract(epoch FROM replay_lag),"
-     " extract(epoch FROM clock_timestamp() - reply_time)"
+     " extract(epoch FROM clock_timestamp() - reply_time), flush_lsn"
      " FROM pg_stat_replication AS r ORDER BY application_name, pid LIMIT 256",
      [](Database& database, Result& result) {
        Replication& known = database.facts_.replication;
@@ -230,7 +230,7 @@ const Database::Statement Database::statements[] = {
        for (int r = 0; r < PQntuples(result.rows); ++r) {
          Attached_Standby& read = known.standbys.emplace_back();
          result.read_row(r, read.name, read.address, read.state, read.sync, read.replayed, read.lag,
-                         read.silent);
+                         read.silent, read.flushed);
        }
      }},
     // For people only, so it need not come with each look. primgr's own session is read-only.

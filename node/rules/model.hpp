@@ -105,6 +105,8 @@ struct Attached_Standby {
   std::optional<Time> lag;  // replay_lag; also none if it is idle and has replayed everything
   std::optional<Time> silent = {};  // since its last message, which it sends each 10 s, or sooner
   std::optional<Lsn> behind = {};   // what it has not replayed, in bytes, where that is told
+  std::optional<Lsn> flushed = {};
+  std::optional<Lsn> unsent = {};  // what it has not flushed, in bytes, where that is told
 };
 
 // The state of replication to and from the local server. What does not apply is none or empty.

@@ -95,6 +95,13 @@ struct Elsewhere {
   std::string name, at, listed;
 };
 
+// How far the WAL of a primary with a quorum had come, when it last told another node.
+struct Primary_Position {
+  std::string name = {};
+  std::optional<Lsn> position = {};
+  Time age{};
+};
+
 // The state of a node at one moment.
 struct Report {
   std::string name;
@@ -116,6 +123,7 @@ struct Report {
   Server_Notes notes;
   // The same when the server took writes the last time; none: not since this process started.
   std::optional<Lsn> last_position;
+  std::optional<Primary_Position> primary_position;  // of the one that it names, or named last
   std::optional<Time> streamed;  // how long ago a standby streamed; none: not since it started
   std::vector<Node> nodes;       // the rows of repmgr.nodes as last read
   Replication replication;

@@ -130,9 +130,10 @@ Operation_Summary describe(const Remove_Pid_File& remove) {
   return describe(Run_Program{{"rm", remove.path}});
 }
 
-Operation_Summary describe(const One_Of<Stop_Server, Wait_For_Streaming, End_Replay_Conflicts,
-                                        Restore_Own_Files, Delete_Old_Data, Install_Copy,
-                                        Archive_Wal, Set_Replication_User> auto& /*procedure*/) {
+Operation_Summary describe(
+    const One_Of<Stop_Server, Wait_For_Streaming, End_Replay_Conflicts, Restore_Own_Files,
+                 Delete_Old_Data, Install_Copy, Archive_Wal, Set_Replication_User,
+                 Record_Diverged_Wal> auto& /*procedure*/) {
   return {"procedure"};
 }
 

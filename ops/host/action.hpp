@@ -13,6 +13,7 @@
 #include <variant>
 #include <vector>
 
+#include "cluster/evidence.hpp"
 #include "ops/host/data_files.hpp"
 #include "ops/host/edits.hpp"
 #include "ops/host/files.hpp"
@@ -167,6 +168,13 @@ struct Archive_Wal {
   std::string keep;
 };
 
+// Counts the commits after the fork, and records their loss for --history.
+struct Record_Diverged_Wal {
+  Timeline_End fork;
+  std::string kept_in;  // empty: their WAL is deleted
+  bool copies;          // the WAL to that directory; else a later action moves it there
+};
+
 // Sets this node's own files aside, and runs pg_rewind.
 struct Rewind_Data {
   Run_Program run;
@@ -196,8 +204,8 @@ using Operation =
                  Alter_System, Wait_For_Sql, Control_Unit, Run_Program, End_Process,
                  Wait_For_Repmgrd, Stop_Server, Start_Server, Remove_Pid_File, Wait_For_Streaming,
                  End_Replay_Conflicts, Recover_Server, Rewind_Data, Restore_Own_Files,
-                 Delete_Old_Data, Take_Base_Backup, Install_Copy, Archive_Wal,
-                 Set_Replication_User>;
+                 Delete_Old_Data, Take_Base_Backup, Install_Copy, Archive_Wal, Set_Replication_User,
+                 Record_Diverged_Wal>;
 
 template <class Type, class... Types>
 concept One_Of = (std::is_same_v<Type, Types> || ...);

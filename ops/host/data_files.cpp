@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdio>
 #include <map>
 #include <utility>
 
@@ -116,8 +117,13 @@ bool is_writable(const fs::path& directory) {
   return access(directory.c_str(), W_OK | X_OK) == 0;
 }
 
+// A bind mount has the device of what it shows, and yet no file can be moved out of it. rename(2)
+// compares the mounts before it looks for the file.
 bool are_on_one_file_system(const fs::path& path, const fs::path& other) {
-  return device_of(path) == device_of(other);
+  constexpr const char* missing = "primgr-no-such-file";
+  const bool are_two_mounts =
+      std::rename((path / missing).c_str(), (other / missing).c_str()) != 0 && errno == EXDEV;
+  return device_of(path) == device_of(other) && !are_two_mounts;
 }
 
 Data_Area& wal_area_of(Data_Areas& areas) {
@@ -191,7 +197,7 @@ bool has_old_data(const Data_Area& area) {
 
 fs::path place_of_old_data(const Data_Area& area, const std::string& stamp) {
   const fs::path real = fs::weakly_canonical(area.directory);
-  if (is_writable(real.parent_path()) && device_of(real.parent_path()) == device_of(real)) {
+  if (is_writable(real.parent_path()) && are_on_one_file_system(real.parent_path(), real)) {
     return real.string() + "." + old_data_prefix + stamp;
   }
   return real / (old_data_prefix + stamp);

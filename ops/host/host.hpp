@@ -37,6 +37,7 @@ struct Registered_Node {
   std::string replication_user = {};
   int upstream = 0;  // 0: none
   bool active = true;
+  int priority = 100;
 };
 
 // A row of pg_settings.

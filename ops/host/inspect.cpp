@@ -153,16 +153,16 @@ Host inspect_configuration(const std::string& config_file) {
   host.agent.config_path = config_path_of(config_file);
   host.agent.config = inspect_config(config_file);
   host.agent.config_editor = controller_of(host.agent.config_path);
+  host.is_root = geteuid() == 0;
+  for (const char* name : {"PGPASSWORD", "PGPASSFILE"}) {
+    if (const char* value = getenv(name)) host.passwords[name] = value;
+  }
   inspect_repmgr_conf(host);
   return host;
 }
 
 Host inspect_host(const std::string& config_file) {
   Host host = inspect_configuration(config_file);
-  host.is_root = geteuid() == 0;
-  for (const char* name : {"PGPASSWORD", "PGPASSFILE"}) {
-    if (const char* value = getenv(name)) host.passwords[name] = value;
-  }
   host.stamp = make_stamp();
   host.has_systemd = has_systemd();
   host.systemctl = find_program("systemctl", true);

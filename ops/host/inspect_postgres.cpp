@@ -98,8 +98,8 @@ Database_Facts read_database(const Host& host) {
       {{login, "SELECT pg_is_in_recovery()"},
        {login, "SELECT name, setting, source = 'default' FROM pg_settings"},
        {login,
-        "SELECT node_id, node_name, type, location, conninfo, repluser, upstream_node_id, active "
-        "FROM repmgr.nodes ORDER BY node_id"}});
+        "SELECT node_id, node_name, type, location, conninfo, repluser, upstream_node_id, active, "
+        "priority FROM repmgr.nodes ORDER BY node_id"}});
   for (const Query_Result& result : results) {
     if (!result.error.empty()) throw std::runtime_error("cannot query the server: " + result.error);
   }
@@ -110,7 +110,7 @@ Database_Facts read_database(const Host& host) {
   for (const Strings& row : results[2].rows) {
     facts.nodes.push_back({whole_number(row.at(0)).value_or(0), row.at(1), row.at(2), row.at(3),
                            row.at(4), row.at(5), whole_number(row.at(6)).value_or(0),
-                           row.at(7) == "t"});
+                           row.at(7) == "t", whole_number(row.at(8)).value_or(0)});
   }
   // The server would read a FIFO or a device without end.
   const File_State hba = inspect_file(host.postgres.owner, facts.setting("hba_file"));

@@ -25,6 +25,9 @@ std::string describe_replay(const Host& host);
 // ---- replay_conflict.cpp
 void perform(const Host& host, const End_Replay_Conflicts& end);
 
+// ---- diverged_wal.cpp
+void perform(const Host& host, const Record_Diverged_Wal& record);
+
 // ---- replace_data.cpp
 void perform(const Host& host, const Recover_Server& recover);
 void perform(const Host& host, const Archive_Wal& archive);

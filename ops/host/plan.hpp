@@ -79,7 +79,7 @@ class Plan {
   const Strings& notes() const { return notes_; }
   // Why an action that was needed is not in the plan; empty: all are.
   const std::string& omission() const { return omission_; }
-  bool deserves_question() const { return stops_server || !warnings.empty(); }
+  bool deserves_question() const { return stops_server || !warnings.empty() || loss != Loss::none; }
 
   // What the operator is told of a repair:
   Strings checks;    // the preconditions that hold

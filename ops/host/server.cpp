@@ -123,6 +123,7 @@ std::optional<Control_Data> parse_control_data(const std::string& output) {
   control.timeline =
       std::max(whole_number(fields["Latest checkpoint's TimeLineID"]).value_or(0),
                whole_number(fields["Min recovery ending loc's timeline"]).value_or(0));
+  control.checkpoint = parse_lsn(fields["Latest checkpoint location"]).value_or(0);
   control.can_be_rewound = fields["wal_log_hints setting"] == "on" ||
                            whole_number(fields["Data page checksum version"]).value_or(0) != 0;
   return control;

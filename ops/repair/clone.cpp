@@ -104,6 +104,9 @@ void fit_data_by_clone(const Standby_Goal& goal, Plan& plan) {
 
   add_pause_if_replaceable(context, plan);
   add_stop(host, plan);
+  if (host.postgres.data.control) {
+    add_loss_record(context, survey.lack_beside.empty() ? joined(survey.old_places) : "", plan);
+  }
   add_archiving(context, plan);
   std::string old_places;
   if (survey.lack_beside.empty()) {

@@ -4,10 +4,13 @@
 #include <utility>
 
 #include "base/text.hpp"
+#include "cluster/failover_loss.hpp"
 #include "cluster/objections.hpp"
 #include "cluster/situations.hpp"
+#include "cluster/synchronous.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/host/replay_conflict.hpp"
+#include "ops/repair/election.hpp"
 #include "ops/repair/server_steps.hpp"
 #include "ops/repair/standby_goal.hpp"
 
@@ -52,8 +55,28 @@ void plan_stop(const Repair_Context& context, Plan& plan) {
   plan.result = "PostgreSQL is stopped on " + context.host.name();
 }
 
+// repmgr runs no failover_validation_command for a manual promotion.
+void check_loss(const Repair_Context& context, Plan& plan) {
+  const Host& host = context.host;
+  const Election reported = reported_election(context.view.all, *context.advice.on);
+  const Loss_Limit limit = read_validation_command(host.repmgr.conf.value(validation_key)).limit;
+  const std::string veto =
+      limit ? find_veto(*limit, limit == 0U ? gather_election(host) : reported) : "";
+  if (!veto.empty()) {
+    plan.loss = Loss::beyond_limit;
+    plan.warnings = {"This can lose acknowledged commits: " + veto + "."};
+  } else if (limit == 0U) {
+    plan.checks.push_back(host.name() + " has every acknowledged commit");
+  } else if (reported.primary_position) {
+    plan.checks.push_back(describe_lacking_wal(reported));
+  } else {
+    plan.add(Unchecked{"the loss, because " + describe_lacking_wal(reported)});
+  }
+}
+
 void plan_promote(const Repair_Context& context, Plan& plan) {
   const Host& host = context.host;
+  check_loss(context, plan);
   plan.checks.push_back("no node that answers accepts writes, and " + host.name() +
                         " is the best standby");
   add_repmgr(host, "Promote " + host.name(), {"standby", "promote"}, repmgr_environment(host),
@@ -481,6 +504,7 @@ Planner planner_of(Repair repair) {
     case Repair::restart_primgr:
     case Repair::set_up:
     case Repair::set_outage:
+    case Repair::set_max_loss:
     case Repair::undrain:
     case Repair::declare_lost:
     case Repair::withdraw_lost:
@@ -526,7 +550,8 @@ Plan plan_repair(const Repair_Context& context) {
   for (std::string& text : describe_unconfirmed(context.evidence, advice.repair)) {
     plan.add(Unchecked{std::move(text)});
   }
-  if (plan.loss != Loss::none && has_own_timeline(context.evidence, other)) {
+  if (makes_standby(advice.repair) && plan.loss != Loss::none &&
+      has_own_timeline(context.evidence, other)) {
     plan.loss = Loss::own_timeline;
     plan.warnings.push_back(advice.fill(
         "{other} has an older history than {node}: it has never been on timeline " +

@@ -128,6 +128,7 @@ void fit_data_by_rewind(const Standby_Goal& goal, Plan& plan) {
     add_checkpoint_if_needed(host, upstream, plan);
     add_pause_if_replaceable(context, plan);
     add_clean_shutdown(host, *control, plan);
+    add_loss_record(context, std::nullopt, plan);
     add_archiving(context, plan);
     add_rewind(host, upstream, restore_command, plan);
   } else {

@@ -2,6 +2,7 @@
 
 #include "base/text.hpp"
 #include "cluster/objections.hpp"
+#include "ops/host/diverged_wal.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/repair/upstream.hpp"
 
@@ -86,6 +87,38 @@ void add_archiving(const Repair_Context& context, Plan& plan) {
   plan.note("If the directory " + keep +
             " exists, it has WAL that could not be archived. Copy it to the archive, or take a new "
             "base backup.");
+}
+
+void add_loss_record(const Repair_Context& context, const std::optional<std::string>& moved_to,
+                     Plan& plan) {
+  const Host& host = context.host;
+  const std::optional<Timeline_End> fork =
+      find_fork(context.evidence, context.advice.other->row.name);
+  if (!fork || !context.evidence.control || context.evidence.has_interrupted_rewind) {
+    plan.add(Unchecked{"how many commits exist only on " + host.name()});
+    return;
+  }
+  const Diverged_Commits commits = count_diverged_commits(host, *context.evidence.control, *fork);
+  const std::string position = print_lsn(fork->position);
+  const std::string kept_in =
+      moved_to.value_or(host.postgres.owner.home + "/primgr-diverged-" +
+                        std::to_string(fork->timeline) + "-" + joined(split(position, '/'), "-"));
+  const bool is_running = host.postgres.pid != 0;
+  std::erase(plan.warnings, context.advice.risk());
+  if (commits.count == 0U) {
+    plan.checks.push_back("no commit exists only on " + host.name() +
+                          (is_running ? " so far" : ""));
+    if (!is_running) return;
+  } else {
+    plan.warnings.push_back(
+        "This discards what exists only on " + host.name() + ": " + commits.describe() +
+        (is_running ? ", and what it commits until it is stopped." : ".") +
+        (kept_in.empty() ? "" : " The WAL after " + position + " is kept in " + kept_in + "."));
+  }
+  plan.add(Action{moved_to ? "Record the commits that are discarded"
+                           : "Keep the WAL of any commits that are discarded in " + kept_in,
+                  host.postgres.owner, Record_Diverged_Wal{*fork, kept_in, !moved_to}});
+  if (!host.is_root) plan.note("--history shows the loss only after a repair by root.");
 }
 
 void add_stop(const Host& host, Plan& plan) {

@@ -20,6 +20,11 @@ std::string read_server_setting(const Host& host, const std::string& name);
 // The new primary has not archived the WAL that waits here, and point-in-time recovery needs it.
 void add_archiving(const Repair_Context& context, Plan& plan);
 
+// Says which commits exist only on this node, and adds the action that records their loss. That
+// also keeps a copy of their WAL, unless the old data are `moved_to` a directory; empty: deleted.
+void add_loss_record(const Repair_Context& context, const std::optional<std::string>& moved_to,
+                     Plan& plan);
+
 // Adds the actions after which no server runs, and none is kept from starting by a stale lock file.
 void add_stop(const Host& host, Plan& plan);
 void add_start(const Host& host, Plan& plan);

@@ -2,6 +2,7 @@
 
 #include "ops/host/saved_nodes.hpp"
 #include "ops/host/shell_words.hpp"
+#include "ops/setup/max_loss.hpp"
 #include "ops/setup/primgr_unit.hpp"
 #include "ops/setup/rejoin_timer.hpp"
 #include "ops/setup/repmgrd_service.hpp"
@@ -86,7 +87,8 @@ void note_what_stays(const Host& host, Plan& plan) {
   plan.note("These changes for repmgr stay in place: the settings in " + host.repmgr.conf_path +
             " (including automatic failover), the timeouts in repmgr.nodes, the repmgrd service, "
             "the rule in /etc/sudoers.d/repmgr, "
-            "wal_keep_size, and the postgresql.conf for pg_rewind in the data directory.");
+            "wal_keep_size, synchronous_standby_names, and the postgresql.conf for pg_rewind in "
+            "the data directory.");
   if (!is_last)
     plan.note("The program, its units and its user stay, because other clusters use them.");
 }
@@ -99,6 +101,8 @@ void plan_removal(const Host& host, Plan& plan) {
   plan.begin("saved-nodes");
   plan.add(Action{
       "Remove the saved addresses of the nodes", {}, Remove_Path{saved_nodes_path(host.agent)}});
+  plan.begin("max-loss");
+  plan_veto_removal(host, plan);
   plan.begin("event-command");
   remove_event_command(host, plan);
   // repmgrd would run the program that is about to be removed.

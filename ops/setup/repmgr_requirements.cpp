@@ -7,6 +7,7 @@
 #include "config/repmgrd_times.hpp"
 #include "ops/host/shell_words.hpp"
 #include "ops/setup/conninfo_limits.hpp"
+#include "ops/setup/max_loss.hpp"
 #include "ops/setup/repmgrd_service.hpp"
 #include "ops/setup/requirements.hpp"
 
@@ -212,6 +213,12 @@ Requirements repmgr_requirements() {
        compare_ssh_and_log},
       {"outage", "repmgr's timeouts match --outage", "a failover would take longer than requested",
        Severity::none, compare_outage},
+      {"synchronous-replication", "commits wait for enough standbys, with --max-loss 0",
+       "a failover could lose acknowledged commits", Severity::problem,
+       compare_synchronous_replication},
+      {"max-loss", "repmgrd asks primgr before it promotes, with --max-loss",
+       "a failover could lose more than requested, or would always be vetoed", Severity::problem,
+       compare_validation_command},
       {"time-limits", "the conninfo in repmgr.conf has timeouts",
        "repmgrd could wait 15 minutes for this host after it is lost", Severity::none,
        compare_time_limits},

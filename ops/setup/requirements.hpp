@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "config/loss_limit.hpp"
 #include "ops/host/plan.hpp"
 #include "ops/setup/probes.hpp"
 
@@ -19,8 +20,9 @@ namespace primgr::ops {
 struct Inputs {
   Host host = {};
   Probes probes = {};
-  std::optional<Time> outage = {};  // of --outage
-  bool auto_rejoin = false;         // --auto-rejoin was given
+  std::optional<Time> outage = {};          // of --outage
+  std::optional<Loss_Limit> max_loss = {};  // of --max-loss
+  bool auto_rejoin = false;                 // --auto-rejoin was given
   // Asks this host's daemon which registered nodes do not answer with this version or a later one.
   // None: that is not known.
   std::function<std::optional<Strings>()> find_older_nodes = [] { return std::nullopt; };

@@ -26,13 +26,25 @@ void remove_times(Json& answer) {
   for (Json& outage : answer["sites"][0]["withoutPrimary"]) outage.erase("at");
 }
 
+// The differences from a recorded answer, but for fields that were added since.
+std::string find_changes(const Json& recorded, const Json& made) {
+  Json changes = Json::array();
+  for (const Json& change : Json::diff(recorded, made)) {
+    const bool is_new_field =
+        change["op"] == "add" && !change["path"].get<std::string>().ends_with("/-");
+    if (!is_new_field) changes.push_back(change);
+  }
+  return changes.dump();
+}
+
 }  // namespace
 
 TEST_CASE("a recorded answer to /cluster is read and written without a change") {
   for (const std::string state : recorded_states) {
     CAPTURE(state);
     const Json answer = recorded_answer(state);
-    CHECK(print_cluster_status(read_cluster_status(answer)) == dump(answer));
+    CHECK(find_changes(answer, Json::parse(print_cluster_status(read_cluster_status(answer)))) ==
+          "[]");
   }
 }
 
@@ -46,7 +58,7 @@ TEST_CASE("the nodes of a recorded answer lead to the same verdict, steps and fo
     Json made = Json::parse(print_cluster_status(assess_cluster(recorded.from, members, {})));
     remove_times(expected);
     remove_times(made);
-    CHECK(Json::diff(expected, made).dump() == "[]");
+    CHECK(find_changes(expected, made) == "[]");
   }
 }
 

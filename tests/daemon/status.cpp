@@ -23,7 +23,7 @@ Json cluster_after_failover() {
                 "summary": "n2 accepts writes, but one more failure could stop them."},
     "steps": [{"node": "n1", "user": "root", "repair": "rejoin", "targets": ["n2"],
                "why": "Rejoin n1 as a standby of n2.",
-               "risk": "This discards any commits that exist only on n1. If they matter, copy its data directory first."},
+               "risk": "This discards any commits that exist only on n1. The repair counts them first."},
               {"when": "Only if that host is gone for good", "why": "Unregister n1.",
                "node": "n2", "user": "postgres", "repair": "unregister", "targets": ["n1"]}],
     "loadBalancers": [{"name": "lb1", "section": "postgres_write", "request": "OPTIONS /state",
@@ -44,7 +44,8 @@ Json cluster_after_failover() {
                       "reason": "it has a quorum (2 of 3 votes, 2 needed)"}]},
         {"name": "n3", "role": "standby", "reachable": true, "state": "Standby",
          "stateSeconds": 3503, "timeline": 2, "position": "0/505EFF0", "history": [],
-         "replication": {"replayLagBytes": 0, "replayLagSeconds": 0, "staleBy": "fresh"}}]}]})json");
+         "replication": {"streaming": true, "replayLagBytes": 0, "replayLagSeconds": 0,
+                         "staleBy": "fresh"}}]}]})json");
 }
 
 bool has_text(const std::string& text, const std::string& part) {
@@ -73,8 +74,8 @@ If n2 fails: no node can take over.
 n1: unreachable: timed out
 
 Next step: Rejoin n1 as a standby of n2.
-Warning: This discards any commits that exist only on n1. If they matter, copy
-  its data directory first.
+Warning: This discards any commits that exist only on n1. The repair counts them
+  first.
     root@n1# primgr --repair rejoin n2
 
 Only if that host is gone for good: Unregister n1.
@@ -88,7 +89,7 @@ TEST_CASE("--status in a pipe has every column, and each sentence on one line") 
   CHECK(has_text(text,
                  "\n Site    | Node | Role        | State       | Since  | Votes  | Timeline | "
                  "Position  | Replay lag\n"));
-  CHECK(has_text(text, "If they matter, copy its data directory first.\n"));
+  CHECK(has_text(text, "The repair counts them first.\n"));
 }
 
 TEST_CASE("--history on a terminal: each date once, and the details wrapped") {

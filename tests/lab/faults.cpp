@@ -20,6 +20,7 @@
 
 #include "base/text.hpp"
 #include "base/time.hpp"
+#include "cluster/synchronous.hpp"
 #include "tests/lab/cluster_members.hpp"
 #include "tests/lab/cluster_repair.hpp"
 #include "tests/lab/cluster_watch.hpp"
@@ -68,6 +69,25 @@ double percentile(std::vector<double> values, double p) {
                          static_cast<std::size_t>(p * static_cast<double>(values.size())))];
 }
 
+// MAX_LOSS=0: the cluster is configured as by `primgr --setup --max-loss 0`.
+bool promises_no_loss() {
+  const char* limit = getenv("MAX_LOSS");
+  REQUIRE_MESSAGE((!limit || !*limit || std::string(limit) == "0"), "MAX_LOSS: only 0 is possible");
+  return limit && *limit;
+}
+
+std::string no_loss_options(int nodes) {
+  if (!promises_no_loss()) return "";
+  std::vector<primgr::Node> rows;
+  for (int id = 1; id <= nodes; ++id) rows.push_back({.id = id, .name = "n" + std::to_string(id)});
+  const std::string veto =
+      primgr::Validation_Command{0, ""}.print("%d/../primgr --config %d/primgr.conf");
+  return " --repmgr-set " + shell_word("failover_validation_command = '" + veto + "'") +
+         " --postgres-set " +
+         shell_word("synchronous_standby_names = '" +
+                    primgr::find_commit_quorum(rows, rows[0], false).setting() + "'");
+}
+
 class Campaign {
  public:
   Campaign(int nodes, std::uint64_t seed)
@@ -75,7 +95,7 @@ class Campaign {
         random_(seed),
         // A promotion whose node was rejoined meanwhile would keep repmgrd waiting for a minute.
         lab_("--nodes " + std::to_string(nodes) +
-             " --state-file --repmgr-set promote_check_timeout=5"),
+             " --state-file --repmgr-set promote_check_timeout=5" + no_loss_options(nodes)),
         timing_(read_timing(lab_.conf("n1", "primgr_conf"))),
         watch_(lab_),
         members_(lab_, watch_),
@@ -111,8 +131,9 @@ class Campaign {
     const std::size_t violations = report_violations(samples);
     const std::size_t overlaps = report_overlaps(), stale = report_stale(rows);
     const std::size_t misrouted = count_misrouted(rows, samples);
-    MESSAGE("rows acknowledged: ", rows.size(), ", lost by asynchronous failover: ",
-            trouble_.empty() ? std::to_string(count_lost(rows)) : "unknown",
+    const std::size_t lost = count_lost(rows);
+    MESSAGE("rows acknowledged: ", rows.size(),
+            ", lost in failovers: ", trouble_.empty() ? std::to_string(lost) : "unknown",
             ", accepted by a server that primgr refused: ", misrouted,
             ", sent to a standby: ", writers_->sent_to_standbys());
     const auto reads = reader_->reads();
@@ -123,6 +144,7 @@ class Campaign {
     const double isolated_max = timing_.lease - timing_.check_delay + isolated_beyond_lease;
     const std::vector<std::pair<std::string, bool>> guarantees = {
         {"never two primaries", violations == 0},
+        {"no acknowledged row is lost with --max-loss 0", lost == 0 || !promises_no_loss()},
         {"never two servers up for writes", overlaps == 0},
         {"no row on an old primary", stale == 0},
         {"no row on a server that primgr refused", misrouted == 0},
@@ -186,7 +208,9 @@ class Campaign {
     // tests/lab/members.cpp has their like.
     const bool is_short = !getenv("FAULTS");
     for (const Kind& kind : kinds) {
-      if (is_short && std::string(kind.key).starts_with("members-")) continue;
+      // With --max-loss 0, such a change needs --setup, which these nodes cannot run.
+      if ((is_short || promises_no_loss()) && std::string(kind.key).starts_with("members-"))
+        continue;
       chosen_.insert(chosen_.end(), static_cast<std::size_t>(kind.weight), &kind);
     }
   }

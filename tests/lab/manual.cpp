@@ -1,4 +1,4 @@
-// The commands of README.md and doc/synchronous.md, and what those pages say about their effects.
+// The commands of README.md, and what that page says about their effects.
 
 #include <doctest/doctest.h>
 
@@ -43,27 +43,6 @@ TEST_CASE("README's installation backs up haproxy.cfg and installs no invalid on
   CHECK_FALSE(is_own("haproxy.cfg"));
   CHECK(is_own("haproxy.cfg.~1~"));
   CHECK(eventually(20, [&] { return lab.server("write") == "n1"; }));
-}
-
-TEST_CASE("the setting of doc/synchronous.md keeps commits across a failover") {
-  if (!hosts_possible("doc/synchronous.md")) return;
-  const Lab lab("--hosts debian --no-repmgrd");
-  const Hosts hosts(lab);
-  for (const Command& command :
-       commands_below("doc/synchronous.md", "## Set up synchronous replication")) {
-    hosts.follow(command);
-  }
-  CHECK(lab.answers("n2", 200, "/sync"));
-  CHECK(lab.answers("n3", 200, "/async"));
-  lab.sql("n1", "CREATE TABLE kept AS SELECT 42 AS n");
-
-  lab.run("kill n1");
-  hosts.must("n2", "postgres", "repmgr standby promote");
-  hosts.must("n3", "postgres", "repmgr standby follow");
-  REQUIRE(lab.answers("n2", 200));
-  CHECK(lab.answers("n3", 200, "/sync"));
-  CHECK(lab.sql("n2", "SELECT n FROM kept") == "42");
-  lab.sql("n2", "INSERT INTO kept VALUES (43)");
 }
 
 TEST_SUITE_END();

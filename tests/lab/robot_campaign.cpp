@@ -21,6 +21,8 @@ struct Ingredient {
 constexpr const char* list_own_files =
     "cd $files/data && stat -c '%N %U %a' server.* log/own && cat server.key log/own";
 
+constexpr const char* save_password = "umask 077 && echo '*:*:*:*:a\\:b c' >~/.pgpass";
+
 // Each is drawn with a probability of one in three.
 std::vector<Ingredient> host_traits() {
   return {
@@ -44,7 +46,8 @@ std::vector<Ingredient> host_traits() {
        "",
        {"postgres@@1$ psql -XAtc \"SELECT format('ALTER ROLE %I PASSWORD %L;', rolname, 'a:b c') "
         "FROM pg_roles WHERE rolname IN ('repmgr', 'streamer')\" | psql -X",
-        "postgres@@*$ umask 077 && echo '*:*:*:*:a\\:b c' >~/.pgpass",
+        std::string("postgres@@1$ ") + save_password, std::string("postgres@@2$ ") + save_password,
+        std::string("postgres@@3$ ") + save_password,
         "postgres@@*$ sed -i -E '/^host.*(repmgr|streamer)/s/trust/scram-sha-256/' $(psql -XAtc "
         "'SHOW hba_file') && psql -Xc 'SELECT pg_reload_conf()'"}},
       {"a cascade",

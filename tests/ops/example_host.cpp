@@ -187,6 +187,7 @@ ops::Rows Example_Host::answer(const ops::Query& query) const {
   if (!asked.answers) throw std::runtime_error("connection refused");
   const auto has = [&](const char* name) { return query.sql.find(name) != std::string::npos; };
   const auto boolean = [](bool value) { return ops::Rows{{value ? "t" : "f"}}; };
+  if (has("pg_stat_replication")) return asked.streaming;
   if (has("rolcanlogin")) return boolean(asked.has_role);
   if (has("aclexplode")) return boolean(!asked.has_older_privileges);
   if (has("is_superuser")) return boolean(true);

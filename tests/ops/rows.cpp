@@ -490,6 +490,114 @@ Row_Cases repmgr_cases() {
   };
 }
 
+constexpr const char* veto_of_zero = "/usr/local/bin/primgr --validate-failover 0 || exit 1";
+
+void promise_no_loss(Example_Host& example) {
+  example.set_repmgr_key("failover_validation_command", veto_of_zero);
+  example.set_repmgr_key("election_rerun_interval", "2");
+  example.database().settings["synchronous_commit"] = example.database().settings["fsync"] = {"on"};
+  example.database().settings["synchronous_standby_names"] = {"ANY 1 (n1, n2, n3)"};
+}
+
+// A host with --max-loss 0, on which one more thing is changed.
+auto promising_no_loss(const std::function<void(Example_Host&)>& change) {
+  return [change](Example_Host& example) {
+    promise_no_loss(example);
+    change(example);
+  };
+}
+
+void add_standby(Example_Host& example, const std::string& location) {
+  auto& nodes = example.database().nodes;
+  const int id = static_cast<int>(nodes.size()) + 1;
+  nodes.push_back({id, "pg-" + std::to_string(id), "standby", location, "", "repmgr", 1});
+}
+
+Row_Cases max_loss_cases() {
+  const char* const synchronous = "synchronous-replication";
+  return {
+      {synchronous, "the promise is kept", on_primary, promise_no_loss, {}},
+      {"max-loss", "the promise is kept", on_primary, promise_no_loss, {}},
+      {synchronous,
+       "the operator's own setting is enough",
+       on_primary,
+       promising_no_loss([](auto& e) {
+         e.database().settings["synchronous_standby_names"] = {"FIRST 1 (n3, n2, n1)"};
+       }),
+       {}},
+      {synchronous,
+       "a backup tool could confirm commits",
+       on_primary,
+       promising_no_loss(
+           [](auto& e) { e.database().settings["synchronous_standby_names"] = {"*"}; }),
+       {"ANY 1 (n1, n2, n3)"}},
+      {synchronous,
+       "two nodes were added",
+       on_primary,
+       promising_no_loss([](auto& e) {
+         add_standby(e, "a");
+         add_standby(e, "a");
+       }),
+       {R"(ANY 2 (n1, n2, n3, "pg-4", "pg-5"))"}},
+      {synchronous,
+       "no standby streams",
+       on_primary,
+       promising_no_loss([](auto& e) {
+         add_standby(e, "a");
+         e.own_database.streaming.clear();
+       }),
+       {"", "all commits would hang"}},
+      {synchronous,
+       "two nodes and a witness",
+       on_primary,
+       promising_no_loss([](auto& e) { e.database().nodes.back().type = "witness"; }),
+       {"", "only 2 of the voters have the data"}},
+      {synchronous,
+       "a cascade",
+       on_primary,
+       promising_no_loss([](auto& e) { e.database().nodes.back().upstream = 2; }),
+       {"", "n3 streams from the standby n2"}},
+      {synchronous,
+       "a candidate in another location",
+       on_primary,
+       promising_no_loss([](auto& e) { add_standby(e, "far"); }),
+       {"", "repmgrd may promote pg-4"}},
+      {synchronous,
+       "commits are not flushed on the standby",
+       on_standby,
+       promising_no_loss(
+           [](auto& e) { e.database().settings["synchronous_commit"] = {"remote_write"}; }),
+       {"", "synchronous_commit is remote_write"}},
+      {synchronous,
+       "the limit is lifted",
+       on_standby,
+       promising_no_loss([](auto& e) { e.inputs.max_loss.emplace(); }),
+       {"", "Commits still wait"}},
+      {"max-loss",
+       "the operator has a command",
+       on_standby,
+       [](auto& e) {
+         e.set_repmgr_key("failover_validation_command", "/bin/check %n");
+         e.inputs.max_loss = 16 << 20;
+       },
+       {"--validate-failover 16MB || exit 1; /bin/check %n'"}},
+      {"max-loss",
+       "the limit is lifted, and the operator's command stays",
+       on_standby,
+       [](auto& e) {
+         e.set_repmgr_key("failover_validation_command",
+                          veto_of_zero + std::string("; /bin/check %n"));
+         e.inputs.max_loss.emplace();
+       },
+       {"failover_validation_command = '/bin/check %n'"}},
+      {"max-loss",
+       "a package has replaced the copy",
+       on_standby,
+       promising_no_loss(install_package),
+       {"'/usr/bin/primgr --validate-failover 0"}},
+  };
+}
+
 Row_Cases conninfo_cases() {
   return {
       {"time-limits",
@@ -681,8 +789,9 @@ Row_Cases cluster_cases() {
 
 Row_Cases all_row_cases() {
   Row_Cases all;
-  for (const Row_Cases& part : {installation_cases(), database_cases(), postgres_cases(),
-                                repmgr_cases(), conninfo_cases(), cluster_cases()}) {
+  for (const Row_Cases& part :
+       {installation_cases(), database_cases(), postgres_cases(), repmgr_cases(), max_loss_cases(),
+        conninfo_cases(), cluster_cases()}) {
     all.insert(all.end(), part.begin(), part.end());
   }
   return all;
@@ -713,6 +822,13 @@ TEST_CASE("each requirement plans what its situation needs, and nothing else") {
     CHECK(has_expected(plan.tasks, row_case.expected.task));
     CHECK(has_expected(plan.remarks, row_case.expected.remark));
   }
+}
+
+TEST_CASE("--max-loss is refused, before anything is changed, where it cannot be kept") {
+  Example_Host example;
+  example.database().nodes.back().type = "witness";
+  example.inputs.max_loss = 0;
+  CHECK_THROWS_AS(example.plan(), Input_Error);
 }
 
 TEST_CASE("each requirement has a case in which it does not hold") {

@@ -26,6 +26,7 @@ struct Repair_Scene {
     host.stamp = "20261226T162749";
     host.repmgr.program = "/bin/repmgr";
     postgres.data_directory = "/var/lib/postgresql/15/main";
+    postgres.owner.home = "/var/lib/postgresql";
     postgres.pid = 100;
     postgres.has_standby_signal = id == 3;
     postgres.data.control = {Control_Data::Shutdown::unclean, id == 3, "7", 1, true};
@@ -213,9 +214,9 @@ std::vector<Plan_Case> standby_cases() {
   return {
       {Repair::follow, 3, "n2", unchanged, "the timeline of n2 continues that of n3", "Stop"},
       {Repair::follow, 3, "n2", [](S& s) { s.servers["n3"].replayed = 0x5001; },
-       "rejoin: n3 has replayed WAL"},
+       "rejoin: n3 has WAL that n2 does not have"},
       {Repair::follow, 3, "n2", [](S& s) { s.servers["n3"].timeline = 3; },
-       "rejoin: n3 has replayed WAL"},
+       "rejoin: n3 has WAL that n2 does not have"},
       {Repair::follow, 3, "n2", [](S& s) { s.servers["n3"].system_identifier = "8"; },
        "refused: n3 and n2 have different"},
       {Repair::follow, 3, "n2", [](S& s) { s.nodes.at(2)["repmgr"]["running"] = true; },
@@ -234,8 +235,8 @@ std::vector<Plan_Case> standby_cases() {
       {Repair::rejoin, 1, "n2",
        [](S& s) { s.postgres.data.control->shutdown = Control_Data::Shutdown::clean; }, "Rewind",
        "--single"},
-      {Repair::rejoin, 3, "n2", [](S& s) { s.stop_server(); }, "1. Stop PostgreSQL.\n1. Rewind",
-       "--single"},
+      {Repair::rejoin, 3, "n2", [](S& s) { s.stop_server(); },
+       "1. Stop PostgreSQL.\n1. Keep the WAL", "--single"},
       {Repair::rejoin, 3, "n2", [](S& s) { s.has_backup_label = true; }, "needs no rewind",
        "discards"},
       {Repair::rejoin, 3, "n2", [](S& s) { s.postgres.data.control->timeline = 2; },
@@ -477,7 +478,7 @@ TEST_CASE("only the primary of an earlier timeline sends its WAL to the archive"
     scene.postgres.data.unarchived = 1;
     scene.settings["archive_command"] = "save %p";
     const ops::Plan plan = scene.plan(Repair::clone, "n2");
-    return std::get<ops::Archive_Wal>(plan.actions().at(0).operation).command;
+    return std::get<ops::Archive_Wal>(plan.actions().at(1).operation).command;
   };
   Repair_Scene old_primary(1), second_writer(3);
   CHECK(command(old_primary) == "save %p");

@@ -6,6 +6,7 @@
 
 #include "base/file.hpp"
 #include "cluster/cluster_status.hpp"
+#include "cluster/synchronous.hpp"
 #include "tests/nodes.hpp"
 
 TEST_SUITE_BEGIN("repair");
@@ -44,7 +45,7 @@ TEST_CASE("doc/repair.md lists every repair of --repair, with its argument") {
     std::string usage = repair.name;
     if (repair.targets == Targets::one) usage += " NODE";
     if (repair.targets == Targets::optional) usage += " [NODE]";
-    if (repair.targets == Targets::slot) usage += " [SLOT]";
+    if (repair.targets == Targets::value) usage += " [SLOT]";
     CAPTURE(usage);
     CHECK(page.find("\n| `" + usage + "` | ") != std::string::npos);
   }

@@ -1,0 +1,34 @@
+// The value of --max-loss. It is stored in one place: in failover_validation_command of
+// repmgr.conf, as the argument of the command that enforces it.
+
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "base/text.hpp"
+
+namespace primgr {
+
+// How many bytes of WAL a failover may lose. None: any amount.
+using Loss_Limit = std::optional<Lsn>;
+
+// Throws Input_Error unless the text is `any` or a size.
+Loss_Limit parse_loss_limit(const std::string& text);
+// One word that parse_loss_limit() reads back: "any", "0", "16MB".
+std::string print_loss_limit(const Loss_Limit& limit);
+
+constexpr const char* validation_key = "failover_validation_command";
+
+// The two parts of a failover_validation_command.
+struct Validation_Command {
+  Loss_Limit limit;
+  std::string operators_own;  // runs after primgr has approved; empty: there is none
+
+  // `primgr`: the shell command that runs primgr with this cluster's configuration.
+  std::string print(const std::string& primgr) const;
+};
+
+Validation_Command read_validation_command(const std::string& command);
+
+}  // namespace primgr

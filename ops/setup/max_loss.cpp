@@ -1,0 +1,135 @@
+#include "ops/setup/max_loss.hpp"
+
+#include <algorithm>
+
+#include "base/error.hpp"
+#include "cluster/synchronous.hpp"
+#include "ops/host/shell_words.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+constexpr const char* standby_names_setting = "synchronous_standby_names";
+
+Validation_Command present_validation(const Host& host) {
+  return read_validation_command(host.repmgr.conf.value(validation_key));
+}
+
+// A witness is never promoted, and a commit there has no standby to wait for.
+Loss_Limit wanted_limit(const Inputs& inputs) {
+  if (inputs.is_witness()) return std::nullopt;
+  return inputs.max_loss.value_or(present_validation(inputs.host).limit);
+}
+
+// A limit that was set earlier must not keep --setup from doing its other work.
+void refuse_limit(const Inputs& inputs, const std::string& reason, Plan& plan) {
+  const std::string text =
+      "--max-loss " + print_loss_limit(wanted_limit(inputs)) + " cannot be kept: " + reason;
+  if (inputs.max_loss) throw Input_Error(text);
+  plan.add(Task{text + "."});
+}
+
+Commit_Quorum commit_quorum_of(const Inputs& inputs) {
+  const auto as_row = [](const Registered_Node& node) {
+    return Node{.id = node.id,
+                .name = node.name,
+                .site = node.location,
+                .type = node.type,
+                .active = node.active,
+                .priority = node.priority,
+                .upstream = node.upstream};
+  };
+  std::vector<Node> rows;
+  std::ranges::transform(inputs.database().nodes, std::back_inserter(rows), as_row);
+  const Registered_Node& primary = inputs.primary() ? *inputs.primary() : *inputs.host.row();
+  return find_commit_quorum(rows, as_row(primary), inputs.host.agent.config.node.consensus_cluster);
+}
+
+bool have_enough_standbys(const Inputs& inputs, const Commit_Quorum& quorum) {
+  const Rows streaming = inputs.host.query(
+      {inputs.database().superuser,
+       "SELECT DISTINCT application_name FROM pg_stat_replication WHERE state = 'streaming'"});
+  return std::ranges::count_if(
+             streaming, [&](const Strings& row) { return quorum.has(row.at(0)); }) >= quorum.needed;
+}
+
+}  // namespace
+
+void compare_synchronous_replication(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  const Database_Facts& database = inputs.database();
+  const std::string present = database.setting(standby_names_setting);
+  if (wanted_limit(inputs) != 0U) {
+    if (present_validation(host).limit != 0U || present.empty()) return;
+    plan.add(Task{
+        .description = "Commits still wait for standbys. If they should not, clear the setting.",
+        .commands = {psql_command(host, "ALTER SYSTEM SET synchronous_standby_names = ''"),
+                     psql_command(host, "SELECT pg_reload_conf()")}});
+    return;
+  }
+  const Commit_Quorum quorum = commit_quorum_of(inputs);
+  if (!quorum.obstacle.empty()) return refuse_limit(inputs, quorum.obstacle, plan);
+  if (!quorum.has(host.name())) return;
+  for (const char* name : {"synchronous_commit", "fsync"}) {
+    const std::string value = database.setting(name);
+    // With remote_write, a standby that loses power forgets commits that it has confirmed.
+    if (value == "on" || value == "remote_apply") continue;
+    return refuse_limit(
+        inputs, std::string(name) + " is " + value + " on " + host.name() + ". Turn it on", plan);
+  }
+  if (!quorum.is_met_by(parse_synchronous(present))) {
+    if (!database.in_recovery && !have_enough_standbys(inputs, quorum)) {
+      return refuse_limit(inputs,
+                          "too few standbys stream from " + host.name() +
+                              ", so all commits would hang. See primgr --status",
+                          plan);
+    }
+    plan.set_server_setting("Let each commit wait for enough standbys", standby_names_setting,
+                            quorum.setting(), {Follow_Up::reload_postgres});
+  }
+  plan.reload_postgres();
+}
+
+void compare_validation_command(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  const Loss_Limit limit = wanted_limit(inputs);
+  if (!limit) return plan_veto_removal(host, plan);
+  const Tls_Files& tls = host.agent.config.tls;
+  const User& owner = host.postgres.owner;
+  if (limit > 0U && !tls.ca.empty() && !host.file(owner, tls.key).text) {
+    return refuse_limit(inputs,
+                        "the veto runs as " + owner.name +
+                            ", and needs tls_key to ask the daemon. Let that user read " + tls.key,
+                        plan);
+  }
+  if (const File_State config = host.file(owner, host.agent.config_path);
+      config.exists && !config.text) {
+    return refuse_limit(
+        inputs, "the veto runs as " + owner.name + ". Let that user read " + host.agent.config_path,
+        plan);
+  }
+  const Validation_Command wanted{limit, present_validation(host).operators_own};
+  plan.set_repmgr_keys(
+      "Veto a failover that would lose more than --max-loss " + print_loss_limit(limit),
+      {{validation_key, wanted.print(quote_command(host.primgr_command({}, host.agent.program)))}});
+  if (!host.repmgr.conf.value("election_rerun_interval").empty()) return;
+  plan.set_repmgr_keys("Repeat the election soon after a veto", {{"election_rerun_interval", "2"}});
+}
+
+void plan_veto_removal(const Host& host, Plan& plan) {
+  const auto [limit, operators_own] = present_validation(host);
+  if (!limit) return;
+  const std::string description = "Remove the veto of --max-loss";
+  if (!operators_own.empty()) {
+    plan.set_repmgr_keys(description, {{validation_key, operators_own}});
+    return;
+  }
+  plan.add(
+      Action{description,
+             host.repmgr.editor,
+             Remove_Key{host.repmgr.conf.files.at(validation_key), Syntax::repmgr, validation_key},
+             {Follow_Up::restart_repmgrd}});
+}
+
+}  // namespace primgr::ops

@@ -1,0 +1,16 @@
+// The rows of --max-loss. Without the option, they maintain the limit that repmgr.conf has.
+
+#pragma once
+
+#include "ops/setup/requirements.hpp"
+
+namespace primgr::ops {
+
+// Both throw Input_Error if --max-loss is given, and this cluster cannot keep that promise.
+void compare_synchronous_replication(const Inputs& inputs, Plan& plan);
+void compare_validation_command(const Inputs& inputs, Plan& plan);
+
+// Leaves only the operator's own part of failover_validation_command.
+void plan_veto_removal(const Host& host, Plan& plan);
+
+}  // namespace primgr::ops

@@ -1,0 +1,117 @@
+// --max-loss on hosts, and the commands of the manual that belong to it.
+
+#include "base/file.hpp"
+#include "base/text.hpp"
+#include "tests/lab/repair_lab.hpp"
+
+TEST_SUITE_BEGIN("lab");
+
+namespace {
+
+constexpr const char* hosts_with_quick_failover =
+    "--hosts debian --repmgr-set reconnect_attempts=3 --repmgr-set reconnect_interval=1 "
+    "--repmgr-set monitor_interval_secs=1";
+
+void follow_manual(const Hosts& hosts, const std::string& page, const std::string& heading) {
+  for (const Command& command : commands_of(text_below(primgr::read_file(page), heading)))
+    hosts.follow(command);
+}
+
+// From now on, the standbys that meet the condition receive nothing.
+void hold_wal_senders(const Repair_Lab& cluster, const std::string& condition) {
+  const std::string senders = cluster.lab.sql(
+      "n1", "SELECT string_agg(pid::text, ' ') FROM pg_stat_replication WHERE " + condition);
+  cluster.hosts.must("n1", "root", "kill -STOP " + senders);
+}
+
+void await_status(const Repair_Lab& cluster, const std::string& text) {
+  const auto is_shown = [&] {
+    return primgr::one_line(cluster.status().output).find(text) != std::string::npos;
+  };
+  REQUIRE_MESSAGE(eventually(60, is_shown), "no \"", text, "\" in:\n", cluster.status().output);
+}
+
+void await_logged_veto(const Repair_Lab& cluster, const std::string& host) {
+  REQUIRE(eventually(60, [&] {
+    return cluster.hosts
+               .run(host, "root", "grep -q 'primgr vetoes' /var/log/postgresql/repmgrd.log")
+               .status == 0;
+  }));
+}
+
+}  // namespace
+
+TEST_CASE("--max-loss 0 vetoes the wrong standby after a restart of the right one") {
+  if (!hosts_possible("--max-loss 0")) return;
+  const Repair_Lab cluster(hosts_with_quick_failover);
+  const Lab& lab = cluster.lab;
+  follow_manual(cluster.hosts, "doc/synchronous.md", "## Set a limit");
+  await_status(cluster, "A failover would lose no acknowledged commit");
+  cluster.await_health();
+  lab.run("write 'CREATE TABLE kept (n int)'");
+  hold_wal_senders(cluster, "application_name = 'n3'");
+  lab.run("write 'INSERT INTO kept VALUES (42)'");
+  // No election may begin before the restart has reset the position that n2 has received.
+  cluster.hosts.must("n3", "root", "pkill -STOP -x repmgrd");
+  cluster.hosts.must("n2", "root", "pkill -STOP -x repmgrd");
+  lab.run("kill n1");
+  lab.run("restart n2");
+  for (const char* host : {"n2", "n3"}) cluster.hosts.must(host, "root", "pkill -CONT -x repmgrd");
+
+  await_logged_veto(cluster, "n3");
+  cluster.repair("n2", "promote");
+  REQUIRE_MESSAGE(lab.answers("n2", 200, "/state", 90), cluster.status().output);
+  lab.run("psql n2 -d postgres -c 'INSERT INTO kept SELECT 1 / count(*) FROM kept'");
+}
+
+TEST_CASE("a loss above --max-loss needs consent, is counted, and can be recovered") {
+  if (!hosts_possible("--max-loss SIZE")) return;
+  const Repair_Lab cluster(hosts_with_quick_failover);
+  const Lab& lab = cluster.lab;
+  const Hosts& hosts = cluster.hosts;
+  for (const std::string& node : lab.nodes()) {
+    hosts.must(node, "root",
+               "echo \"failover_validation_command = 'touch /tmp/validated'\" >>/etc/repmgr.conf "
+               "&& primgr --setup --max-loss 1MB");
+  }
+  cluster.as_postgres("n1", "mkdir archive");
+  cluster.set_and_reload("n1", "archive_command = 'cp %p ~/archive/%f'");
+  lab.run("write 'CREATE TABLE orders (note text)'");
+  cluster.as_postgres("n1", "pg_basebackup -D backup -c fast");
+  const std::string validate =
+      "eval \"$(sed -n \"s/^failover_validation_command = '\\(.*\\)'/\\1/p\" /etc/repmgr.conf | "
+      "tail -n 1)\"";
+  REQUIRE(eventually(30, [&] { return hosts.run("n2", "postgres", validate).status == 0; }));
+  hosts.must("n2", "root", "rm /tmp/validated");
+
+  hold_wal_senders(cluster, "true");
+  lab.run("write " + shell_word("DO $$ BEGIN FOR i IN 1..100 LOOP INSERT INTO orders SELECT "
+                                "string_agg(md5(random()::text), '') FROM generate_series(1, "
+                                "1000); COMMIT; END LOOP; END $$"));
+  await_status(cluster, "lacks more WAL than --max-loss allows");
+  lab.run("kill n1");
+  await_logged_veto(cluster, "n2");
+  await_status(cluster, "primgr vetoes the failover: n2 lacks 3");
+  CHECK(lab.metric("n2", "primgr_failover_vetoed") == 1);
+  hosts.must("n2", "root",
+             "journalctl -u primgr | grep -q 'primgr vetoes' && test ! -e /tmp/validated");
+  const Ran refused = hosts.run("n2", "root", "primgr --repair promote");
+  CHECK_MESSAGE((refused.status == 69 && mentions(refused, "n2 lacks 3")), refused.output);
+  cluster.repair("n2", "promote --yes");
+  REQUIRE_MESSAGE(lab.answers("n2", 200, "/state", 90), cluster.status().output);
+  CHECK(lab.metric("n2", "primgr_failover_vetoed") == 0);
+
+  const Command rejoin = cluster.suggested("n1", "rejoin n2");
+  const Ran rejoined = hosts.run("n1", "root", rejoin.text);
+  // Autovacuum may have added a commit.
+  CHECK_MESSAGE(
+      std::regex_search(rejoined.output, std::regex("only on n1: 10[0-9] commits, from ")),
+      rejoined.output);
+  REQUIRE(rejoined.status == 0);
+  const auto history = [&] { return hosts.run("n3", "root", "primgr --history"); };
+  CHECK_MESSAGE(eventually(20, [&] { return mentions(history(), "a repair discarded 10"); }),
+                history().output);
+  follow_manual(hosts, "doc/backups.md", "## Recover discarded commits");
+}
+
+TEST_SUITE_END();
