@@ -17,6 +17,7 @@ play() {
 play --check
 lab/lab on n1 root '! test -e /usr/local/bin/primgr'
 play
+play --limit n2,lb -e primgr_check=false
 again=$(play -e primgr_check=false)
 echo "$again"
 [[ $(grep -c ' changed=0 ' <<<"$again") == 4 ]]

@@ -10,6 +10,18 @@
   failed_when: primgr_haproxy.status != 200 and not ansible_check_mode
   check_mode: false
 
+# The command fails where SELinux is absent or disabled.
+- name: Read HAProxy's SELinux boolean
+  ansible.builtin.shell: getsebool haproxy_connect_any
+  register: primgr_selinux
+  changed_when: false
+  failed_when: false
+  check_mode: false
+
+- name: Let HAProxy connect to PostgreSQL and primgr
+  ansible.builtin.command: setsebool -P haproxy_connect_any on
+  when: primgr_selinux.rc == 0 and primgr_selinux.stdout.endswith('off')
+
 - name: Install haproxy.cfg
   ansible.builtin.copy:
     content: "{{ primgr_haproxy.content }}"

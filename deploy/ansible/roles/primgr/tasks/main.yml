@@ -29,7 +29,10 @@
 
 - name: Install or upgrade one node at a time, the primary last
   ansible.builtin.include_tasks: node.yml
-  loop: "{{ primgr_nodes | map('extract', hostvars) | sort(attribute='primgr_position') | map(attribute='inventory_hostname') | list }}"
+  # With --limit, the play has only some of the nodes.
+  loop: >-
+    {{ primgr_nodes | select('in', ansible_play_hosts) | map('extract', hostvars) | sort(attribute='primgr_position')
+       | map(attribute='inventory_hostname') | list }}
   loop_control:
     loop_var: primgr_node
 
