@@ -128,6 +128,7 @@ void add_findings(const ops::Requirement& requirement, const ops::Inputs& inputs
         task.commands.size() == 1 ? " Run `" + task.commands[0].text + "` there." : "";
     add(level, task.nodes.empty() ? self : joined(task.nodes), task.description + command);
   }
+  for (const std::string& warning : plan.warnings) add(Level::warning, self, warning);
   for (const ops::Unchecked& unchecked : plan.unchecked()) {
     add(Level::unchecked, self,
         "could not check whether " + (requirement.what + (": " + unchecked.reason)));

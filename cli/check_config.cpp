@@ -12,6 +12,7 @@
 #include "daemon/http/tls.hpp"
 #include "daemon/state/grant_file.hpp"
 #include "daemon/state/state_directory.hpp"
+#include "ops/host/host.hpp"
 
 namespace primgr {
 
@@ -38,7 +39,7 @@ int run_check_config(const Config& config, const Stderr_Log& log) {
     Config again = config;
     if (config.repmgr_id) again.node.node_name.clear();  // root has read it in repmgr_conf
     if (config.found_repmgr_conf) again.repmgr_conf.clear();
-    complete_node_name(again);
+    complete_node_name(again, ops::read_repmgr_conf_as_owner);
     const Tls tls(config.tls, log);
     if (!config.state_file.empty()) Grant_File::check_writable(config.state_file);
     if (!config.state_directory.empty()) State_Directory::check(config.state_directory);

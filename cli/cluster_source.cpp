@@ -12,6 +12,7 @@
 #include "daemon/state/state_directory.hpp"
 #include "node/auth/signature.hpp"
 #include "ops/host/saved_nodes.hpp"
+#include "ops/repair/server_keys.hpp"
 
 namespace primgr {
 
@@ -55,7 +56,9 @@ bool load_daemon_keys(const ops::Host& host, Authenticator& authenticator) {
   const auto read_keys = [&] { return read_key_file(agent.config.cluster_key_file); };
   const ops::Strings file_keys = ops::call_all({{reader, read_keys}}).front().values;
 
-  const ops::Strings& older_keys = saved.database.keys.empty() ? file_keys : saved.database.keys;
+  const ops::Strings& older_keys = !saved.accepted.empty()        ? saved.accepted
+                                   : !saved.database.keys.empty() ? saved.database.keys
+                                                                  : file_keys;
   if (older_keys.empty()) return false;
   if (saved.oldest_accepted.empty()) saved.oldest_accepted = fingerprint(older_keys.back());
   saved.database.older_nodes_allowed = false;
@@ -70,25 +73,62 @@ Url daemon_url_of(const Config& config, const Node& node) {
   return {!config.tls.cert.empty(), config.peers.of(node.name).value_or(listed)};
 }
 
-}  // namespace
-
-Cluster_Answer ask_authenticated(const ops::Host& host) {
-  if (auto cluster = ask_trusted_listener(host)) return {std::move(cluster), true};
-  Authenticator authenticator;
-  if (!load_daemon_keys(host, authenticator)) return {};
+// The first signed answer of the known nodes. This host comes first: its daemon may run in a
+// container, whose socket is not seen here.
+std::optional<Cluster_Status> ask_known_nodes(const ops::Host& host, Authenticator& authenticator,
+                                              bool includes_self) {
   const Config& config = host.agent.config;
   const auto is_self = [&](const Node& node) { return names_equal(node.name, host.name()); };
-  // The daemon of this host may run in a container, whose socket is not seen here.
   std::vector<Node> nodes = ops::find_known_nodes(host);
   std::stable_partition(nodes.begin(), nodes.end(), is_self);
   for (const Node& node : nodes) {
+    if (is_self(node) && !includes_self) continue;
     const Url url = is_self(node) ? own_daemon_url(config) : daemon_url_of(config, node);
-    const auto cluster = ask_for_repair(
+    auto cluster = ask_for_repair(
         config,
         {.url = url, .is_own = is_self(node), .authenticator = &authenticator, .peer = node});
-    if (cluster) return {cluster, names_equal(cluster->from, host.name())};
+    if (cluster) return cluster;
   }
-  return {};
+  return std::nullopt;
+}
+
+Cluster_Answer ask_with_own_keys(const ops::Host& host) {
+  if (const auto cluster = ask_trusted_listener(host)) return {cluster->diagnosed_nodes(), true};
+  Authenticator authenticator;
+  if (!load_daemon_keys(host, authenticator)) return {};
+  const auto cluster = ask_known_nodes(host, authenticator, true);
+  if (!cluster) return {};
+  return {cluster->diagnosed_nodes(), names_equal(cluster->from, host.name())};
+}
+
+// Empty: no other node answers with one of those keys.
+std::vector<Node_Status> ask_with_servers_keys(const ops::Host& host) {
+  const ops::Strings keys = ops::read_keys_of_other_servers(host);
+  if (keys.empty()) return {};
+  Authenticator authenticator;
+  authenticator.restore({{keys}, fingerprint(keys.back())});
+  return ask_known_nodes(host, authenticator, false).value_or(Cluster_Status()).diagnosed_nodes();
+}
+
+}  // namespace
+
+Cluster_Answer ask_authenticated(const ops::Host& host) {
+  Cluster_Answer own = ask_with_own_keys(host);
+  const bool may_be_outdated = std::ranges::none_of(own.nodes, &Node_Status::is_primary) &&
+                               std::ranges::any_of(own.nodes, &Node_Status::has_other_key);
+  if (!own.nodes.empty() && !may_be_outdated) return own;
+  std::vector<Node_Status> nodes = ask_with_servers_keys(host);
+  if (nodes.empty()) return own;
+  // The other nodes do not believe this host's daemon, so its status comes from its own answer.
+  const Node_Status* const told = own.has_own ? find_status(own.nodes, host.name()) : nullptr;
+  for (Node_Status& node : nodes) {
+    if (!told || !names_equal(node.row.name, host.name())) continue;
+    const Node row = node.row;
+    node = *told;
+    node.row = row;
+    node.unanswered.clear();
+  }
+  return {std::move(nodes), told != nullptr};
 }
 
 std::optional<Cluster_Status> ask_unauthenticated(const Config& config) {

@@ -11,13 +11,14 @@
 namespace primgr {
 
 struct Cluster_Answer {
-  std::optional<Cluster_Status> cluster;  // none: there is no answer
-  bool is_own = false;                    // it is that of this host's daemon
+  std::vector<Node_Status> nodes;  // empty: there is no answer
+  bool has_own = false;            // this host's daemon has told its status
 };
 
 // Asks the daemon of this host, if the listening socket belongs to root, the daemon's user or the
 // server's owner. Otherwise asks the known nodes, and accepts only an answer that is signed with
-// the cluster key.
+// the cluster key. If this host's key is outdated, it reads the current one from the other
+// PostgreSQL servers, which it logs in to as for its evidence.
 Cluster_Answer ask_authenticated(const ops::Host& host);
 
 // The answer of whoever listens on this host's port, if there is one. It may justify doing

@@ -78,6 +78,13 @@ int run_command(const Options& options, const char* httplib_version) {
       config, [&options] { return load_config(options); }, tls, log);
 }
 
+// A Nagios plugin has one status for all errors, and reports them on standard output.
+int fail_as_plugin(const std::exception& error) {
+  const checks::Plugin_Result result = checks::plugin_failure(error.what());
+  std::cout << result.line << '\n';
+  return result.status;
+}
+
 }  // namespace
 
 int run(int argc, char** argv, const char* httplib_version) {
@@ -85,16 +92,13 @@ int run(int argc, char** argv, const char* httplib_version) {
   try {
     options = parse_options(argc, argv);
   } catch (const Input_Error& error) {
+    if (asks_for_nagios(argc, argv)) return fail_as_plugin(error);
     report_error(error.what());
     std::cerr << "Try primgr --help\n";
     return exit_usage;
   }
-  // A Nagios plugin has one status for all errors, and reports them on standard output.
   const auto fail = [&](const std::exception& error, int status) {
-    if (!options.nagios) return report_error(error.what(), status);
-    const checks::Plugin_Result result = checks::plugin_failure(error.what());
-    std::cout << result.line << '\n';
-    return result.status;
+    return options.nagios ? fail_as_plugin(error) : report_error(error.what(), status);
   };
   try {
     const int status = run_command(options, httplib_version);

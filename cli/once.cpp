@@ -10,6 +10,7 @@
 #include "daemon/api/endpoints.hpp"
 #include "daemon/run/daemon.hpp"
 #include "node/database/conninfo.hpp"
+#include "ops/host/host.hpp"
 
 namespace primgr {
 
@@ -77,7 +78,7 @@ int run_once(Config config, const Tls& tls, const Options& options, const Stderr
     return print_once(*answer, options);
   }
   with_context("no daemon answers on this host, and this process cannot query the database: ",
-               [&] { complete_node_name(config); });
+               [&] { complete_node_name(config, ops::read_repmgr_conf_as_owner); });
   config.node.asks_for_votes = false;
   Connected_Node connected(config, tls, log);
   connected.node.run([&] { return connected.node.settled(options.subject == "real-primary"); });

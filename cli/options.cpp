@@ -15,6 +15,7 @@
 #include "cluster/repairs.hpp"
 #include "config/loss_limit.hpp"
 #include "config/repmgrd_times.hpp"
+#include "ops/host/host.hpp"
 
 namespace primgr {
 
@@ -294,9 +295,8 @@ void keep_state_at_home(Config& config) {
   if (config.state_file.empty()) config.state_file = folder + "/grants";
 }
 
-}  // namespace
-
-Options parse_options(int argc, char** argv) {
+// Calls `take` with each result of getopt_long().
+void for_each_option(int argc, char** argv, const std::function<void(int letter)>& take) {
   // With this colon, getopt(3) returns : for a missing value, and ? for an unknown option.
   std::string letters = ":";
   std::vector<option> long_options;
@@ -312,12 +312,24 @@ Options parse_options(int argc, char** argv) {
   }
   long_options.push_back({nullptr, 0, nullptr, 0});
 
-  Options options;
   optind = 0;
   opterr = 0;
   for (int c; (c = getopt_long(argc, argv, letters.c_str(), long_options.data(), nullptr)) != -1;) {
-    apply(options, c, argv);
+    take(c);
   }
+}
+
+}  // namespace
+
+bool asks_for_nagios(int argc, char** argv) {
+  bool found = false;
+  for_each_option(argc, argv, [&](int letter) { found = found || letter == 'g'; });
+  return found;
+}
+
+Options parse_options(int argc, char** argv) {
+  Options options;
+  for_each_option(argc, argv, [&](int letter) { apply(options, letter, argv); });
   if (options.mode == Mode::once && optind < argc) {
     options.subject = argv[optind++];
     if (options.subject != "state" && options.subject != "primary" &&
@@ -351,7 +363,10 @@ Options parse_options(int argc, char** argv) {
 
 Config load_config(const Options& options) {
   const bool asks = options.is({Mode::once, Mode::status, Mode::history, Mode::check_cluster});
-  Config config = load_config(options.config_file, !asks);
+  // The daemon also loads its configuration while it has threads, and must not fork then.
+  const auto read =
+      options.mode == Mode::daemon ? read_repmgr_conf : ops::read_repmgr_conf_as_owner;
+  Config config = load_config(options.config_file, !asks, read);
   if (!options.listen.empty()) config.listen = parse_address(options.listen, true);
   if (options.is({Mode::daemon, Mode::check_config}) && config.file.empty()) {
     keep_state_at_home(config);

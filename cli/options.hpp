@@ -59,6 +59,9 @@ struct Options {
 // Parses the command line. Throws Input_Error on wrong usage. Not thread-safe: getopt(3).
 Options parse_options(int argc, char** argv);
 
+// Whether a command line has --nagios, even if it cannot be parsed. Not thread-safe.
+bool asks_for_nagios(int argc, char** argv);
+
 // load_config() of the file, with the values of the command line in place of those in the file. For
 // --once, --status, --history and --check-cluster, the name is not read from repmgr_conf. Throws
 // Input_Error.

@@ -26,15 +26,15 @@ namespace {
 struct Snapshot {
   // Throws std::runtime_error.
   explicit Snapshot(const Options& options) : host(ops::inspect_host(options.config_file)) {
-    const Cluster_Answer answer = ask_authenticated(host);
-    if (!answer.cluster) {
+    Cluster_Answer answer = ask_authenticated(host);
+    if (answer.nodes.empty()) {
       throw std::runtime_error(
           "--repair: primgr does not run on this host, and no other node gives an answer that is "
           "signed with the cluster key, so the state of the cluster is unknown. Start primgr "
           "first");
     }
-    nodes = answer.cluster->diagnosed_nodes();
-    const std::size_t index = ops::locate_self(nodes, host, answer.is_own);
+    nodes = std::move(answer.nodes);
+    const std::size_t index = ops::locate_self(nodes, host, answer.has_own);
     self = &nodes[index];
     view = std::make_unique<Cluster_View>(nodes);
   }

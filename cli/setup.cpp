@@ -145,6 +145,7 @@ class Setup_Run : Reporter {
     }
     ops::Plan& plan = plan_.emplace(inputs_.host, pending, options_.keep);
     ops::plan_setup(inputs_, plan);
+    for (const std::string& warning : plan.warnings) plan.note("Warning: " + warning);
     const auto failover = plan.repmgr_settings().find("failover");
     const bool is_automatic =
         failover != plan.repmgr_settings().end() && failover->second == "automatic";

@@ -20,7 +20,7 @@ std::string restart_step(Config config) {
   char host[256] = {};
   gethostname(host, sizeof host - 1);
   try {
-    complete_node_name(config);
+    complete_node_name(config, ops::read_repmgr_conf_as_owner);
   } catch (const std::exception&) {
     config.node.node_name = host;  // this user may not read repmgr.conf
     config.found_repmgr_conf = true;

@@ -116,6 +116,31 @@ Advices wrong_identity(const Cluster_View& view) {
   return {};
 }
 
+Advices key_differs(const Cluster_View& view) {
+  auto odd = std::ranges::find_if(view.all, &Node_Status::has_other_key);
+  if (odd == view.all.end()) return {};
+  // Seen from the node with the outdated key, it is the primary's key that differs.
+  if (!view.primary && view.last && view.last->has_other_key()) {
+    odd = std::ranges::find_if(view.all, &Node_Status::answered);
+    if (odd == view.all.end()) return {};
+  }
+  constexpr std::string_view if_in_file = "If the nodes use cluster_key_file";
+  const Advices copy_file = {
+      {Repair::by_hand, *odd, "Copy that file to {node}, and reload primgr there."}};
+  if (odd->is_witness()) {
+    return or_else({{Repair::set_up, *odd,
+                     "The witness {node} does not have the cluster key of the other nodes. Copy "
+                     "it from the primary."}},
+                   if_in_file, copy_file);
+  }
+  return or_else(
+      {{Repair::by_hand, *odd,
+        "{node} does not have the cluster key of the other nodes, and gets it only by "
+        "replication. Run primgr --repair there as root: it reads the key from the other "
+        "servers, and offers the repair that {node} needs."}},
+      if_in_file, copy_file);
+}
+
 Advices primgr_is_down(const Cluster_View& view) {
   Node_Pointers nodes = view.up_first;
   if (view.last) nodes.insert(nodes.begin(), view.last);
@@ -125,6 +150,7 @@ Advices primgr_is_down(const Cluster_View& view) {
     const bool silent = (is_silence(cause) || cause == Cause::unresolved) && !view.is_heard(*node);
     if (silent && !view.is_followed(*node)) continue;
     if (silent && is_missed_recently(view, *node)) {
+      if (node == view.last && !view.promotion.veto.empty()) continue;  // waiting would not help
       return {{Repair::wait, *node,
                "Wait: neither primgr nor PostgreSQL on {node} answers. If its host is gone, that "
                "will be certain within a minute."}};

@@ -21,7 +21,7 @@ std::string describe_lacking(const Authentication& reported) {
 }  // namespace
 
 Cluster_Authentication summarize_authentication(const std::vector<Node_Status>& nodes) {
-  std::vector<std::string> not_enforcing;
+  std::vector<std::string> not_enforcing, with_older_keys;
   bool answered = false, older_nodes_allowed = false;
   // The node whose view is shown. New keys come from the primary, so that is preferred.
   const Authentication* view = nullptr;
@@ -30,6 +30,7 @@ Cluster_Authentication summarize_authentication(const std::vector<Node_Status>& 
     answered = true;
     const Authentication reported = node.authentication.value_or(Authentication());
     if (!reported.enforced) not_enforcing.push_back(node.row.name);
+    if (reported.accepts_older_keys) with_older_keys.push_back(node.row.name);
     older_nodes_allowed = older_nodes_allowed || reported.older_nodes_allowed;
     if (!reported.key.empty() && (!view || node.is_primary())) view = &*node.authentication;
   }
@@ -38,6 +39,14 @@ Cluster_Authentication summarize_authentication(const std::vector<Node_Status>& 
   if (not_enforcing.empty() && view) {
     const std::string enforced =
         "Authentication between the nodes is enforced (key " + view->key + ").";
+    if (!with_older_keys.empty()) {
+      return {
+          true, false,
+          enforced +
+              " The change of the key is not finished, so the previous key is still accepted by " +
+              listed(with_older_keys) +
+              (view->lacking.empty() ? "." : ": " + describe_lacking(*view))};
+    }
     // A node that is down is reported as that elsewhere.
     Authentication answering = *view;
     std::erase_if(answering.lacking,

@@ -56,7 +56,42 @@ Advices synchronous_standby_is_missing(const Cluster_View& view) {
   return returning ? or_else(detached_node(view), if_clients_cannot_wait, alone) : alone;
 }
 
+// A restart does not help a disk that hangs, so the primary has to move.
+Advices wal_is_stalled(const Cluster_View& view) {
+  const Node_Status& primary = *view.primary;
+  Advices repair_storage = {{Repair::by_hand, primary,
+                             "Commits hang on {node}, because its WAL is not being written. Check "
+                             "the storage of pg_wal."}};
+  const Node_Status* best = view.best_standby();
+  if (!best) return repair_storage;
+  return or_else({stop_in_favour_of(primary, *best,
+                                    "Commits hang on {node}, because its WAL is not being written. "
+                                    "Stop {node}, so that a standby can take over.")},
+                 "If it does not stop",
+                 {{Repair::by_hand, primary, "Switch the host of {node} off."}});
+}
+
+Advices primary_blocks_clients(const Cluster_View& view) {
+  const Node_Status& primary = *view.primary;
+  const Cause cause = primary.clients_blocked.cause();
+  if (cause == Cause::wal_stalled) return wal_is_stalled(view);
+  const Node_Status* best = view.best_standby();
+  if (cause != Cause::connections || !best) return admit_clients(primary);
+  return or_else(admit_clients(primary), "To end all its sessions by moving the primary",
+                 {{Repair::switchover, *best, primary, "Switch over from {other} to {node}."}});
+}
+
 }  // namespace
+
+Advices admit_clients(const Node_Status& node) {
+  if (node.clients_blocked.cause() == Cause::connections) {
+    return {{Repair::by_hand, node,
+             "{node} refuses new clients, because max_connections is used up. A superuser can "
+             "still log in: find the sessions in pg_stat_activity, and end those that are idle."}};
+  }
+  return {Advice(Repair::restart, node, "Restart PostgreSQL on {node}: {value}. No commits are lost.")
+              .with_value(node.clients_blocked)};
+}
 
 Advices clients_cannot_write(const Cluster_View& view) {
   if (!view.primary) return {};
@@ -66,6 +101,7 @@ Advices clients_cannot_write(const Cluster_View& view) {
                      "The disk of {node} is full. Free some space, but delete nothing in pg_wal."}},
                    "If a replication slot has filled it", slot_retains_wal(view));
   }
+  if (!primary.clients_blocked.empty()) return primary_blocks_clients(view);
   if (primary.notes.read_only) {
     return {{Repair::allow_writes, primary,
              "The primary refuses writes, because default_transaction_read_only is on."}};

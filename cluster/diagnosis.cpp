@@ -18,6 +18,7 @@ constexpr Situation by_urgency[] = {
     situations::promotion_is_pending,     // it would discard what another primary commits now
     situations::failover_under_way,       // it resolves by itself
     situations::wrong_identity,           // the node has no vote
+    situations::key_differs,              // the same, and its state is not believed
     situations::primgr_is_down,           // nobody can know what its server does
     situations::database_refuses_primgr,  // the same
     situations::two_writers,              // one must stop before the others vote

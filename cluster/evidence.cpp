@@ -62,6 +62,7 @@ std::optional<bool> passes_through(const Server_Evidence& later, const Server_Ev
 std::string why_not_stop(const Evidence& evidence, const Server_Evidence* other) {
   const Server_Evidence& self = evidence.self;
   if (self.role == Role::standby) return self.node.name + " is a standby";
+  if (self.is_stalled) return {};
   const bool cannot_follow = other && other->role == Role::standby &&
                              (!other->is_streaming || other->wal_end > self.wal_end);
   if (!is_named_by_majority(evidence, self) || find_rival(evidence) || cannot_follow) return {};

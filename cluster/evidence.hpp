@@ -52,6 +52,7 @@ struct Server_Evidence {
   std::optional<bool> is_promoting = {};
   std::vector<Node> rows = {};  // of its repmgr.nodes
   Lsn replayed = 0;             // of a standby
+  bool is_stalled = false;      // processes wait for WAL that is not being flushed
 };
 
 struct Evidence {
@@ -75,8 +76,8 @@ struct Evidence {
 // - A server starts as a primary, or is promoted, only while no other one is a primary or is about
 //   to become one. Otherwise the commits of one of them would be lost.
 // - A server that answers is restarted only to cancel its promotion.
-// - A primary that a majority of its voters name is stopped only for a rival: another primary, or a
-//   standby that cannot follow it. Its data are replaced only from a server with such a majority.
+// - A primary that a majority of its voters name is stopped only if it cannot commit, or for a
+//   rival: another primary, or a standby that cannot follow it. Its data are replaced only from a server with such a majority.
 // - A node is unregistered only while its server does not answer.
 std::string find_contradiction(const Evidence& evidence, Repair repair, const std::string& other);
 

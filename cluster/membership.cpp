@@ -27,6 +27,12 @@ Advices wrong_row_of(const Cluster_View& view, const Node_Status& node) {
     return register_again(
         "Register {node} again: repmgr.nodes has it as inactive, so repmgrd does not count it.");
   }
+  // Its repmgrd watches the node of its row, and must confirm that the primary is gone.
+  if (node.is_witness() && row->upstream != 0 && row->upstream != primary.row.id) {
+    return register_again(
+        "Register the witness {node} again: repmgr.nodes has a former primary as its upstream, "
+        "which would delay a failover.");
+  }
   if (!node.is_standby()) return {};
   if (row->type == "primary" || std::ranges::count(primary.primary_rows, row->name) > 0) {
     return register_again("Register {node} again: it is a standby, but is listed as a primary.");

@@ -24,18 +24,27 @@ Advice start_last_primary(const Cluster_View& view) {
           "Start PostgreSQL on {node}, the last primary. No commits are lost."};
 }
 
+Advice end_shutdown(const Node_Status& node) {
+  return {Repair::restart, node,
+          "Restart PostgreSQL on {node}, the last primary: its shutdown has not finished, as when "
+          "archive_command hangs. No commits are lost."};
+}
+
 // Starts the last primary if it is stopped, or else a server that may have more WAL than the rest.
 Advices start_a_server(const Cluster_View& view) {
   const Node_Status* last = view.last;
   if (last && last->server == Server::silent) {
     return {{Repair::restart, *last, "Restart PostgreSQL on {node}, the last primary: it hangs."}};
   }
+  if (last && last->server == Server::stopping && last != view.lacks_wal) {
+    return {end_shutdown(*last)};
+  }
   if (last && last->server == Server::stopped) {
     if (last->conf.no_data) return {mount_last_primary(*last)};
     if (last != view.lacks_wal) return {start_last_primary(view)};
   }
   for (const Node_Status& node : view.all) {
-    if (last && node.row.type == "standby" && node.server == Server::silent) {
+    if (last && node.row.type == "standby" && node.hangs()) {
       return {{Repair::restart, node, *last,
                "Restart PostgreSQL on {node}: it hangs, and may have more WAL than the other "
                "standbys."}};
@@ -104,7 +113,7 @@ Advices start_or_promote(const Cluster_View& view, const Advices& start, const N
   // After this time, a start has been tried already or nobody is in a hurry.
   constexpr Time long_stopped = 30s;
   const bool has_all = !start.empty() && start.front().on == &last && has_all_wal_of(best, last);
-  if (has_all && (last.conf.no_space || last.time_in_state > long_stopped)) {
+  if (has_all && last.server != Server::stopping && (last.conf.no_space || last.time_in_state > long_stopped)) {
     return or_else({Advice(Repair::promote, best, last,
                            "Promote {node}: {other} is down, and {node} has all WAL that {other} "
                            "is known to have had.")
@@ -182,6 +191,12 @@ Advices failover_under_way(const Cluster_View& view) {
     if (!best || !view.last) return wait;
     return or_else(wait, if_clients_cannot_wait,
                    {{Repair::promote, *best, *view.last, promote_instead}});
+  }
+  const Node_Status* last = view.last;
+  if (last && last->server == Server::stopping && !last->hangs() && last != view.lacks_wal &&
+      view.writers.empty()) {
+    return or_else({{Repair::wait, *last, "Wait: PostgreSQL on {node} is shutting down."}},
+                   if_clients_cannot_wait, {end_shutdown(*last)});
   }
   for (const Node_Status* writer : view.writers) {
     if (writer->time_in_state >= 6s) continue;

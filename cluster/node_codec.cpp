@@ -11,7 +11,7 @@ namespace primgr {
 namespace {
 
 constexpr std::pair<Server, std::string_view> servers[] = {{Server::up, "up"},
-                                                           {Server::starting, "starting"},
+                                                           {Server::starting, "starting"}, {Server::stopping, "stopping"},
                                                            {Server::stopped, "stopped"},
                                                            {Server::refuses, "refuses"},
                                                            {Server::silent, "silent"}};
@@ -39,6 +39,7 @@ void fields(Fields& f, Missing_Vote& voter) {
 void fields(Fields& f, Authentication& authentication) {
   f("enforced", authentication.enforced)("olderNodesAllowed", authentication.older_nodes_allowed);
   f("key", authentication.key)("lacking", authentication.lacking);
+  f("olderKeysAccepted", authentication.accepts_older_keys);
 }
 
 void fields(Fields& f, Failover_Votes& votes) {
@@ -87,7 +88,7 @@ void fields(Fields& f, Node& row) {
   f("active", row.active);
   f("priority", row.priority).positive("upstream", row.upstream)("conf", row.conf);
   f("reachedBy", row.reached_by)("connectTimeout", row.connect_timeout);
-  f("tcpUserTimeout", row.user_timeout);
+  f("tcpUserTimeout", row.user_timeout)("keepalivesIdle", row.keepalives_idle);
 }
 
 void fields(Fields& f, Child_Node_Limits& limits) {
@@ -210,6 +211,9 @@ void fields(Fields& f, Node_Status& status) {
     r("config", status.config_file)("failed", status.failed_repair);
   });
   f("discarded", status.discarded);
+  f.reason("clientsBlocked", "clientsBlockedCause", status.clients_blocked);
+  f("archiverFails", notes.faults.archiver_fails)("quotedSetting", notes.faults.quoted_setting);
+  f("slotSyncLacksDbname", notes.faults.lacks_dbname);
 
   for (const auto& [value, word] : servers) {
     if (word == server) status.server = value;

@@ -105,6 +105,15 @@ struct Node_Status : Report {
   bool is_promoting() const { return is_standby() && notes.promotion_pending == true; }
   bool is_witness() const { return row.type == "witness"; }
   bool is_up() const { return answered && server == Server::up; }
+  // Its answer was not believed, or it refused the request, for lack of a common cluster key.
+  bool has_other_key() const {
+    const Cause cause = error.cause();
+    return cause == Cause::wrong_key || cause == Cause::no_key || cause == Cause::key_required;
+  }
+  // Its server does not answer, or has been shutting down for too long.
+  bool hangs() const {
+    return server == Server::silent || (server == Server::stopping && time_in_state > 1min);
+  }
   // It is up, and no standby. A witness is none either, but takes no writes of clients.
   bool writes() const { return is_up() && !in_recovery && !is_witness(); }
   // A load balancer that checks this node does not use it. `others`: but other ones; else none.

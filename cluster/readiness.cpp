@@ -42,6 +42,20 @@ constexpr Prerequisite prerequisites[] = {
      Repair::set_up,
      "repmgrd may wait 15 minutes for a lost host, because conninfo has no tcp_user_timeout on "
      "{node}."},
+    {[](const Node_Status& n) {
+       return n.row.user_timeout > 0 && n.row.keepalives_idle == 0 && !n.is_witness();
+     },
+     Repair::set_up,
+     "repmgrd may wait two hours for a host that stalls and is then lost, because conninfo has no "
+     "keepalives_idle on {node}."},
+    {[](const Node_Status& n) { return !n.notes.faults.quoted_setting.empty() && !n.is_witness(); },
+     Repair::by_hand,
+     "repmgr would corrupt postgresql.auto.conf in a failover, because a value has a quote or a "
+     "backslash on {node}. primgr --check-cluster there says what to do.",
+     false},
+    {[](const Node_Status& n) { return n.notes.faults.lacks_dbname; }, Repair::set_up,
+     "Failover slots are not synchronized, because primary_conninfo has no dbname on {node}.",
+     false},
     {[](const Node_Status& n) { return n.conf.unit.starts_with("postgresql@") && !n.is_witness(); },
      Repair::set_up,
      "repmgr cannot start PostgreSQL, because there is no service_start_command on {node}.", false},

@@ -39,6 +39,7 @@ Advice mount_last_primary(const Node_Status& node);
 // ---- agent.cpp: primgr itself cannot do its work on a node
 
 Advices wrong_identity(const Cluster_View& view);
+Advices key_differs(const Cluster_View& view);
 Advices primgr_is_down(const Cluster_View& view);
 Advices database_refuses_primgr(const Cluster_View& view);
 
@@ -60,6 +61,8 @@ Advices await_start(const Cluster_View& view, const Node_Status& writer);
 
 Advices clients_cannot_write(const Cluster_View& view);
 Advices read_only_database(const Cluster_View& view);
+// Ends what keeps new clients out of a server. REQUIRES: node.clients_blocked is not empty.
+Advices admit_clients(const Node_Status& node);
 
 // ---- membership.cpp: repmgr.nodes does not match the cluster
 

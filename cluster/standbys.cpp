@@ -85,8 +85,8 @@ Advices restore_streaming(const Node_Status& standby, const Node_Status& writer)
     return {{Repair::wait, writer, "Wait: {node} has just started."}};
   }
   return {{Repair::follow, standby, writer,
-           "{node} does not stream from {other}. The repair tests the login, including "
-           "pg_hba.conf, and shows the server log."}};
+           "{node} does not stream from {other}. The repair tests the login, and shows the server "
+           "log."}};
 }
 
 Advices attach_standby(const Cluster_View& view, const Node_Status& standby,
@@ -134,7 +134,7 @@ Advices attach_witness(const Node_Status& witness, const Node_Status& writer) {
     return {{Repair::register_node, witness, writer,
              "Register the witness {node} again: it does not know that {other} is the primary."}};
   }
-  if (witness.server == Server::silent) {
+  if (witness.hangs()) {
     return {{Repair::restart, witness, writer, "Restart PostgreSQL on {node}: it hangs."}};
   }
   if (witness.server != Server::stopped) return {};
@@ -206,9 +206,12 @@ Advices unregistered_standby(const Cluster_View& view, const Attached_Standby& s
 }  // namespace
 
 Advices win_vote(const Cluster_View& view, const Node_Status& voter, const Node_Status& writer) {
+  if (voter.server == Server::stopping && !voter.hangs()) {
+    return {{Repair::wait, voter, writer, "Wait: PostgreSQL on {node} is shutting down."}};
+  }
   if (voter.is_witness()) return attach_witness(voter, writer);
   if (voter.is_standby()) return attach_standby(view, voter, writer);
-  if (voter.server == Server::silent) {
+  if (voter.hangs()) {
     if (voter.row.type == "primary" || voter.wrote()) {
       return {{Repair::stop, voter, writer,
                "Stop PostgreSQL on {node}: it hangs, and as an old primary it must not accept "
@@ -267,6 +270,7 @@ Advices detached_node(const Cluster_View& view) {
 Advices no_reads(const Cluster_View& view) {
   for (const Node_Status& node : view.all) {
     if (view.is_delayed_on_purpose(node)) continue;
+    if (node.is_standby() && !node.clients_blocked.empty()) return admit_clients(node);
     if (node.replication.paused) return resume_replay(view, node);
     if (node.notes.replay_blocked && node.lag.delay > 10s) return {cancel_queries(node)};
     if (node.drain) {

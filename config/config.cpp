@@ -166,11 +166,11 @@ std::vector<std::string> other_users() {
 
 // The repmgr.conf of this host, or of several that of the server to which a configured conninfo
 // leads. Its node_name is empty if there is none that names a node.
-Repmgr_Conf find_repmgr_conf(Config& config) {
+Repmgr_Conf find_repmgr_conf(Config& config, Repmgr_Conf_Reader read) {
   std::string why;
   for (const std::string& place : find_repmgr_confs()) {
     try {
-      Repmgr_Conf found = read_repmgr_conf(place);
+      Repmgr_Conf found = read(place);
       if (config.has_conninfo && is_server_of(found, config.node.conninfo) == false) continue;
       config.repmgr_conf = place;
       config.found_repmgr_conf = true;
@@ -220,7 +220,7 @@ Config read_config(const std::string& file) {
   return config;
 }
 
-Config load_config(const std::string& file, bool named) {
+Config load_config(const std::string& file, bool named, Repmgr_Conf_Reader read) {
   Config config = read_config(file);
   if (!config.has_conninfo) config.node.other_users = other_users();
   // Set by systemd from a unit's RuntimeDirectory= and StateDirectory=: systemd.exec(5).
@@ -230,17 +230,16 @@ Config load_config(const std::string& file, bool named) {
   }
   const char* state = getenv("STATE_DIRECTORY");
   if (config.state_directory.empty() && state && *state == '/') config.state_directory = state;
-  if (named || config.repmgr_conf.empty()) complete_node_name(config);
+  if (named || config.repmgr_conf.empty()) complete_node_name(config, read);
   return config;
 }
 
-void complete_node_name(Config& config) {
+void complete_node_name(Config& config, Repmgr_Conf_Reader read) {
   Node_Settings& node = config.node;
   if (!node.node_name.empty()) return;
   const std::string& path = config.repmgr_conf;
   const Repmgr_Conf conf = with_context(
-      "repmgr_conf: ",
-      [&] { return path.empty() ? find_repmgr_conf(config) : read_repmgr_conf(path); },
+      "repmgr_conf: ", [&] { return path.empty() ? find_repmgr_conf(config, read) : read(path); },
       " (or set node_name instead)");
   char host[256] = {};
   gethostname(host, sizeof host - 1);

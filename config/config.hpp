@@ -9,6 +9,7 @@
 
 #include "base/address.hpp"
 #include "base/error.hpp"
+#include "config/repmgr_conf.hpp"
 #include "node/peers/places.hpp"
 #include "repmgr_node.hpp"
 
@@ -69,6 +70,8 @@ Config parse_config(std::string text, const std::string& file);
 // reads /etc/primgr.conf if that exists. Throws Input_Error.
 Config read_config(const std::string& file);
 
+using Repmgr_Conf_Reader = Repmgr_Conf (*)(const std::string& path);
+
 // read_config(), completed from the environment. If repmgr_conf is not set, it is the first file in
 // the places of repmgr that names a node. If node.node_name is not set, it is the node_name of
 // repmgr_conf, else the host name. If node.conninfo is not set, it leads to the server of
@@ -78,11 +81,12 @@ Config read_config(const std::string& file);
 //
 // `named`: false for a command that asks a daemon. A repmgr_conf is then not read, because other
 // users may not be allowed to read it. node.node_name is empty if it would come from there.
-Config load_config(const std::string& file, bool named = true);
+Config load_config(const std::string& file, bool named = true,
+                   Repmgr_Conf_Reader read = read_repmgr_conf);
 
 // Reads node.node_name as load_config() does, if it is empty, and with it node.conninfo. Throws
 // Input_Error.
-void complete_node_name(Config& config);
+void complete_node_name(Config& config, Repmgr_Conf_Reader read = read_repmgr_conf);
 
 // The output of --check-config. parse_config() reads it back as the same configuration.
 std::string print_config(const Config& config);

@@ -425,6 +425,24 @@ tests:
           - {labels: 'ALERTS{alertname="PrimgrOnChangeFails", alertstate="firing", severity="warning", job="primgr", instance="n1"}', value: 1}
       - {eval_time: 75m, expr: 'ALERTS{alertstate="firing"}'}
 
+  - name: blocked clients, and an archiver that fails
+    interval: 15s
+    input_series:
+      - {series: 'up{job="primgr", instance="n1"}', values: 1x40}
+      - {series: 'primgr_clients_blocked{job="primgr", instance="n1", cause="silent"}', values: 0x3 1x7 0x28}
+      - {series: 'primgr_archiver_failing{job="primgr", instance="n1"}', values: 1x30 0x9}
+    promql_expr_test:
+      - {eval_time: 75s, expr: 'ALERTS{alertstate="firing", alertname=~"PrimgrClientsBlocked|PrimgrArchiverFails"}'}
+      - eval_time: 2m
+        expr: ALERTS{alertstate="firing", alertname=~"PrimgrClientsBlocked|PrimgrArchiverFails"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PrimgrClientsBlocked", alertstate="firing", severity="critical", job="primgr", instance="n1", cause="silent"}', value: 1}
+      - eval_time: 6m
+        expr: ALERTS{alertstate="firing", alertname=~"PrimgrClientsBlocked|PrimgrArchiverFails"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PrimgrArchiverFails", alertstate="firing", severity="warning", job="primgr", instance="n1"}', value: 1}
+      - {eval_time: 9m, expr: 'ALERTS{alertstate="firing", alertname=~"PrimgrClientsBlocked|PrimgrArchiverFails"}'}
+
   - name: a veto, which ends when the primary is back
     interval: 15s
     input_series:

@@ -246,6 +246,28 @@ groups:
             --status` on a database host shows the amount. Bring the old primary back, or accept the loss with
             `primgr --repair promote --yes`.
 
+      - alert: PrimgrClientsBlocked
+        expr: primgr_clients_blocked == 1
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          runbook: /usr/share/doc/primgr/doc/runbook.md#a-server-is-up-but-clients-cannot-work
+          summary: New clients cannot work on {{ $labels.instance }} ({{ $labels.cause }})
+          description: >-
+            The node still passes its health checks, so the load balancer sends clients to it. `primgr --status` shows
+            the cause and the repair.
+
+      - alert: PrimgrArchiverFails
+        expr: primgr_archiver_failing == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          runbook: /usr/share/doc/primgr/doc/runbook.md#wal-archiving-fails
+          summary: WAL archiving fails on {{ $labels.instance }}
+          description: >-
+            The archive lacks the latest commits, and pg_wal grows until the disk is full. The server log shows the
+            error of archive_command.
+
       - alert: PrimgrSlotRetainsWal
         expr: primgr_inactive_slot_retained_bytes >= 1073741824
         for: 5m

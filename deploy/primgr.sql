@@ -14,21 +14,24 @@
 -- shows the text of every query. It calls the functions below instead. Unlike views, they record no
 -- dependency on the extension, so they do not block its upgrade.
 --
--- This file takes no privilege away, and creates no cluster key. doc/security.md describes the four
--- functions at its end, which do that.
+-- This file leaves the privileges of older versions in place, and creates no cluster key.
+-- doc/security.md describes the four functions at its end, which change both.
 
 BEGIN;
 SET LOCAL search_path = pg_catalog, pg_temp;
 SET LOCAL client_min_messages = warning;
 -- Excludes a concurrent run of this file. It blocks neither readers nor repmgr.
 LOCK TABLE repmgr.nodes IN SHARE UPDATE EXCLUSIVE MODE;
+-- The bootstrap superuser owns the schema. Any other role, such as repmgr, may lose SUPERUSER later.
+DO $$ BEGIN PERFORM set_config('role', pg_get_userbyid(10), true); END $$;
 CREATE SCHEMA IF NOT EXISTS primgr;
 
 DO $$
 BEGIN
-  IF NOT (SELECT rolsuper FROM pg_namespace JOIN pg_roles AS r ON r.oid = nspowner
-          WHERE nspname = 'primgr') THEN
-    RAISE 'the schema primgr does not belong to a superuser: rename or drop it';
+  IF NOT EXISTS (SELECT FROM pg_namespace JOIN pg_roles AS r ON r.oid = nspowner
+                 WHERE nspname = 'primgr' AND (rolsuper OR r.oid IN (
+                   SELECT extowner FROM pg_extension WHERE extname = 'repmgr'))) THEN
+    RAISE 'the schema primgr belongs neither to a superuser nor to the owner of repmgr: rename or drop it';
   END IF;
   IF NOT EXISTS (SELECT FROM pg_roles WHERE rolname = 'primgr') THEN
     CREATE ROLE primgr;
@@ -36,21 +39,61 @@ BEGIN
   EXECUTE format('GRANT CONNECT ON DATABASE %I TO primgr', current_database());
 END $$;
 ALTER ROLE primgr LOGIN;
+ALTER SCHEMA primgr OWNER TO CURRENT_USER;
 
 -- ---- What the role reads
 
--- The keys with which the nodes authenticate each other. The highest generation is the newest.
-CREATE TABLE IF NOT EXISTS primgr.cluster_keys (
-  generation integer PRIMARY KEY,
-  key text NOT NULL
-);
+-- Both relations are created anew with their contents, so that nothing remains of an earlier
+-- version or of an earlier owner.
+DO $$
+DECLARE
+  relation record;
+BEGIN
+  PERFORM set_config('primgr.new_keys', '[]', true), set_config('primgr.older_nodes', 'false', true);
+  FOR relation IN SELECT * FROM pg_class WHERE relnamespace = 'primgr'::regnamespace
+                                           AND relname IN ('cluster_keys', 'settings')
+                  ORDER BY relname DESC LOOP
+    -- Reading a view, or a column of another type, could run its owner's code.
+    IF relation.relkind NOT IN ('r', 'm') OR EXISTS (
+      SELECT FROM pg_attribute WHERE attrelid = relation.oid AND attnum > 0
+        AND atttypid::regtype::text NOT IN ('integer', 'text', 'boolean', '-')) THEN
+      RAISE 'primgr.% was not created by primgr: drop it', relation.relname;
+    ELSIF relation.relname = 'settings' THEN
+      LOCK TABLE primgr.settings;
+      PERFORM set_config('primgr.older_nodes', allow_older_nodes::text, true) FROM ONLY primgr.settings;
+    ELSIF relation.relispopulated THEN
+      PERFORM set_config('primgr.new_keys', coalesce(json_agg(k), '[]')::text, true)
+      FROM ONLY primgr.cluster_keys AS k;
+    END IF;
+    EXECUTE format('DROP %s primgr.%I',
+      CASE relation.relkind WHEN 'r' THEN 'TABLE' ELSE 'MATERIALIZED VIEW' END, relation.relname);
+  END LOOP;
+END $$;
 
--- It has exactly one row.
-CREATE TABLE IF NOT EXISTS primgr.settings (
+-- The keys that primgr.store_keys() is storing; otherwise the present ones.
+CREATE OR REPLACE FUNCTION primgr.next_keys() RETURNS TABLE (generation integer, key text)
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+  IF current_setting('primgr.new_keys', true) <> '' THEN
+    RETURN QUERY SELECT * FROM json_to_recordset(current_setting('primgr.new_keys')::json)
+      AS k (generation integer, key text);
+  ELSE
+    RETURN QUERY SELECT * FROM primgr.cluster_keys;
+  END IF;
+END $$;
+
+-- The keys with which the nodes authenticate each other. The highest generation is the newest.
+-- Unlike a table, a materialized view is not read by pg_dump, and is in no publication.
+CREATE MATERIALIZED VIEW primgr.cluster_keys AS SELECT * FROM primgr.next_keys();
+
+-- It has exactly one row. It is written only while it is unlogged, so that a publication FOR ALL
+-- TABLES sends no change of it to a subscriber that lacks the table.
+CREATE UNLOGGED TABLE primgr.settings (
   only_row boolean PRIMARY KEY DEFAULT true CHECK (only_row),
   allow_older_nodes boolean NOT NULL DEFAULT false
 );
-INSERT INTO primgr.settings DEFAULT VALUES ON CONFLICT DO NOTHING;
+INSERT INTO primgr.settings VALUES (true, current_setting('primgr.older_nodes')::boolean);
+ALTER TABLE primgr.settings SET LOGGED;
 
 -- A connection string with only the keywords that are known not to be secrets. NULL if libpq would
 -- not parse the string as it is parsed here.
@@ -166,24 +209,68 @@ BEGIN
   END IF;
 END $promotion$;
 
+-- What goes wrong unnoticed: WAL waits for an archiver that fails or hangs; postgresql.auto.conf has
+-- a value that repmgr would corrupt, or has corrupted; failover slots cannot be synchronized.
+CREATE OR REPLACE FUNCTION primgr.faults(
+  OUT archiver_fails boolean, OUT quoted_setting text, OUT lacks_dbname boolean)
+LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+  SELECT
+    CASE WHEN current_setting('archive_mode') = 'always'
+           OR current_setting('archive_mode') = 'on' AND NOT pg_is_in_recovery() THEN EXISTS (
+      SELECT FROM pg_stat_archiver, pg_ls_archive_statusdir()
+      WHERE name LIKE '%.ready' AND (last_failed_time > coalesce(last_archived_time, '-infinity')
+        OR greatest(modification, last_archived_time, pg_postmaster_start_time()) < now() - interval '1 min'))
+    END,
+    (SELECT min(coalesce(name, 'line ' || sourceline)) FROM pg_file_settings
+     WHERE sourcefile LIKE '%/postgresql.auto.conf' AND (name IS NULL
+       OR name <> 'primary_conninfo' AND translate(setting, chr(39) || chr(92), '') <> setting)),
+    pg_is_in_recovery() AND current_setting('sync_replication_slots', true) = 'on'
+      AND current_setting('primary_conninfo') !~ 'dbname *=|^postgres(ql)?://[^/]*/[^?]'
+$$;
+
 -- ---- What a superuser calls
 
--- Both functions generate the key in the server, so it appears in no statement and in no log.
+CREATE OR REPLACE FUNCTION primgr.store_keys(keys json) RETURNS void
+LANGUAGE plpgsql STRICT SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+  PERFORM set_config('primgr.new_keys', keys::text, true);
+  REFRESH MATERIALIZED VIEW primgr.cluster_keys;
+  PERFORM set_config('primgr.new_keys', '', true);
+END $$;
+
+CREATE OR REPLACE FUNCTION primgr.store_settings(allows_older_nodes boolean) RETURNS void
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+  ALTER TABLE primgr.settings SET UNLOGGED;
+  UPDATE primgr.settings SET allow_older_nodes = allows_older_nodes;
+  ALTER TABLE primgr.settings SET LOGGED;
+END $$;
+
+-- Both functions generate the key in the server, so it appears in no statement and in no log. The
+-- lock excludes a concurrent call.
 CREATE OR REPLACE FUNCTION primgr.rotate_key() RETURNS void
-LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
-  LOCK TABLE primgr.cluster_keys IN SHARE ROW EXCLUSIVE MODE;
-  INSERT INTO primgr.cluster_keys
-  SELECT coalesce(max(generation), 0) + 1, translate(concat(gen_random_uuid(), gen_random_uuid()), '-', '')
-  FROM primgr.cluster_keys;
-  DELETE FROM primgr.cluster_keys
-  WHERE generation <= (SELECT max(generation) - 3 FROM primgr.cluster_keys);
-$$;
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+  LOCK TABLE primgr.settings IN SHARE ROW EXCLUSIVE MODE;
+  DECLARE
+    keys json := (SELECT json_agg(k) FROM (
+      SELECT coalesce(max(generation), 0) + 1 AS generation,
+             translate(concat(gen_random_uuid(), gen_random_uuid()), '-', '') AS key
+      FROM primgr.cluster_keys
+      UNION ALL TABLE primgr.cluster_keys ORDER BY generation DESC LIMIT 3) AS k);
+  BEGIN
+    PERFORM primgr.store_keys(keys);
+  END;
+END $$;
 
 CREATE OR REPLACE FUNCTION primgr.create_key() RETURNS void
-LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
-  LOCK TABLE primgr.cluster_keys IN SHARE ROW EXCLUSIVE MODE;
-  SELECT primgr.rotate_key() WHERE NOT EXISTS (SELECT FROM primgr.cluster_keys);
-$$;
+LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+  LOCK TABLE primgr.settings IN SHARE ROW EXCLUSIVE MODE;
+  IF NOT EXISTS (SELECT FROM primgr.cluster_keys) THEN
+    PERFORM primgr.rotate_key();
+  END IF;
+END $$;
 
 -- Before a downgrade: stops enforcing authentication, and grants what primgr 2.2 and earlier need.
 CREATE OR REPLACE FUNCTION primgr.allow_older_nodes() RETURNS void
@@ -191,7 +278,7 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
   GRANT USAGE ON SCHEMA repmgr TO primgr;
   GRANT SELECT ON repmgr.nodes TO primgr;
   GRANT pg_read_all_stats TO primgr;
-  UPDATE primgr.settings SET allow_older_nodes = true;
+  SELECT primgr.store_settings(true);
 $$;
 
 CREATE OR REPLACE FUNCTION primgr.disallow_older_nodes() RETURNS void
@@ -199,19 +286,49 @@ LANGUAGE sql SET search_path = pg_catalog, pg_temp SET client_min_messages = err
   REVOKE ALL ON SCHEMA repmgr FROM primgr;
   REVOKE ALL ON repmgr.nodes FROM primgr;
   REVOKE pg_read_all_stats FROM primgr;
-  UPDATE primgr.settings SET allow_older_nodes = false;
+  SELECT primgr.store_settings(false);
 $$;
 
 -- ---- Privileges
 
+-- A function that uses an object of repmgr runs as the owner of that object, who can replace it.
+DO $$
+DECLARE
+  item record;
+BEGIN
+  FOR item IN
+    SELECT p.oid::regprocedure AS signature, coalesce(
+      (SELECT min(proowner) FROM pg_proc WHERE pronamespace = 'repmgr'::regnamespace AND proname = p.proname),
+      (SELECT relowner FROM pg_class WHERE oid = 'repmgr.nodes'::regclass AND relname = p.proname),
+      10)::regrole AS owner
+    FROM pg_proc AS p WHERE p.oid = ANY ('{primgr.next_keys(), primgr.without_secrets(text),
+      primgr.nodes(), primgr.repmgrd_is_running(), primgr.repmgrd_is_paused(),
+      primgr.get_repmgrd_pid(), primgr.get_upstream_last_seen(), primgr.stat_wal_receiver(),
+      primgr.stat_replication(), primgr.stat_activity(), primgr.pending_promotion(), primgr.faults(),
+      primgr.store_keys(json), primgr.store_settings(boolean), primgr.rotate_key(),
+      primgr.create_key(), primgr.allow_older_nodes(), primgr.disallow_older_nodes()}'::regprocedure[])
+  LOOP
+    EXECUTE format('ALTER FUNCTION %s OWNER TO %s', item.signature, item.owner);
+  END LOOP;
+  -- These come from ALTER DEFAULT PRIVILEGES.
+  FOR item IN SELECT DISTINCT grantee::regrole FROM pg_class, aclexplode(relacl)
+               WHERE relnamespace = 'primgr'::regnamespace AND grantee NOT IN (0, 10) LOOP
+    EXECUTE format('REVOKE ALL ON primgr.cluster_keys, primgr.settings FROM %s', item.grantee);
+  END LOOP;
+END $$;
 REVOKE ALL ON SCHEMA primgr FROM PUBLIC;
-REVOKE ALL ON ALL TABLES IN SCHEMA primgr FROM PUBLIC;
+REVOKE ALL ON primgr.cluster_keys, primgr.settings FROM PUBLIC;
 REVOKE ALL ON ALL FUNCTIONS IN SCHEMA primgr FROM PUBLIC;
+-- These are no secrets. A role that could dump the database before needs the first two.
+GRANT USAGE ON SCHEMA primgr TO PUBLIC;
+GRANT SELECT ON primgr.settings TO PUBLIC;
+GRANT EXECUTE ON FUNCTION primgr.without_secrets(text) TO PUBLIC;
 GRANT USAGE ON SCHEMA primgr TO primgr;
 GRANT SELECT ON primgr.cluster_keys, primgr.settings TO primgr;
 GRANT EXECUTE ON FUNCTION primgr.nodes, primgr.repmgrd_is_running, primgr.repmgrd_is_paused,
   primgr.get_repmgrd_pid, primgr.get_upstream_last_seen, primgr.stat_wal_receiver,
-  primgr.stat_replication, primgr.stat_activity, primgr.pending_promotion TO primgr;
+  primgr.stat_replication, primgr.stat_activity, primgr.pending_promotion, primgr.faults
+  TO primgr;
 -- The names of the WAL files show the timeline of a standby that replays from an archive.
 GRANT EXECUTE ON FUNCTION pg_ls_waldir() TO primgr;
 COMMENT ON SCHEMA primgr IS 'primgr schema version 1';

@@ -157,7 +157,9 @@ repmgr_on() {
   on_node "$name" "$PGBIN/repmgr" -f "$DIR/$name/repmgr.conf" "$@"
 }
 
-conninfo_of() { say "host=${ADDRESS[$1]} port=${PG_PORT[$1]} user=repmgr dbname=repmgr connect_timeout=2 tcp_user_timeout=3000"; }
+conninfo_of() {
+  say "host=${ADDRESS[$1]} port=${PG_PORT[$1]} user=repmgr dbname=repmgr connect_timeout=2 keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=3000"
+}
 
 ## psql NODE [ARG…]     as superuser in database repmgr
 verb_psql() {

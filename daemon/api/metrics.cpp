@@ -155,6 +155,14 @@ void write_database(Metrics& m, const Report& report, const Process& process) {
   m.gauge("pool_connections", "Open connections to the local database.", report.connections);
   m.gauge("pool_connections_max", "Limit on the connections to the local database.",
           process.config.node.max_connections_in_pool);
+  m.family("clients_blocked", "gauge",
+           "1 for the cause for which new clients cannot work, although PostgreSQL is up.");
+  for (const Cause cause :
+       {Cause::silent, Cause::connections, Cause::stopping, Cause::wal_stalled}) {
+    m.sample(report.clients_blocked.cause() == cause, {{"cause", std::string(to_string(cause))}});
+  }
+  m.gauge("archiver_failing", "1 if WAL archiving fails, or has made no progress for a minute.",
+          report.notes.faults.archiver_fails);
   if (report.in_recovery) {
     m.gauge("streaming", "1 if the WAL receiver of this standby is streaming.",
             report.lag.streaming);

@@ -44,27 +44,44 @@ std::optional<Lost_Declaration> parse_lost_note(const std::string& text) {
   return note;
 }
 
-std::string print_saved_keys(const Saved_Keys& keys) {
+namespace {
+
+Json encode_keys(const std::vector<std::string>& keys) {
   Json encoded = Json::array();
-  for (const std::string& key : keys.database.keys) encoded.push_back(url_encoded(key));
+  for (const std::string& key : keys) encoded.push_back(url_encoded(key));
+  return encoded;
+}
+
+std::optional<std::vector<std::string>> decode_keys(const Json& encoded, std::size_t most) {
+  if (!encoded.is_array() || encoded.size() > most) return std::nullopt;
+  std::vector<std::string> keys;
+  for (const Json& key : encoded) {
+    const auto decoded = key.is_string() ? url_decoded(key.get<std::string>()) : std::nullopt;
+    if (!decoded || decoded->size() < shortest_key) return std::nullopt;
+    keys.push_back(*decoded);
+  }
+  return keys;
+}
+
+}  // namespace
+
+// Version 2.3.0 neither writes nor reads "accepted", so the format has the same number.
+std::string print_saved_keys(const Saved_Keys& keys) {
   return dump({{"format", 1},
-               {"keys", encoded},
+               {"keys", encode_keys(keys.database.keys)},
                {"olderNodesAllowed", keys.database.older_nodes_allowed},
-               {"oldestAccepted", keys.oldest_accepted}}) +
+               {"oldestAccepted", keys.oldest_accepted},
+               {"accepted", encode_keys(keys.accepted)}}) +
          "\n";
 }
 
 std::optional<Saved_Keys> parse_saved_keys(const std::string& text) {
   const Json json = parse_json(text, 2);
-  const Json& keys = at(json, "keys");
-  if (at(json, "format") != 1 || !keys.is_array() || keys.size() > most_keys) return std::nullopt;
-  Saved_Keys saved{{{}, at(json, "olderNodesAllowed") == true}, text_at(json, "oldestAccepted")};
-  for (const Json& key : keys) {
-    const auto decoded = key.is_string() ? url_decoded(key.get<std::string>()) : std::nullopt;
-    if (!decoded || decoded->size() < shortest_key) return std::nullopt;
-    saved.database.keys.push_back(*decoded);
-  }
-  return saved;
+  const auto keys = decode_keys(at(json, "keys"), most_keys);
+  const auto accepted = decode_keys(list_at(json, "accepted"), 2 * most_keys + most_former_keys);
+  if (at(json, "format") != 1 || !keys || !accepted) return std::nullopt;
+  return Saved_Keys{
+      {*keys, at(json, "olderNodesAllowed") == true}, text_at(json, "oldestAccepted"), *accepted};
 }
 
 namespace {

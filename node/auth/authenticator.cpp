@@ -97,7 +97,15 @@ void Authenticator::restore(const Saved_Keys& saved) {
   const Mutex_Lock lock(mutex_);
   saved_ = saved;
   database_ = saved.database;
-  policy_.oldest_accepted = saved.oldest_accepted;
+  update_policy();
+  // The file may have changed since, so the saved keys come first, as the previous list.
+  Key_Policy previous{policy_.keys, database_.older_nodes_allowed, saved.oldest_accepted};
+  if (!saved.accepted.empty()) previous.keys.clear();
+  for (const std::string& key : saved.accepted) {
+    previous.keys.push_back(fingerprint(key));
+    secrets_[previous.keys.back()] = key;
+  }
+  policy_ = std::move(previous);
   update_policy();
 }
 
@@ -115,7 +123,14 @@ void Authenticator::update_policy() {
       if (is_new) ids.push_back(entry->first);
     }
   }
-  policy_ = with_keys(policy_, std::move(ids), database_.older_nodes_allowed);
+  Key_Policy policy = with_keys(policy_, std::move(ids), database_.older_nodes_allowed);
+  for (const std::string& id : policy.keys) {
+    if (!secrets.contains(id)) secrets[id] = secrets_.at(id);
+  }
+  if (policy.keys != policy_.keys) {
+    for (auto& [id, peer] : peers_) peer.is_current = false;
+  }
+  policy_ = std::move(policy);
   secrets_ = std::move(secrets);
 }
 
@@ -137,13 +152,15 @@ std::optional<Saved_Keys> Authenticator::review(int own_id, const std::optional<
       registered_.clear();
       for (const Node& peer : *peers) {
         registered_[peer.id] = peer.name;
-        shown.push_back(peers_[peer.id].shown);
+        shown.push_back(peers_[peer.id].is_current ? peers_[peer.id].shown : "");
       }
       policy_ = with_shown_keys(policy_, shown);
     }
     line = describe_change(logged_, policy_);
     logged_ = policy_;
-    if (Saved_Keys now{database_, policy_.oldest_accepted}; now != saved_) to_save = saved_ = now;
+    Saved_Keys now{database_, policy_.oldest_accepted};
+    for (Key& key : accepted_keys()) now.accepted.push_back(std::move(key.secret));
+    if (now != saved_) to_save = saved_ = now;
   }
   if (line) log(line->first, line->second);
   return to_save;
@@ -154,6 +171,7 @@ Authentication Authenticator::status() const {
   Authentication status{policy_.is_enforced(), policy_.older_nodes_allowed};
   if (policy_.keys.empty()) return status;
   status.key = policy_.keys.front();
+  status.accepts_older_keys = policy_.accepted().size() > 1;
   for (const auto& [id, name] : registered_) {
     const auto peer = peers_.find(id);
     if (peer == peers_.end() || peer->second.shown == status.key) continue;
@@ -213,7 +231,10 @@ Http_Reply Authenticator::request_once(const Node& peer, const std::string& targ
           {Cause::another_node, name == registered_.end() ? "node_id " + words[2] : name->second});
     }
     peers_[peer.id].challenge = words[3];
-    if (sender == peer.id) peers_[peer.id].shown = keys[i].id;
+    if (sender == peer.id) {
+      peers_[peer.id].shown = keys[i].id;
+      peers_[peer.id].is_current = true;
+    }
     return reply;
   }
   return take_unsigned(peer, std::move(reply));

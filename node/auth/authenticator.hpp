@@ -13,10 +13,9 @@
 // - A response cannot be replayed, because the nonce of each request is random.
 // - A response cannot be passed off as that of another node, because it contains the node_id.
 // - A request that changes the receiver's state cannot be replayed. It must contain a challenge
-// that
-//   the receiving process issued within the last 10 s, by that process's own monotonic clock, and
-//   the receiver remembers its nonce for that long. Each response contains a new challenge, so a
-//   request is refused for its challenge only after a pause or a restart. It is then sent once
+//   that the receiving process issued within the last 10 s, by that process's own monotonic clock,
+//   and the receiver remembers its nonce for that long. Each response contains a new challenge, so
+//   a request is refused for its challenge only after a pause or a restart. It is then sent once
 //   more.
 //
 // Nothing depends on addresses or on wall clocks. A request can still be delayed or dropped, which
@@ -49,6 +48,9 @@ inline constexpr const char* authentication_header = "X-Primgr-Auth";
 struct Saved_Keys {
   Database_Keys database;
   std::string oldest_accepted = {};  // as in Key_Policy
+  // The secrets of Key_Policy::accepted(), also those of the file and former ones. Version 2.3.0
+  // saved none.
+  std::vector<std::string> accepted = {};
 
   bool operator==(const Saved_Keys&) const = default;
 };
@@ -106,6 +108,7 @@ class Authenticator {
     std::string challenge;  // the last one that it issued
     std::string shown;      // the key of its last response; empty: that was not signed
     Reason why_unsigned = "has not responded yet";
+    bool is_current = false;  // it has shown that key since the list of keys last changed
   };
 
   void update_policy() REQUIRES(mutex_);

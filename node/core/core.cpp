@@ -61,18 +61,18 @@ bool has_asked_itself(const Core& core) {
 //
 // A vote names a node by its name. So if two processes have that name, as after a machine was
 // cloned, both would be Primary. The process that answers at the address in repmgr.nodes is the
-// node. If no process answers there, this node may be unable to reach its own address, so it may be
-// Primary.
+// node. If no process has ever answered there, this node may be unable to reach its own address, so
+// it may be Primary.
 std::string why_not_itself(const Core& core) {
   const Node* self = who_asks_itself(core);
   if (!self) return {};
   if (!has_asked_itself(core)) {
     return "it has not checked yet whether another primgr answers as " + self->name;
   }
-  const std::string answers = core.members[self->id].report().instance;
-  if (answers.empty() || answers == core.settings.instance) return {};
+  if (!core.is_copy()) return {};
   return "another primgr answers as " + self->name + " at " + self->host +
-         ", its address in repmgr.nodes: give each node a node_name of its own, or correct the "
+         ", its address in repmgr.nodes, or did so last: give each node a node_name of its own, or "
+         "correct the "
          "conninfo";
 }
 
@@ -236,6 +236,11 @@ void Core_Step::decide_state() {
 State Core::state_at(Now now) const {
   if (now.time - looks.decided_on > settings.cache_ttl) return State::down;
   return now.of_votes() >= decision.until ? State::unknown : decision.state;
+}
+
+bool Core::is_copy() const {
+  const std::string& answered = members[id].instance;
+  return !answered.empty() && answered != settings.instance;
 }
 
 const Node* Core::candidate() const {

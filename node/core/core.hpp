@@ -163,6 +163,10 @@ struct Core {
   // The same if the node is a candidate: its database is reachable and not in recovery, and the
   // node is no witness. Else null.
   const Node* candidate() const;
+  // Whether the last process that answered at this node's address is another one, as for a backup
+  // that was restored on a test host. A copy asks for no votes, also when the original is gone: the
+  // voters would promise them to it, and not to the original's successor.
+  bool is_copy() const;
   // Whether this node is a candidate that its own database names as primary.
   bool names_itself() const;
   // For a standby: the other node that its database names as primary; null if there is none.

@@ -89,7 +89,7 @@ lists::Members Core::voters_in(const lists::Scope& of) const {
 }
 
 Voter_List Core::asked_for_votes() const {
-  return candidate() ? nodes_of(voters_in(scope)) : Voter_List();
+  return candidate() && !is_copy() ? nodes_of(voters_in(scope)) : Voter_List();
 }
 
 std::string Core::list_digest() const {

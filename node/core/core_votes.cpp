@@ -351,8 +351,10 @@ void Core_Step::take_state(const Replied& event, const State_Report& report) {
     effects.accepted = core_.members.replied(nothing, now_.time);
     return;
   }
+  std::string original = event.from == core_.id ? core_.members[event.from].instance : "";
   Known_Node* from = core_.members.replied(event, now_.time);
   effects.accepted = from != nullptr;
+  if (from && from->instance.empty()) from->instance = std::move(original);  // see Core::is_copy()
   // Where it answered, it is asked until it answers elsewhere, also after a restart.
   const Node* row = find_node(core_.nodes, event.from);
   const bool elsewhere = !event.host.empty();

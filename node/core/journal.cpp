@@ -88,6 +88,11 @@ void Journal::looked(const Core& core, Time now) {
     last_position_ = facts.in_recovery ? std::nullopt : facts.replication.position;
   }
   if (facts.replication.status == "streaming") streamed_at_ = now;
+  note_wal_progress(facts);
+  if (const Reason blocked = why_clients_are_blocked(facts); blocked.cause() != logged_block_) {
+    if (!blocked.empty()) lines.emplace_back(Log_Level::warning, blocked);
+    logged_block_ = blocked.cause();
+  }
   named_since_ = core.names_itself() ? std::optional(named_since_.value_or(now)) : std::nullopt;
   if (facts.superuser && !superuser_logged_) {
     lines.emplace_back(Log_Level::warning,
@@ -108,6 +113,26 @@ void Journal::looked(const Core& core, Time now) {
     }
     stale_since_.reset();
   }
+}
+
+void Journal::note_wal_progress(const Facts& facts) {
+  const std::optional<Lsn>& flushed = facts.replication.stored;
+  if (!facts.reachable || facts.in_recovery || !facts.notes.waits_for_wal) {
+    wal_awaited_.reset();
+  } else if (flushed && (!wal_awaited_ || wal_awaited_->lsn != *flushed)) {
+    wal_awaited_ = {facts.asked_at, *flushed};
+  }
+}
+
+Reason Journal::why_clients_are_blocked(const Facts& facts) const {
+  constexpr Time longest_flush = 10s;
+  if (!facts.reachable) return {};
+  if (wal_awaited_ && facts.asked_at - wal_awaited_->at >= longest_flush) {
+    return {"commits hang, because a write or sync of WAL makes no progress", Cause::wal_stalled};
+  }
+  if (!facts.login_problem.empty()) return facts.login_problem;
+  if (facts.notes.free_connections != 0) return {};
+  return {"new clients are refused, because max_connections is used up", Cause::connections};
 }
 
 // A busy server may be slow once without being reported. A server that is always slow is reported
@@ -340,11 +365,13 @@ Report Journal::report(const Core& core, Now at) const {
   const Cause cause = report.decision.reason.cause();
   report.server = is_up                      ? Server::up
                   : cause == Cause::starting ? Server::starting
+                  : cause == Cause::stopping ? Server::stopping
                   : cause == Cause::silent   ? Server::silent
                   : facts.gone               ? Server::stopped
                                              : Server::refuses;
   if (is_up) report.replication = facts.replication;
   if (is_up) report.notes = facts.notes;
+  if (is_up) report.clients_blocked = why_clients_are_blocked(facts);
   report.last_position = last_position_;
   report.primary_position = primary_position_;
   if (primary_position_) report.primary_position->age = now - primary_asked_at_;

@@ -60,6 +60,8 @@ class Journal {
   // node is. Only replies to questions that were sent after this node became Primary count: an
   // earlier reply may be from before a handover.
   std::vector<std::string> other_primaries(const Core& core, Now now) const;
+  Reason why_clients_are_blocked(const Facts& facts) const;
+  void note_wal_progress(const Facts& facts);
   void note_primary_position(const Core& core, Now now);
   Reason state_error(const Core& core, int peer) const;
   Failover_Votes failover_votes(const Core& core, Now now) const;
@@ -78,8 +80,11 @@ class Journal {
   std::optional<Time> streamed_at_;   // when its server streamed WAL the last time
   std::optional<Primary_Position> primary_position_;
   Time primary_asked_at_{};  // for that position
+  // Where the flushed WAL has ended since a process began to wait for more; none: no process waits.
+  std::optional<Wal_Sample> wal_awaited_;
   // What was logged or waits for the log, so that each change is logged once.
   bool superuser_logged_ = false;
+  Cause logged_block_ = Cause::none;
   // The time at which the list that was logged as stale was read; empty: no list is logged as
   // stale.
   std::optional<Time> stale_since_;

@@ -119,6 +119,9 @@ Node conninfo_host(const std::string& conninfo) {
   if (!values.empty()) {
     node.connect_timeout = std::max(std::atoi(values["connect_timeout"].c_str()), 0);
     node.user_timeout = std::max(std::atoi(values["tcp_user_timeout"].c_str()), 0) / 1e3;
+    const bool has_keepalives = values["keepalives"] != "0";
+    node.keepalives_idle =
+        has_keepalives ? std::max(std::atoi(values["keepalives_idle"].c_str()), 0) : 0;
   }
   if (node.host.empty()) return node;
   // A value with other characters may be part of a password that was not escaped.

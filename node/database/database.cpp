@@ -74,29 +74,6 @@ bool wants_password(const PGconn* connection) {
              std::string_view::npos;
 }
 
-// If no connection can be opened, only libpq's verbose message has the SQLSTATE: "FATAL:  57P03:
-// the database system is starting up", and a line "LOCATION:  …" with the function that says so.
-// Returns the SQLSTATEs in `message`, and knows_no_role if it is that, and changes `message` to
-// what libpq has without being verbose.
-std::set<std::string> take_sqlstates(std::string& message) {
-  std::set<std::string> states;
-  std::string plain;
-  for (std::string& line : split(message, '\n')) {
-    if (line.starts_with("LOCATION:  ")) {
-      if (line.find(knows_no_role) != line.npos) states.insert(knows_no_role);
-      continue;
-    }
-    const auto at = line.find(":  ");
-    if (at != line.npos && line.size() > at + 10 && line.compare(at + 8, 2, ": ") == 0) {
-      states.insert(line.substr(at + 3, 5));
-      line.erase(at + 3, 7);
-    }
-    plain += line + "\n";
-  }
-  message = std::move(plain);
-  return states;
-}
-
 // The error of a connection whose other end is not the backend that answers.
 constexpr const char* pooled =
     "conninfo points to a connection pooler, such as PgBouncer, which shares a session between "
@@ -204,6 +181,36 @@ bool is_refusal(const std::set<std::string>& sqlstates) {
 
 }  // namespace
 
+// If no connection can be opened, only libpq's verbose message has the SQLSTATE: "FATAL:  57P03:
+// the database system is starting up", and a line "LOCATION:  …" with the function that says so.
+// Returns the SQLSTATEs in `message`, and knows_no_role if it is that, and changes `message` to
+// what libpq has without being verbose.
+std::set<std::string> Database::take_sqlstates(std::string& message) {
+  std::set<std::string> states;
+  std::string plain;
+  for (std::string& line : split(message, '\n')) {
+    if (line.starts_with("LOCATION:  ")) {
+      if (line.find(knows_no_role) != line.npos) states.insert(knows_no_role);
+      continue;
+    }
+    const auto at = line.find(":  ");
+    if (at != line.npos && line.size() > at + 10 && line.compare(at + 8, 2, ": ") == 0) {
+      states.insert(line.substr(at + 3, 5));
+      line.erase(at + 3, 7);
+    }
+    plain += line + "\n";
+  }
+  message = std::move(plain);
+  return states;
+}
+
+// PostgreSQL refuses logins with the same SQLSTATE while it starts and while it stops. But a
+// shutdown begins by terminating the sessions, and is done by the same postmaster.
+void Database::note_termination(const PGresult* error) {
+  const char* sqlstate = PQresultErrorField(error, PG_DIAG_SQLSTATE);
+  if (sqlstate && sqlstate == std::string_view("57P01")) was_terminated_ = true;
+}
+
 Database::Database(Database_Settings settings, Resolve resolve, Logger log,
                    std::function<void(Database_Keys)> use_keys)
     : settings_(std::move(settings)),
@@ -213,7 +220,7 @@ Database::Database(Database_Settings settings, Resolve resolve, Logger log,
       pool_(settings_.max_connections_in_pool) {}
 
 void Database::close() {
-  for (Exchange* exchange : {&pulse_, &survey_}) {
+  for (Exchange* exchange : {&pulse_, &survey_, &login_}) {
     // The pool closes the socket at once, so only statement_timeout ends a running statement.
     if (exchange->connection) pool_.discard(exchange->connection);
     *exchange = {};
@@ -237,6 +244,7 @@ void Database::begin(Time now, bool urgent) {
 }
 
 std::optional<Facts> Database::advance(Time now) {
+  advance_login_probe(now);
   bool surveyed = false;
   for (bool again = true; again;) {
     again = pulse_.phase != Phase::idle && advance(pulse_, now);
@@ -258,6 +266,7 @@ std::optional<Facts> Database::advance(Time now) {
       if (survey_.connection) {
         survey_hung_ = false;
         give_back(std::exchange(survey_.connection, nullptr));
+        begin_login_probe(now);
       }
       again = again || pulse_.phase == Phase::waiting;
     }
@@ -282,7 +291,7 @@ bool Database::look_needed() {
 Time Database::deadline() const {
   const bool waits_for_survey = looking_ && pulse_.phase == Phase::idle;
   Time earliest = waits_for_survey ? answered_at_ + survey_grace : Time::max();
-  for (const Exchange* exchange : {&pulse_, &survey_}) {
+  for (const Exchange* exchange : {&pulse_, &survey_, &login_}) {
     if (exchange->phase != Phase::idle) earliest = std::min(earliest, exchange->deadline);
   }
   return earliest;
@@ -290,7 +299,7 @@ Time Database::deadline() const {
 
 void Database::add_pollfds(std::vector<pollfd>& pollfds) const {
   // Without a connection it is -1, which poll(2) ignores.
-  for (const auto& e : {&pulse_, &survey_})
+  for (const auto& e : {&pulse_, &survey_, &login_})
     pollfds.push_back({PQsocket(e->connection), e->events, 0});
   pool_.add_pollfds(pollfds);
 }
@@ -404,8 +413,11 @@ void Database::connect(Exchange& exchange, Time budget) try {
   keywords.push_back(nullptr);
   exchange.connection = PQconnectStartParams(keywords.data(), texts.data(), 0);
   if (!exchange.connection) throw std::bad_alloc();
-  PQsetNoticeProcessor(
-      exchange.connection, [](void*, const char*) {}, nullptr);
+  // libpq passes an error that arrives in an idle session on as a notice.
+  const auto receive = [](void* self, const PGresult* notice) {
+    static_cast<Database*>(self)->note_termination(notice);
+  };
+  PQsetNoticeReceiver(exchange.connection, receive, this);
   PQsetErrorVerbosity(exchange.connection, PQERRORS_VERBOSE);  // for take_sqlstates()
   exchange.phase = Phase::connecting;
   exchange.prepared = exchange.contacted = false;
@@ -419,6 +431,7 @@ void Database::connect(Exchange& exchange, Time budget) try {
 // the connection. advance() notices a failure by the connection's status.
 void Database::check(Exchange& exchange) {
   survey_connect_error_.clear();  // the server accepts connections again
+  was_terminated_ = false;
   const std::string user = PQuser(exchange.connection);
   if (!settings_.other_users.empty() && log_ && std::exchange(let_in_, user) != user) {
     log_(Log_Level::info, std::string("logged in to PostgreSQL at ") + PQhost(exchange.connection) +
@@ -462,6 +475,11 @@ void Database::connection_lost(Exchange& exchange) {
                                   : sqlstates.contains(knows_no_role) ? Cause::right
                                   : sqlstates.empty()                 ? Cause::other
                                                       : cause_of(*sqlstates.begin())};
+    if (problem.cause() == Cause::starting && was_terminated_ &&
+        listener_of(exchange.connection) == listener_) {
+      problem = {problem, Cause::stopping};
+    }
+    if (!was_open && !exchange.contacted) was_terminated_ = false;
     const std::string_view host = was_open ? "" : PQhost(exchange.connection);
     if (!exchange.contacted && host.starts_with('/')) {
       problem = {"PostgreSQL is not running: no server is listening in " + std::string(host) +
@@ -535,7 +553,8 @@ bool Database::fail(Exchange& exchange, const Reason& problem) {
     down_.asked_at = exchange.asked_at;
     down_.gone = exchange.gone;
     down_.problem = problem;
-    due_[nodes] = due_[standbys] = due_[system] = {};
+    due_[nodes] = due_[standbys] = due_[system] = due_[notes] = due_[faults] = {};
+    facts_.login_problem.clear();
   }
   return true;
 }
@@ -591,6 +610,7 @@ bool Database::read_results(Exchange& exchange) {
     std::unique_ptr<PGresult, decltype(&PQclear)> result(PQgetResult(exchange.connection), PQclear);
     // A null result: the answer to one query is complete.
     if (!result) return PQstatus(exchange.connection) != CONNECTION_BAD && take_answer(exchange);
+    note_termination(result.get());
     const ExecStatusType status = PQresultStatus(result.get());
     // In a COPY state, PQgetResult() would return the same result again and again. No statement
     // here asks for COPY, so the server is faulty.
@@ -638,7 +658,7 @@ bool Database::take_answer(Exchange& exchange) {
       const bool from_archive = facts_.in_recovery && known.known && !known.receiving;
       return due_[statement] - exchange.asked_at > (urgent_ ? blocked_interval : Time::zero()) ||
              (statement == keys && !has_schema_) || (statement == timeline && !from_archive) ||
-             (statement == promotion && !can_read_promotion()) ||
+             (statement == promotion && !can_read_promotion()) || (statement == faults && !has_current_schema_) ||
              (statement == nodes && PQdb(exchange.connection) != own_database_);
     };
     const int end = is_pulse ? pulse + 1 : statement_end;

@@ -13,6 +13,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -115,6 +116,9 @@ struct Database_Settings {
 //    It would go on as a standby only if somebody had put standby.signal there while it ran.)
 // Both need a list of nodes that was read before, and that list stands meanwhile.
 //
+// Open sessions do not show that a new client can connect. So while the pool has a free slot, a
+// third exchange logs in every 10 s, and sends no statement. It never makes the server unreachable.
+//
 // Other clients that share a session must not suffer either. So a connection pooler is detected
 // before anything is changed in its sessions, and then the database counts as unreachable.
 //
@@ -187,12 +191,13 @@ class Database {
     promotion,
     nodes,
     oldest_wal,
+    faults,
     statement_end
   };
   static const Statement statements[statement_end];
   // The text of a statement, for the privileges that the role has.
   std::string sql_of(int statement) const;
-  bool can_read_promotion() const { return facts_.in_recovery && has_promotion_function_; }
+  bool can_read_promotion() const { return facts_.in_recovery && has_current_schema_; }
   enum class Phase { idle, waiting, connecting, checking, asking };
   // Statements that are sent one after the other on one connection. Phase::waiting: waits for a
   // connection. Phase::checking: checks whether the connection is to the server itself.
@@ -223,6 +228,15 @@ class Database {
   bool get_connection(Exchange& exchange, Time now);
   void connect(Exchange& exchange, Time budget);
   void check(Exchange& exchange);
+  // ---- login_probe.cpp
+  void begin_login_probe(Time now);
+  void advance_login_probe(Time now);
+  void end_login_probe(Reason problem);
+  // ----
+  // The SQLSTATEs for which no connection could be opened. `message`: libpq's, which loses them.
+  static std::set<std::string> take_sqlstates(std::string& message);
+  // Notes an error that ends a session, as a shutdown does.
+  void note_termination(const PGresult* error);
   void send(Exchange& exchange);
   bool read_results(Exchange& exchange);
   bool take_answer(Exchange& exchange);
@@ -240,12 +254,14 @@ class Database {
   const Logger log_;
   const std::function<void(Database_Keys)> use_keys_;
   bool has_schema_ = false;              // the role may use the schema primgr (deploy/primgr.sql)
-  bool has_promotion_function_ = false;  // which the schema of version 2.3.0 lacks
+  bool has_current_schema_ = false;  // it has the functions that version 2.3.0 lacks
   std::size_t user_ = 0;                 // 0: that of conninfo; n: the nth of other_users
   std::string let_in_;                   // whom the server let in last, as logged
   std::map<std::string, std::string> place_;  // see server_place(); empty: as in conninfo
   Connection_Pool pool_;
-  Exchange pulse_, survey_;
+  Exchange pulse_, survey_, login_;
+  Time login_due_ = Time::max();  // when to begin the next probe of a login
+  bool was_terminated_ = false;   // the server has ended a session since the last login
   // The last results of both. `problem`: why repmgr.nodes could not be read.
   Facts facts_;
   Facts down_;                    // what is reported while the server is not reachable

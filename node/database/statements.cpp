@@ -18,6 +18,7 @@ namespace {
 // PostgreSQL's log.
 constexpr Time denied_interval = 1min;
 constexpr Time notes_interval = 2s;
+constexpr Time faults_interval = 5s;
 constexpr Time oldest_wal_interval = 10s;
 constexpr Time always = 0s, never = 24h * 365 * 100;
 
@@ -116,15 +117,17 @@ const Database::Statement Database::statements[] = {
        facts.superuser = superuser && superuser == std::string_view("on");
      }},
     // Asked in each survey, because --setup revokes the direct privileges while the daemon runs. A
-    // schema that another role has created under that name is not used.
-    {"SELECT bool_or(p.proname = 'nodes'), bool_or(p.proname = 'pending_promotion')"
+    // schema that another role has created under that name is not used, unless that role decides
+    // what the nodes are anyway.
+    {"SELECT bool_or(p.proname = 'nodes'), bool_or(p.proname = 'faults')"
      " FROM pg_namespace AS n JOIN pg_roles AS r ON r.oid = n.nspowner"
      " JOIN pg_proc AS p ON p.pronamespace = n.oid"
-     " WHERE n.nspname = 'primgr' AND r.rolsuper AND p.proname IN ('nodes', 'pending_promotion')"
+     " WHERE n.nspname = 'primgr' AND p.proname IN ('nodes', 'faults')"
+     " AND (r.rolsuper OR r.oid IN (SELECT extowner FROM pg_extension WHERE extname = 'repmgr'))"
      " AND has_schema_privilege(n.oid, 'USAGE') AND has_function_privilege(p.oid, 'EXECUTE')",
      [](Database& database, Result& result) {
        if (result.problem.empty()) {
-         result.read_row(0, database.has_schema_, database.has_promotion_function_);
+         result.read_row(0, database.has_schema_, database.has_current_schema_);
        }
      }},
     {"SELECT s.allow_older_nodes, left(k.key, 256)"
@@ -269,7 +272,13 @@ const Database::Statement Database::statements[] = {
      " greatest(pg_wal_lsn_diff(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()"
      " ELSE pg_current_wal_lsn() END, restart_lsn), 0) FROM pg_replication_slots AS s"
      " WHERE NOT temporary AND (NOT active OR slot_type = 'logical') ORDER BY 5 DESC LIMIT 16)"
-     " AS s (slot_name, slot_type, active, failover, bytes))",
+     " AS s (slot_name, slot_type, active, failover, bytes)),"
+     " greatest(current_setting('max_connections')::int - clients -"
+     " current_setting('superuser_reserved_connections')::int -"
+     " coalesce(current_setting('reserved_connections', true)::int, 0), 0), waits_for_wal"
+     " FROM (SELECT count(*) FILTER (WHERE backend_type = 'client backend'),"
+     " bool_or(wait_event ~* '^wal(init)?(write|sync)$') FROM pg_stat_activity)"
+     " AS activity (clients, waits_for_wal)",
      [](Database& database, Result& result) {
        Server_Notes read;
        std::string slots, slot_details;
@@ -278,7 +287,7 @@ const Database::Statement Database::statements[] = {
                        read.recovery_target, read.replay_blocked, read.started, read.configured,
                        read.rewindable, read.repmgrd_connected, read.slot, slots,
                        read.read_only_database, read.repmgrd_registered, read.synchronous_commit,
-                       slot_details);
+                       slot_details, read.free_connections, read.waits_for_wal);
        read.slot_details = read_slot_details(slot_details);
        if (PQntuples(result.rows) > 0) {
          read.slots = slots.empty() ? std::vector<std::string>() : split(slots, ' ');
@@ -286,6 +295,7 @@ const Database::Statement Database::statements[] = {
        // These are read by later statements.
        const Server_Notes& known = database.facts_.notes;
        read.oldest_wal = known.oldest_wal;
+       read.faults = known.faults;
        if (database.can_read_promotion()) {
          read.promotion_pending = known.promotion_pending;
          read.promotion_waits_for = known.promotion_waits_for;
@@ -340,6 +350,13 @@ const Database::Statement Database::statements[] = {
        database.facts_.notes.oldest_wal = read_wal_begin(result.text(0), result.text(1));
      },
      oldest_wal_interval, 1h},
+    {"SELECT * FROM primgr.faults()",
+     [](Database& database, Result& result) {
+       Server_Faults read;
+       result.read_row(0, read.archiver_fails, read.quoted_setting, read.lacks_dbname);
+       database.facts_.notes.faults = std::move(read);
+     },
+     faults_interval, denied_interval},
 };
 
 std::string Database::sql_of(int statement) const {

@@ -27,14 +27,21 @@ std::span<const std::string> Key_Policy::accepted() const {
 }
 
 Key_Policy with_keys(Key_Policy policy, std::vector<std::string> keys, bool older_nodes_allowed) {
-  policy.keys = std::move(keys);
-  policy.older_nodes_allowed = older_nodes_allowed;
-  if (older_nodes_allowed || policy.keys.empty()) {
-    policy.oldest_accepted.clear();
-  } else if (policy.is_enforced() && age_of(policy, policy.oldest_accepted) == policy.keys.size()) {
-    policy.oldest_accepted = policy.keys.back();
+  const std::span<const std::string> accepted = policy.accepted();
+  // A node that has been away for several rotations has only the oldest of them.
+  std::vector<std::string> former;
+  for (const std::string& key : accepted) {
+    if (std::ranges::count(keys, key) == 0) former.push_back(key);
   }
-  return policy;
+  const auto kept = static_cast<std::ptrdiff_t>(std::min(former.size(), most_former_keys));
+  keys.insert(keys.end(), former.end() - kept, former.end());
+  const auto oldest =
+      std::find_first_of(keys.rbegin(), keys.rend(), accepted.begin(), accepted.end());
+  const bool stays_enforced = policy.is_enforced() && !older_nodes_allowed && !keys.empty();
+  std::string oldest_accepted = !stays_enforced         ? ""
+                                : oldest == keys.rend() ? keys.back()
+                                                        : *oldest;
+  return {std::move(keys), older_nodes_allowed, std::move(oldest_accepted), kept > 0};
 }
 
 Key_Policy with_shown_keys(Key_Policy policy, std::span<const std::string> shown) {
@@ -45,6 +52,7 @@ Key_Policy with_shown_keys(Key_Policy policy, std::span<const std::string> shown
 
 Key_Policy with_peer_policy(Key_Policy policy, const std::string& shown,
                             const std::string& its_oldest) {
+  if (policy.is_enforced() && policy.has_former_keys) return policy;
   const std::size_t oldest = std::max(age_of(policy, shown), age_of(policy, its_oldest));
   return retire_older_than(std::move(policy), oldest);
 }

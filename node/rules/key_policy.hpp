@@ -7,25 +7,31 @@
 // stricter, in the same way for the first key and for a rotation:
 //
 // 1. Once every other registered node has responded with a key, the oldest of those keys becomes
-// the
-//    oldest accepted key, and unsigned messages are refused.
+//    the oldest accepted key, and unsigned messages are refused.
 // 2. A node adopts the oldest accepted key of an authenticated peer. So a node that is new, or has
 //    lost its state, does not wait for a peer that is down, in whose place anybody could answer.
 //
+// 3. A change of the list retires nothing. An accepted key that is no longer listed, as after a
+//    restore from a backup or the removal of cluster_key_file, counts as older than all that are.
+//    What the peers have shown before the change is forgotten, since the order may differ now.
+//
 // Why this never costs a vote: a key is retired only when every node has shown that it has a newer
-// one. That is rule 1 directly, and under rule 2 the peer has seen it. Keys are only added in
-// front, so any two nodes keep a key in common. Lists that an operator wrote can be in different
-// orders, so rule 2 never retires the key with which that peer has just responded.
+// one. That is rule 1 directly, and under rule 2 the peer has seen it. So any two nodes keep a key
+// in common. Lists can be in different orders, so rule 2 never retires the key with which that peer
+// has just responded. Nor does it apply while a key is kept by rule 3: the peer may never have had
+// that key, and another node may count on having seen it here.
 //
 // Only the database makes the policy less strict, by `older_nodes_allowed`. No message can: a node
 // that has been downgraded cannot be told from a process that listens on its port.
 //
-// tests/node/key_policy.cpp checks every order of upgrades, rotations and polls on three nodes, and
-// finds a violation for each of these conditions when it is left out.
+// tests/auth/key_policy.cpp checks every order of upgrades, rotations, restores, changes of the key
+// file and polls on three nodes, and finds a violation for each of these conditions when it is left
+// out.
 
 #pragma once
 
 #include <compare>
+#include <cstddef>
 #include <span>
 #include <string>
 #include <vector>
@@ -37,6 +43,7 @@ struct Key_Policy {
   std::vector<std::string> keys = {};  // the newest first
   bool older_nodes_allowed = false;    // the operator has suspended the enforcement
   std::string oldest_accepted = {};    // one of `keys`; empty: unsigned messages are accepted too
+  bool has_former_keys = false;        // some of `keys` are kept only by rule 3
 
   bool is_enforced() const { return !oldest_accepted.empty(); }
   std::span<const std::string> accepted() const;
@@ -44,8 +51,9 @@ struct Key_Policy {
   auto operator<=>(const Key_Policy&) const = default;
 };
 
-// The policy after the node has read these keys. Enforcement continues if they replace all the keys
-// that it had before.
+inline constexpr std::size_t most_former_keys = 3;
+
+// Rule 3: the policy after the node has read these keys.
 Key_Policy with_keys(Key_Policy policy, std::vector<std::string> keys, bool older_nodes_allowed);
 
 // Rule 1. `shown` has an entry for every other registered node: the key of its last response, or an

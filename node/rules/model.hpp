@@ -52,7 +52,7 @@ struct Node {
   std::string conf = {};        // the path of its repmgr.conf
   std::string reached_by = {};  // host, port, user and database of its conninfo
   // Of its conninfo, in seconds; 0: it has none. None: not known.
-  std::optional<double> connect_timeout = {}, user_timeout = {};
+  std::optional<double> connect_timeout = {}, user_timeout = {}, keepalives_idle = {};
 
   bool operator==(const Node&) const = default;
 };
@@ -150,6 +150,15 @@ struct Replication_Slot {
   bool operator==(const Replication_Slot&) const = default;
 };
 
+// What primgr.faults() reports.
+struct Server_Faults {
+  std::optional<bool> archiver_fails = {};
+  // A setting in postgresql.auto.conf that repmgr corrupts when it rewrites the file; empty: none.
+  std::string quoted_setting = {};
+  // sync_replication_slots is on, and primary_conninfo lacks the dbname that it needs.
+  bool lacks_dbname = false;
+};
+
 // What people are told of a server. No decision depends on it. None: not known.
 struct Server_Notes {
   std::optional<bool> repmgrd_runs, repmgrd_paused;
@@ -183,6 +192,10 @@ struct Server_Notes {
   // "restore_command" or "queries".
   std::optional<bool> promotion_pending = {};
   std::string promotion_waits_for = {};
+  // How many more clients max_connections admits, apart from superusers.
+  std::optional<double> free_connections = {};
+  bool waits_for_wal = false;  // a process waits for a write or a sync of WAL
+  Server_Faults faults = {};
 };
 
 constexpr const char* standby_limits[] = {"max_connections", "max_worker_processes",
@@ -227,6 +240,8 @@ struct Facts {
   Server_Notes notes = {};
   // Why the server has refused a later query than that of asked_at; empty: it has refused none.
   Reason refusal = {};
+  // Why no client can connect, although open sessions work; empty: nothing of that kind is known.
+  Reason login_problem = {};
 };
 
 // ---- voters -------------------------------------------------------------------------------------

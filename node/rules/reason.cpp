@@ -37,7 +37,8 @@ constexpr Words words[] = {
      "\"Before a downgrade\" in doc/upgrade.md"},
     {Cause::no_key, "noKey", "has no cluster key", "run primgr --setup there"},
     {Cause::wrong_key, "wrongKey", "has a different cluster key",
-     "run primgr --setup on each witness, and compare cluster_key_file on all nodes"},
+     "on a witness, run primgr --setup; on a standby, primgr --repair; or compare cluster_key_file "
+     "on all nodes"},
     {Cause::bad_signature, "badSignature", "sent a response with an invalid signature",
      "check which program answers at its address, and any proxy between the nodes"},
     {Cause::key_required, "keyRequired", "requires a cluster key, which this node does not have",
@@ -46,6 +47,8 @@ constexpr Words words[] = {
      "a standby gets it by replication; on a witness, run primgr --setup"},
     {Cause::stopped, "stopped", "", ""},
     {Cause::starting, "starting", "", ""},
+    {Cause::stopping, "stopping", "", ""},
+    {Cause::wal_stalled, "walStalled", "", ""},
     {Cause::silent, "silent", "", ""},
     {Cause::login, "login", "", ""},
     {Cause::connections, "connections", "", ""},

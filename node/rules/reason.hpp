@@ -38,7 +38,9 @@ enum class Cause {
   older_key,     // it signed, but not with the newest key
   // The local server:
   stopped,         // nothing listens there
-  starting,        // it starts, recovers or stops (SQLSTATE 57P03)
+  starting,        // it starts or recovers (SQLSTATE 57P03)
+  stopping,        // the same SQLSTATE, from a server that is known to have begun its shutdown
+  wal_stalled,     // its WAL writes or syncs make no progress
   silent,          // it did not answer in db_timeout
   login,           // it does not let primgr's user in (class 28)
   connections,     // too many (53300)

@@ -154,6 +154,12 @@ std::vector<std::string> find_problems(const Report& report) {
     problems.push_back(describe_decision(report) + describe_checks(report.lists));
   }
   if (state == State::down) problems.push_back(describe_decision(report));
+  if (!report.clients_blocked.empty()) problems.push_back(report.clients_blocked);
+  if (report.notes.faults.archiver_fails == true) {
+    problems.push_back(
+        "WAL archiving fails or hangs, so pg_wal grows and the archive lacks the latest commits: "
+        "see archive_command and the server log");
+  }
   if (report.drain) {
     problems.push_back(
         describe_drain(*report.drain) +

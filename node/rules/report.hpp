@@ -85,10 +85,11 @@ struct Authentication {
   bool older_nodes_allowed = false;
   std::string key = {};                    // the fingerprint of its newest key; empty: it has none
   std::vector<Missing_Vote> lacking = {};  // registered nodes that have not shown that key
+  bool accepts_older_keys = false;
 };
 
 // What the local server does, as far as this process can tell.
-enum class Server { unknown, up, starting, stopped, refuses, silent };
+enum class Server { unknown, up, starting, stopping, stopped, refuses, silent };
 
 // A node that answers at a host which repmgr.nodes does not have.
 struct Elsewhere {
@@ -121,6 +122,7 @@ struct Report {
   Server server = Server::unknown;
   std::optional<Lsn> position;  // where its WAL ends: a standby that is promoted first replays it
   Server_Notes notes;
+  Reason clients_blocked;  // why a new client cannot work, although the server is up
   // The same when the server took writes the last time; none: not since this process started.
   std::optional<Lsn> last_position;
   std::optional<Primary_Position> primary_position;  // of the one that it names, or named last

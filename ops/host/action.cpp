@@ -57,6 +57,10 @@ Operation_Summary describe(const Allow_Unit_Control& allow) {
   return {"add-sudo-rule", allow.path, {print_sudo_rule(allow)}};
 }
 
+Operation_Summary describe(const Append_Line& append) {
+  return {"append-line", append.path, {append.line}};
+}
+
 Operation_Summary describe(const Write_File& write) {
   Strings lines = split(write.contents, '\n');
   if (lines.back().empty()) lines.pop_back();
@@ -122,8 +126,8 @@ Operation_Summary describe(const One_Of<Start_Server, Recover_Server> auto& run)
   return describe(Run_Program{run.command});
 }
 
-Operation_Summary describe(const One_Of<Rewind_Data, Take_Base_Backup> auto& copy) {
-  return describe(copy.run);
+Operation_Summary describe(const One_Of<Rewind_Data, Take_Base_Backup, Rewrite_Auto_Conf> auto& step) {
+  return describe(step.run);
 }
 
 Operation_Summary describe(const Remove_Pid_File& remove) {
@@ -132,7 +136,7 @@ Operation_Summary describe(const Remove_Pid_File& remove) {
 
 Operation_Summary describe(
     const One_Of<Stop_Server, Wait_For_Streaming, End_Replay_Conflicts, Restore_Own_Files,
-                 Delete_Old_Data, Install_Copy, Archive_Wal, Set_Replication_User,
+                 Delete_Old_Data, Install_Copy, Archive_Wal, Edit_Primary_Conninfo,
                  Record_Diverged_Wal> auto& /*procedure*/) {
   return {"procedure"};
 }
@@ -163,6 +167,7 @@ Edit edit_of(const Operation& operation) {
   const auto edit_line = std::holds_alternative<Add_Peer_Rule>(operation)        ? with_first_line
                          : std::holds_alternative<Remove_Peer_Rule>(operation)   ? without_line
                          : std::holds_alternative<Allow_Unit_Control>(operation) ? with_line
+: std::holds_alternative<Append_Line>(operation) ? with_line
                                                                                  : nullptr;
   if (!edit_line) return {};
   return [edit_line, line = summarize(operation).lines.at(0)](const std::string& text) {

@@ -49,6 +49,10 @@ struct Allow_Unit_Control {
   std::string path, user, systemctl, unit;
 };
 
+struct Append_Line {
+  std::string path, line;
+};
+
 struct Write_File {
   std::string path, contents;
 };
@@ -146,9 +150,14 @@ struct Wait_For_Streaming {
   Login login;
 };
 
-// Changes the user in primary_conninfo.
-struct Set_Replication_User {
-  std::string user;
+// Runs a command of repmgr that rewrites postgresql.auto.conf, and corrects what that corrupts.
+struct Rewrite_Auto_Conf {
+  Run_Program run;
+};
+
+// Sets these values in primary_conninfo, whose others may be secrets.
+struct Edit_Primary_Conninfo {
+  Conninfo_Values values;
 };
 
 // Terminates the sessions for which WAL replay waits, until there are none.
@@ -204,7 +213,7 @@ using Operation =
                  Alter_System, Wait_For_Sql, Control_Unit, Run_Program, End_Process,
                  Wait_For_Repmgrd, Stop_Server, Start_Server, Remove_Pid_File, Wait_For_Streaming,
                  End_Replay_Conflicts, Recover_Server, Rewind_Data, Restore_Own_Files,
-                 Delete_Old_Data, Take_Base_Backup, Install_Copy, Archive_Wal, Set_Replication_User,
+                 Delete_Old_Data, Take_Base_Backup, Install_Copy, Archive_Wal, Rewrite_Auto_Conf, Edit_Primary_Conninfo, Append_Line,
                  Record_Diverged_Wal>;
 
 template <class Type, class... Types>

@@ -31,7 +31,7 @@ constexpr std::pair<Follow_Up, const char*> follow_up_names[] = {
 
 void perform(
     const User& user,
-    const One_Of<Set_Keys, Remove_Key, Add_Peer_Rule, Remove_Peer_Rule, Write_File> auto& edit) {
+    const One_Of<Set_Keys, Remove_Key, Add_Peer_Rule, Remove_Peer_Rule, Append_Line, Write_File> auto& edit) {
   replace_file(user, edit.path, edit_of(edit));
 }
 

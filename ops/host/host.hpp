@@ -193,6 +193,9 @@ Host inspect_configuration(const std::string& config_file);
 // The unit that runs primgr with this primgr.conf, as far as any user can tell.
 std::string find_agent_unit(const std::string& config_file);
 
+// read_repmgr_conf(). Root reads the file as the server's owner, who chooses what it includes.
+Repmgr_Conf read_repmgr_conf_as_owner(const std::string& path);
+
 // Reads a primgr.conf as the user who controls it. Throws Input_Error.
 Config inspect_config(const std::string& config_file);
 

@@ -134,10 +134,20 @@ std::string find_debian_cluster(const Postgres& postgres) {
   return owner == postgres.owner.uid || owner == 0 ? parts[3] + "/" + parts[4] : "";
 }
 
+// The server's owner writes postmaster.pid, and so could name its process in any unit.
+bool starts_postgres(const Unit& unit) {
+  constexpr std::string_view prefix = "{ path=";
+  if (!unit.command.starts_with(prefix)) return false;
+  const std::string program = split(unit.command.substr(prefix.size()), ' ').front();
+  const Strings names = {"postgres", "postmaster", "pg_ctl", "pg_ctlcluster"};
+  return std::ranges::count(names, std::filesystem::path(program).filename().string()) > 0 &&
+         !find_program(program, true).empty();
+}
+
 Unit find_server_unit(const Postgres& postgres) {
   if (postgres.pid != 0) {
     const Unit running = unit_of_process(postgres.pid);
-    if (running.main_pid == postgres.pid) return running;
+    if (running.main_pid == postgres.pid && starts_postgres(running)) return running;
   }
   const std::string version = std::to_string(postgres.version);
   std::string name;

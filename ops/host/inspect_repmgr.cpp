@@ -134,6 +134,18 @@ bool is_for_this_cluster(const Host& host, const std::string& configured) {
 
 }  // namespace
 
+Repmgr_Conf read_repmgr_conf_as_owner(const std::string& path) {
+  const std::string absolute = std::filesystem::absolute(path);
+  if (geteuid() != 0) return read_repmgr_conf(path);
+  // A file of root that the server's owner cannot read is not in use by repmgr.
+  const bool is_roots = control_of(absolute).owner == 0;
+  if (is_roots &&
+      (!find_user("postgres") || !inspect_file(find_conf_reader(absolute), absolute).text)) {
+    return read_repmgr_conf(path);
+  }
+  return read_conf_as(find_conf_reader(absolute), absolute);
+}
+
 void inspect_repmgr_conf(Host& host) {
   const Config& config = host.agent.config;
   const bool is_configured = !config.repmgr_conf.empty();
@@ -188,9 +200,10 @@ void inspect_repmgrd(Host& host) {
   if (!host.has_systemd) return;
 
   Unit running = repmgrd.pid ? unit_of_process(repmgrd.pid) : Unit();
-  const bool is_wrapper = running.user == host.postgres.owner.name &&
-                          running.command.find("repmgrd") != std::string::npos;
-  if (running.main_pid != repmgrd.pid && !is_wrapper) running = {};
+  // The server's owner chooses that process, and could choose one in any unit.
+  const bool is_its_process =
+      running.main_pid == repmgrd.pid || running.user == host.postgres.owner.name;
+  if (!is_its_process || running.command.find("repmgrd") == std::string::npos) running = {};
 
   const std::string version = std::to_string(host.postgres.version), pgdg = "repmgr-" + version;
   const auto exists = [](const std::string& path) { return access(path.c_str(), F_OK) == 0; };

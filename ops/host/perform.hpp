@@ -19,8 +19,11 @@ void perform(const Host& host, const Remove_Pid_File& remove);
 
 // ---- streaming.cpp
 void perform(const Host& host, const Wait_For_Streaming& wait);
-void perform(const Host& host, const Set_Replication_User& set);
 std::string describe_replay(const Host& host);
+
+// ---- auto_conf.cpp
+void perform(const Host& host, const Rewrite_Auto_Conf& rewrite);
+void perform(const Host& host, const Edit_Primary_Conninfo& edit);
 
 // ---- replay_conflict.cpp
 void perform(const Host& host, const End_Replay_Conflicts& end);

@@ -17,7 +17,7 @@ namespace {
 constexpr const char* rules_sql = R"(
 WITH RECURSIVE candidate AS (
   SELECT oid, rolname::text AS name, rolsuper FROM pg_roles
-  WHERE rolsuper AND rolcanlogin OR rolname::text = $1
+  WHERE rolcanlogin OR rolname::text = $1
   UNION ALL SELECT 0, $1, false WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname::text = $1)
 ), membership AS (
   SELECT name, oid FROM candidate
@@ -72,6 +72,17 @@ bool is_shadowed(const Hba& hba, const Hba_Rule& rule, const std::string& addres
   }
   return types.contains("host") || types.contains(rule.type) ||
          (types.contains("hostssl") && types.contains("hostnossl"));
+}
+
+// Whether a rule lets the login try to authenticate, with or without TLS. A rule for a host name
+// counts as matching.
+bool admits_client(const Hba& hba, const std::string& address, const std::string& database,
+                   const std::string& role) {
+  return std::ranges::any_of(hba.rules, [&](const Hba_Rule& rule) {
+    return rule.error.empty() && rule.method != "reject" && rule.databases.contains(database) &&
+           rule.roles.contains(role) && matches_address(rule, address) != false &&
+           !is_shadowed(hba, rule, address, database, role);
+  });
 }
 
 // In pg_hba.conf, keywords and some characters have a meaning unless they are in quotes.
@@ -161,6 +172,23 @@ std::optional<Trusted_Superuser> find_trusted_superuser(const Hba& hba,
     }
   }
   return possible;
+}
+
+std::optional<Refused_Client> find_refused_client(const Hba& admitting, const Hba& other,
+                                                  const std::string& address) {
+  for (const Hba_Rule& rule : admitting.rules) {
+    if (rule.method == "reject" || matches_address(rule, address) == false) continue;
+    for (const std::string& role : rule.roles) {
+      if (role == admitting.role || admitting.superusers.contains(role)) continue;
+      for (const std::string& database : rule.databases) {
+        if (!admits_client(other, address, database, role) &&
+            admits_client(admitting, address, database, role)) {
+          return Refused_Client{&rule, database, role};
+        }
+      }
+    }
+  }
+  return std::nullopt;
 }
 
 std::string print_peer_rule(const std::string& database, const std::string& role) {

@@ -23,7 +23,7 @@ struct Hba_Rule {
   bool for_all_roles = false;
   // Of the databases that accept connections, those that the rule matches.
   std::set<std::string> databases = {};
-  // Of the superusers and of Hba::role, those that it matches.
+  // Of the roles that may log in and of Hba::role, those that it matches.
   std::set<std::string> roles = {};
   std::string error = {};  // why the server cannot use the line
 
@@ -58,6 +58,15 @@ struct Trusted_Superuser {
   bool is_certain;  // false: see matches_address()
 };
 std::optional<Trusted_Superuser> find_trusted_superuser(const Hba& hba, const std::string& address);
+
+// A login from some address that one server admits, and another does not.
+struct Refused_Client {
+  const Hba_Rule* rule;  // that admits it
+  std::string database, role;
+};
+// Superusers are left out: they are no clients of a load balancer.
+std::optional<Refused_Client> find_refused_client(const Hba& admitting, const Hba& other,
+                                                  const std::string& address);
 
 // The line that lets one role log in to one database, as the operating system user of the same
 // name. Throws std::runtime_error if a name contains a control character.

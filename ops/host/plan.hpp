@@ -81,9 +81,9 @@ class Plan {
   const std::string& omission() const { return omission_; }
   bool deserves_question() const { return stops_server || !warnings.empty() || loss != Loss::none; }
 
+  Strings warnings;  // what can be lost, or a risk that the operator may accept
   // What the operator is told of a repair:
-  Strings checks;    // the preconditions that hold
-  Strings warnings;  // what can be lost
+  Strings checks;  // the preconditions that hold
   Loss loss = Loss::none;
   bool stops_server = false;
   std::string result;  // a sentence that is true once all actions are applied

@@ -99,18 +99,6 @@ void perform(const Host& host, const Wait_For_Streaming& wait) {
   }
 }
 
-void perform(const Host& host, const Set_Replication_User& set) {
-  const auto edit = [&](const std::string& text) {
-    const std::string quoted =
-        find_setting(text, Syntax::repmgr, "primary_conninfo").value_or("''");
-    std::string_view rest = quoted;
-    const auto conninfo = conninfo_with(take_quoted(rest, true), {{"user", set.user}}, true);
-    if (!conninfo) throw std::runtime_error("the name of that role needs quotes");
-    return with_setting(text, Syntax::repmgr, "primary_conninfo", *conninfo);
-  };
-  replace_file(host.postgres.owner, host.postgres.data_directory + "/postgresql.auto.conf", edit);
-}
-
 std::string describe_replay(const Host& host) {
   const auto replayed = read_standby_state(host).replayed;
   return replayed ? "replayed up to " + print_lsn(*replayed) : "";

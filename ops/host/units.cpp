@@ -60,7 +60,7 @@ Unit inspect_unit(const std::string& name) {
   if (!is_safe_unit_name(name)) return {};
   if (!has_systemd()) return {name};
   const Program_Result shown = ask_system(
-      {"systemctl", "show", "--property=LoadState,ActiveState,UnitFileState,MainPID,User,ExecStart",
+      {"systemctl", "show", "--property=LoadState,ActiveState,UnitFileState,MainPID,User,ExecStart,Restart",
        full_unit_name(name)});
   if (!shown.succeeded()) {
     throw std::runtime_error("systemctl cannot show the unit " + name + ": " + shown.error + ": " +
@@ -80,7 +80,8 @@ Unit inspect_unit(const std::string& name) {
                                           : state == "enabled" || state == "static",
           .main_pid = whole_number(properties["MainPID"]).value_or(0),
           .user = properties["User"],
-          .command = properties["ExecStart"]};
+          .command = properties["ExecStart"],
+          .restarts = properties["Restart"] == "always" || properties["Restart"] == "on-failure"};
 }
 
 Unit unit_of_process(int pid) {

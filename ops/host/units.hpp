@@ -13,6 +13,7 @@ struct Unit {
   int main_pid = 0;
   std::string user = {};     // User=; empty: root
   std::string command = {};  // ExecStart=, as `systemctl show` prints it
+  bool restarts = false;     // after a failure
 };
 
 // Whether systemd runs this host.

@@ -102,7 +102,7 @@ void fit_data_by_clone(const Standby_Goal& goal, Plan& plan) {
   add_sizes(host, upstream, areas, plan);
   const Area_Survey survey = check_data_areas(host, upstream, areas, plan);
 
-  add_pause_if_replaceable(context, plan);
+  add_pause_if_replaceable(context, true, plan);
   add_stop(host, plan);
   if (host.postgres.data.control) {
     add_loss_record(context, survey.lack_beside.empty() ? joined(survey.old_places) : "", plan);

@@ -19,6 +19,19 @@ CASE WHEN pg_is_in_recovery() THEN (
   FROM pg_control_checkpoint(), pg_control_recovery())
 ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int END)";
 
+// Takes 2 s if it is so, and no time on a healthy server.
+constexpr const char* is_stalled_sql = R"(
+DO $$ DECLARE flushed pg_lsn := pg_current_wal_flush_lsn(); BEGIN
+  FOR attempt IN 1..20 LOOP
+    PERFORM pg_stat_clear_snapshot();
+    IF pg_current_wal_flush_lsn() > flushed OR NOT EXISTS (
+      SELECT FROM pg_stat_activity WHERE wait_event ~* '^wal(init)?(write|sync)$') THEN RETURN;
+    END IF;
+    PERFORM pg_sleep(0.1);
+  END LOOP;
+  PERFORM set_config('primgr.is_stalled', 't', false);
+END $$; SELECT current_setting('primgr.is_stalled', true))";
+
 // The statements are separate, because repmgr's role may lack the privileges for some of them.
 enum { status_query, history_query, promotion_query, rows_query, queries_per_server };
 
@@ -129,9 +142,12 @@ void read_own_server(const Host& host, Server_Evidence& self) {
   if (host.postgres.pid == 0) {
     self.role = Server_Evidence::Role::stopped;
   } else {
+    const Login login = local_login(host);
     std::vector<Query> queries;
-    add_queries(local_login(host), queries);
+    add_queries(login, queries);
     read_results(host.queries(queries, inspection_limit).data(), self);
+    self.is_stalled = self.role == Server_Evidence::Role::writer &&
+                      host.try_query({login, is_stalled_sql}).rows == Rows{{"t"}};
   }
   if (self.system_identifier.empty()) read_own_files(host, self);
 }

@@ -31,8 +31,10 @@ void check_startable(const Host& host, Plan& plan) {
 
 void plan_restart(const Repair_Context& context, Plan& plan) {
   check_startable(context.host, plan);
+  add_pause_if_replaceable(context, true, plan);
   add_stop(context.host, plan);
   add_start(context.host, plan);
+  add_pause_if_replaceable(context, false, plan);
   plan.result = "PostgreSQL is running on " + context.host.name();
 }
 
@@ -42,10 +44,13 @@ void plan_start(const Repair_Context& context, Plan& plan) {
 }
 
 void plan_stop(const Repair_Context& context, Plan& plan) {
-  add_pause_if_replaceable(context, plan);
-  if (context.advice.on == context.view.lacks_wal) {
-    // Its standbys overwrite their current WAL segment with whatever it sends. With archive_mode, a
-    // clean shutdown fills that segment with zeros, which destroys the commits that only they have.
+  // A primary that cannot write WAL is stopped so that repmgrd replaces it.
+  const bool is_stalled = context.evidence.self.is_stalled;
+  if (!is_stalled) add_pause_if_replaceable(context, true, plan);
+  // The standbys of a server that has lost WAL overwrite their current segment with whatever it
+  // sends. With archive_mode, a clean shutdown fills that segment with zeros, which destroys the
+  // commits that only they have.
+  if (is_stalled || context.advice.on == context.view.lacks_wal) {
     plan.stops_server = true;
     plan.add(Action{"Stop PostgreSQL immediately, without a checkpoint",
                     context.host.postgres.owner, Stop_Server{7s, true}});

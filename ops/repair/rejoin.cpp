@@ -126,7 +126,7 @@ void fit_data_by_rewind(const Standby_Goal& goal, Plan& plan) {
     plan.checks.emplace_back("pg_rewind can be used");
     plan.loss = Loss::last_commits;
     add_checkpoint_if_needed(host, upstream, plan);
-    add_pause_if_replaceable(context, plan);
+    add_pause_if_replaceable(context, true, plan);
     add_clean_shutdown(host, *control, plan);
     add_loss_record(context, std::nullopt, plan);
     add_archiving(context, plan);

@@ -149,13 +149,17 @@ void add_reload(const Host& host, Plan& plan) {
                   Run_Sql{{local_login(host), "SELECT pg_reload_conf()"}}});
 }
 
-void add_pause_if_replaceable(const Repair_Context& context, Plan& plan) {
+void add_pause_if_replaceable(const Repair_Context& context, bool pauses, Plan& plan) {
   const Node_Status& self = *context.advice.on;
   if (!self.writes()) return;
   for (const Node_Status* standby : context.view.standbys_that_would_replace(self)) {
-    plan.add(Action{"Pause repmgrd on " + standby->row.name + ", which would promote that standby",
+    const std::string& name = standby->row.name;
+    plan.add(Action{pauses ? "Pause repmgrd on " + name + ", which would promote that standby"
+                           : "Unpause repmgrd on " + name,
                     context.host.postgres.owner,
-                    Run_Sql{{login_to(context, *standby), "SELECT repmgr.repmgrd_pause(true)"}}});
+                    Run_Sql{{login_to(context, *standby), pauses
+                                                              ? "SELECT repmgr.repmgrd_pause(true)"
+                                                              : "SELECT repmgr.repmgrd_pause(false)"}}});
   }
 }
 

@@ -31,7 +31,8 @@ void add_start(const Host& host, Plan& plan);
 void add_reload(const Host& host, Plan& plan);
 
 // Pauses repmgrd if it would otherwise promote a standby of the server that is about to be stopped.
-void add_pause_if_replaceable(const Repair_Context& context, Plan& plan);
+// Without `pauses`, it unpauses the same nodes.
+void add_pause_if_replaceable(const Repair_Context& context, bool pauses, Plan& plan);
 
 // Runs repmgr without a time limit. `failure`: the cause that is reported if it fails.
 void add_repmgr(const Host& host, const std::string& description, const Strings& arguments,

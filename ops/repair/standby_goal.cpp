@@ -83,15 +83,22 @@ void ensure_replication_settings(const Standby_Goal& goal, Plan& plan) {
   const Upstream& upstream = goal.upstream;
   // Unlike `standby follow`, this needs no replication login to the standby itself, no row for the
   // new primary in the standby's own copy of repmgr.nodes, and no restart.
-  add_repmgr(host, "Write primary_conninfo and the other replication settings",
-             {"-d", conninfo_argument(upstream.login), "standby", "clone",
-              "--replication-conf-only", "--force", "--upstream-node-id=" + upstream.id},
-             environment_of(upstream.login), "repmgr could not write the replication settings",
-             plan);
+  const Run_Program write{
+      host.repmgr_command({"-d", conninfo_argument(upstream.login), "standby", "clone",
+                           "--replication-conf-only", "--force",
+                           "--upstream-node-id=" + upstream.id}),
+      environment_of(upstream.login), no_limit, "repmgr could not write the replication settings"};
+  plan.add(Action{"Write primary_conninfo and the other replication settings", host.postgres.owner,
+                  Rewrite_Auto_Conf{write}});
   // That command writes the user of the upstream's conninfo, whatever replication_user says.
   if (const std::string user = user_of(upstream.replication); user != upstream.conninfo_user) {
     plan.add(Action{"Let the standby log in as " + user, host.postgres.owner,
-                    Set_Replication_User{user}});
+                    Edit_Primary_Conninfo{{{"user", user}}}});
+  }
+  if (upstream.version >= 17 && is_word(host.repmgr.database)) {
+    plan.add(Action{"Add the dbname that sync_replication_slots needs to primary_conninfo",
+                    host.postgres.owner,
+                    Edit_Primary_Conninfo{{{"dbname", host.repmgr.database}}}});
   }
 }
 

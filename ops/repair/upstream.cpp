@@ -73,13 +73,11 @@ Upstream connect_upstream(const Repair_Context& context, Plan& plan) {
   Upstream upstream{node.row.name};
   const std::string& name = upstream.name;
   upstream.login = login_to(context, node);
-  const std::string hint = ". Check pg_hba.conf on " + name + ", and the password in ~" +
-                           host.postgres.owner.name + "/.pgpass on " + host.name() + ".";
 
   const Query_Result role = host.try_query({upstream.login, "SELECT pg_is_in_recovery()"});
   if (!role.error.empty()) {
     throw Plan_Error("Cannot log in to " + name + " as " + user_of(upstream.login) + ": " +
-                     role.error + hint);
+                     role.error + ".");
   }
   if (role.rows != Rows{{"f"}}) throw Plan_Error("The server of " + name + " is a standby.");
   const Rows rows = host.query({upstream.login,
@@ -100,7 +98,7 @@ Upstream connect_upstream(const Repair_Context& context, Plan& plan) {
   const Query_Result replication = host.try_query({upstream.replication});
   if (!replication.logged_in) {
     throw Plan_Error("Cannot log in to " + name + " for replication as " + row.at(2) + ": " +
-                     replication.error + hint);
+                     replication.error + ".");
   }
   plan.checks.push_back(name + (node.is_primary() ? " is the primary and has a quorum"
                                                   : " accepts writes, and needs this node's vote"));

@@ -16,18 +16,13 @@ void compare_node_logins(const Inputs& inputs, Plan& plan) {
   for (const Node_Probe& probe : inputs.probes.nodes) {
     const std::string& name = probe.node.name;
     if (!probe.login_error.empty()) {
-      plan.add(Task{
-          "repmgr cannot log in to " + name + ": " +
-          and_then(probe.login_error, "Check that the server is running, its pg_hba.conf, and ~" +
-                                          owner + "/.pgpass on this host.")});
+      plan.add(Task{"repmgr cannot log in to " + name + ": " + probe.login_error + "."});
     } else if (!probe.replication_error.empty()) {
-      plan.add(
-          Task{"This node could not follow " + name + ", because " + probe.node.replication_user +
-               " cannot log in there for replication: " +
-               and_then(probe.replication_error,
-                        "Check pg_hba.conf there. repmgr does not use the password in conninfo for "
-                        "this login, so put it into ~" +
-                            owner + "/.pgpass here.")});
+      plan.add(Task{"This node could not follow " + name + ", because " +
+                    probe.node.replication_user + " cannot log in there for replication: " +
+                    and_then(probe.replication_error,
+                             "If this login needs a password, repmgr reads it only from ~" + owner +
+                                 "/.pgpass here.")});
     }
   }
 }
@@ -80,14 +75,49 @@ void compare_trust(const Inputs& inputs, Plan& plan) {
   }
 }
 
+// Null: the rules of that node could not be read.
+const Hba* hba_of(const Inputs& inputs, const Registered_Node& node) {
+  const Node_Probe* const probe = inputs.probe_of(node);
+  if (!probe) return &inputs.database().hba;
+  return probe->hba ? &*probe->hba : nullptr;
+}
+
+// pg_hba.conf is not replicated.
+void compare_client_rules(const Inputs& inputs, Plan& plan) {
+  const Registered_Node* const primary = inputs.primary();
+  if (inputs.balancer_addresses.empty() || !primary) return;
+  for (const Registered_Node& node : inputs.database().nodes) {
+    if (!node.active || node.type != "standby") continue;
+    const Hba *const before = hba_of(inputs, *primary), *const after = hba_of(inputs, node);
+    if (!before || !after) {
+      plan.add(Unchecked{"repmgr's user cannot read the pg_hba.conf of " +
+                         (before ? node.name : primary->name)});
+      continue;
+    }
+    for (const std::string& address : inputs.balancer_addresses) {
+      const std::optional<Refused_Client> refused = find_refused_client(*before, *after, address);
+      if (!refused) continue;
+      plan.add(Task{.description = "pg_hba.conf does not admit the role " + refused->role +
+                                   " to the database " + refused->database +
+                                   " from the load balancer at " + address +
+                                   ", so that client would be refused after a failover. Copy the "
+                                   "rule from " +
+                                   refused->rule->place() + " on " + primary->name +
+                                   ", and reload PostgreSQL.",
+                    .nodes = {node.name}});
+      break;
+    }
+  }
+}
+
 void compare_voters(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const auto votes_here = [&](const Registered_Node& node) {
     return host.agent.config.node.consensus_cluster || node.location == host.row()->location;
   };
   if (std::ranges::count_if(inputs.database().nodes, votes_here) != 2) return;
-  plan.note(
-      "Warning: there are only two voters, and a quorum needs both. Writes through HAProxy stop "
+  plan.warnings.emplace_back(
+      "there are only two voters, and a quorum needs both. Writes through HAProxy stop "
       "while either node is down, even the standby. Add a witness or a third node first.");
 }
 
@@ -122,7 +152,9 @@ void compare_logical_slots(const Inputs& inputs, Plan& plan) {
   }
   const std::string advice =
       inputs.host.postgres.version >= 17
-          ? "Enable the failover option of the slot, and sync_replication_slots on the standbys."
+          ? "Enable the failover option of the slot. On each standby, turn sync_replication_slots "
+            "and hot_standby_feedback on, set use_replication_slots in repmgr.conf, and run "
+            "primgr --setup."
           : "Synchronize it with an extension such as pg_failover_slots, or plan to resynchronize "
             "the subscriber after a failover.";
   for (const auto& [slot, standbys] : missing_on) {
@@ -164,6 +196,8 @@ Requirements cluster_requirements() {
        Severity::problem, compare_node_logins},
       {"daemon-logins", "pg_hba.conf on every other node admits the role primgr",
        "that node would be Down after its next restart", Severity::problem, compare_daemon_logins},
+      {"client-rules", "pg_hba.conf on every standby admits the clients that the primary admits",
+       "they would be refused after a failover", Severity::problem, compare_client_rules},
       {"trust", "no trust rule admits a superuser from a load balancer",
        "every client could log in as a superuser", Severity::warning, compare_trust},
       {"logical-slots", "a failover would lose no logical replication slot",

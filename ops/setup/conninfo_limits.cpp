@@ -17,8 +17,12 @@ constexpr const char* replace_conninfo_sql =
     "INSERT INTO repmgr.events (node_id, event, details)\n"
     "SELECT node_id, 'primgr_conninfo', 'time limits set' FROM changed";
 
+// tcp_user_timeout counts only while data are unacknowledged. A server that stalls has acknowledged
+// the query, so only keepalives show that its host is lost afterwards.
 Conninfo_Values usual_limits() {
   return {{"connect_timeout", std::to_string(usual_connect_timeout / 1s)},
+          {"keepalives_idle", "1"},
+          {"keepalives_interval", "1"},
           {"tcp_user_timeout", print_milliseconds(usual_user_timeout)}};
 }
 
@@ -29,9 +33,15 @@ bool has_user_timeout(const std::string& conninfo) {
 
 // Limits that the administrator has chosen are replaced only for --outage.
 std::optional<std::string> with_limits(const Inputs& inputs, const std::string& conninfo) {
-  auto limited = conninfo_with(conninfo, usual_limits(), inputs.outage.has_value());
-  if (!limited || has_user_timeout(*limited)) return limited;
-  return conninfo_with(*limited, {*usual_limits().find("tcp_user_timeout")}, true);
+  const auto limited = conninfo_with(conninfo, usual_limits(), inputs.outage.has_value());
+  if (!limited) return limited;
+  Conninfo_Values present = conninfo_values(*limited), switched_off = usual_limits();
+  switched_off["keepalives"] = "1";
+  switched_off.erase("connect_timeout");
+  std::erase_if(switched_off, [&](const auto& limit) {
+    return !present.contains(limit.first) || whole_number(present[limit.first]) > 0;
+  });
+  return conninfo_with(*limited, switched_off, true);
 }
 
 Conninfo_Values without_limits(const std::string& conninfo) {
@@ -44,7 +54,7 @@ Conninfo_Values without_limits(const std::string& conninfo) {
 Action set_limits_in_row(const Inputs& inputs, const Registered_Node& node,
                          const std::string& conninfo) {
   const Strings parameters = {std::to_string(node.id), inputs.registered_conninfo(node), conninfo};
-  return {"Set connect_timeout and tcp_user_timeout for " + node.name + " in repmgr.nodes",
+  return {"Set timeouts and keepalives for " + node.name + " in repmgr.nodes",
           inputs.host.postgres.owner,
           Run_Sql{{inputs.primary_login(), replace_conninfo_sql, parameters}},
           {Follow_Up::restart_repmgrd}};
@@ -91,10 +101,10 @@ void compare_time_limits(const Inputs& inputs, Plan& plan) {
                          {{"conninfo", *conninfo}});
     return;
   }
-  const Conninfo_Values limits = usual_limits();
-  plan.add(Task{"Add connect_timeout=" + limits.at("connect_timeout") +
-                " and tcp_user_timeout=" + limits.at("tcp_user_timeout") + " to the conninfo in " +
-                repmgr.conf_path + ", and run --setup again."});
+  Strings limits;
+  for (const auto& [keyword, value] : usual_limits()) limits.push_back(keyword + "=" + value);
+  plan.add(Task{"Add " + joined(limits, " ") + " to the conninfo in " + repmgr.conf_path +
+                ", and run --setup again."});
 }
 
 // The row gets the value that --setup on the upstream node would give it. That run then finds

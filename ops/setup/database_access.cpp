@@ -3,6 +3,7 @@
 #include <stdexcept>
 
 #include "base/text.hpp"
+#include "ops/host/plan_error.hpp"
 
 namespace primgr::ops {
 
@@ -12,19 +13,25 @@ constexpr const char* role_script =
 #include "primgr.sql.inc"
     ;
 
-// Whether the role has all that deploy/primgr.sql gives it.
+// Whether the role and the schema are as deploy/primgr.sql leaves them.
 constexpr const char* role_is_complete_sql = R"(
 SELECT r.rolcanlogin AND obj_description(n.oid, 'pg_namespace') = 'primgr schema version 1'
   AND has_database_privilege(r.oid, current_database(), 'CONNECT')
   AND has_schema_privilege(r.oid, n.oid, 'USAGE')
   AND has_function_privilege(r.oid, 'pg_ls_waldir()', 'EXECUTE')
-  AND (SELECT bool_and(has_function_privilege(r.oid, p.oid, 'EXECUTE'))
-         AND bool_or(p.proname = 'pending_promotion')
+  AND (SELECT bool_and(has_function_privilege(r.oid, p.oid, 'EXECUTE') AND p.proowner = coalesce(
+           (SELECT min(proowner) FROM pg_proc
+            WHERE pronamespace = 'repmgr'::regnamespace AND proname = p.proname),
+           (SELECT relowner FROM pg_class WHERE oid = 'repmgr.nodes'::regclass AND relname = p.proname),
+           n.nspowner))
+         AND bool_or(p.proname = 'faults')
        FROM pg_proc AS p WHERE p.pronamespace = n.oid AND p.prosecdef)
-  AND (SELECT bool_and(has_table_privilege(r.oid, c.oid, 'SELECT'))
-       FROM pg_class AS c WHERE c.relnamespace = n.oid AND c.relkind = 'r')
-FROM pg_roles AS r, pg_namespace AS n, pg_roles AS owner
-WHERE r.rolname = 'primgr' AND n.nspname = 'primgr' AND owner.oid = n.nspowner AND owner.rolsuper)";
+  AND (SELECT count(*) = 2 FROM pg_class AS c WHERE c.relnamespace = n.oid AND c.relispopulated
+       AND c.relname IN ('cluster_keys', 'settings') AND has_table_privilege(r.oid, c.oid, 'SELECT'))
+  AND NOT EXISTS (SELECT FROM pg_class AS c, aclexplode(c.relacl) WHERE c.relnamespace = n.oid
+                  AND c.relname = 'cluster_keys' AND grantee NOT IN (r.oid, n.nspowner))
+FROM pg_roles AS r, pg_namespace AS n
+WHERE r.rolname = 'primgr' AND n.nspname = 'primgr' AND n.nspowner = 10)";
 
 // Whether it has none of what primgr.allow_older_nodes() grants. No row: there is no such role.
 constexpr const char* role_is_restricted_sql = R"(
@@ -43,11 +50,14 @@ constexpr const char* key_digest_sql =
     "SELECT sha256(convert_to(string_agg(key, ' ' ORDER BY generation), 'UTF8')) "
     "FROM primgr.cluster_keys";
 constexpr const char* read_keys_sql = "SELECT json_agg(k) FROM primgr.cluster_keys AS k";
-// The subquery makes the old rows go before the new ones are inserted.
-constexpr const char* replace_keys_sql =
-    "WITH old AS (DELETE FROM primgr.cluster_keys RETURNING 1) INSERT INTO primgr.cluster_keys "
-    "SELECT * FROM json_populate_recordset(NULL::primgr.cluster_keys, $1) "
-    "WHERE (SELECT count(*) FROM old) >= 0";
+constexpr const char* replace_keys_sql = "SELECT primgr.store_keys($1::json)";
+
+// On the primary: who receives its data from another host without encryption. $1: this node.
+constexpr const char* unencrypted_clients_sql = R"(
+SELECT DISTINCT CASE WHEN pid = pg_backend_pid() THEN $1 ELSE application_name END
+FROM pg_stat_activity JOIN pg_stat_ssl USING (pid) LEFT JOIN pg_stat_gssapi USING (pid)
+WHERE (backend_type = 'walsender' OR pid = pg_backend_pid()) AND NOT ssl AND encrypted IS NOT TRUE
+  AND NOT client_addr <<= '127.0.0.0/8' AND client_addr <> '::1' ORDER BY 1)";
 
 bool holds(const Host& host, const Login& login, const char* sql) {
   return host.query({login, sql}) == Rows{{"t"}};
@@ -137,6 +147,34 @@ void compare_cluster_key(const Inputs& inputs, Plan& plan) {
                     Run_Sql{{database.superuser, create_key_sql}}});
   } else if (has_schema) {
     plan.add(task_for_primary(inputs, "The cluster key"));
+  }
+}
+
+void compare_key_encryption(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  // The row repmgrd-conninfo reports a primary that does not answer.
+  if (!host.agent.config.cluster_key_file.empty() || inputs.probes.registrations.empty()) return;
+  const Query_Result clients =
+      host.try_query({inputs.primary_login(), unencrypted_clients_sql, {host.name()}});
+  if (!clients.error.empty()) plan.add(Unchecked{without_passwords(clients.error)});
+  if (clients.rows.empty()) return;
+  Strings names;
+  for (const Strings& row : clients.rows) names.push_back(row.at(0));
+  plan.warnings.push_back("The cluster key reaches " + joined(names) +
+                          " unencrypted, so anyone who reads the traffic can learn it. Enable SSL "
+                          "in PostgreSQL and then rotate the key, or use cluster_key_file.");
+}
+
+void compare_publications(const Inputs& inputs, Plan& plan) {
+  if (inputs.database().in_recovery) return;
+  for (const Strings& row :
+       inputs.host.query({inputs.database().superuser,
+                          "SELECT pubname FROM pg_publication WHERE puballtables"})) {
+    plan.warnings.push_back(
+        "The publication " + row.at(0) +
+        " includes the table primgr.settings. Its subscriptions keep running, but before you "
+        "create or refresh one, run this on the subscriber: CREATE SCHEMA primgr; CREATE TABLE "
+        "primgr.settings (only_row boolean, allow_older_nodes boolean)");
   }
 }
 

@@ -1,6 +1,7 @@
 // What a failover, and the return of the old primary, need of PostgreSQL.
 
 #include "base/text.hpp"
+#include "ops/host/auto_conf.hpp"
 #include "ops/host/shell_words.hpp"
 #include "ops/setup/requirements.hpp"
 
@@ -10,7 +11,9 @@ namespace {
 
 void compare_hba_syntax(const Inputs& inputs, Plan& plan) {
   for (const Hba_Rule& rule : inputs.database().hba.rules) {
-    if (rule.error.empty()) continue;
+    // The server shows the fields of a line that it accepts with a warning, such as `hostssl` while
+    // ssl is off.
+    if (rule.error.empty() || !rule.type.empty()) continue;
     plan.add(Task{rule.place() +
                   " is not valid, so PostgreSQL ignores changes of pg_hba.conf, and " +
                   "would not start again: " + and_then(rule.error, "Correct the line.")});
@@ -68,6 +71,35 @@ void compare_wal_keep_size(const Inputs& inputs, Plan& plan) {
                   .file = postgres.config_file,
                   .lines = {print_setting(Syntax::repmgr, name, value)}});
   }
+  plan.reload_postgres();
+}
+
+// --setup does not move the setting, because configuration management may own postgresql.conf.
+void compare_auto_conf(const Inputs& inputs, Plan& plan) {
+  if (inputs.is_witness()) return;
+  const Host& host = inputs.host;
+  const std::string path = host.postgres.data_directory + "/postgresql.auto.conf";
+  const File_State file = host.file(host.postgres.owner, path);
+  if (!file.error.empty()) plan.add(Unchecked{file.error});
+  for (const auto& [name, value] : find_quoted_settings(file.text.value_or(""))) {
+    plan.add(Task{.description = "The value of " + name + " in " + path +
+                                 " has a quote or a backslash, which repmgr corrupts in a "
+                                 "failover. Copy that line to " +
+                                 host.postgres.config_file + ", and then reset it.",
+                  .commands = {psql_command(host, "ALTER SYSTEM RESET " + name)}});
+  }
+}
+
+// repmgr leaves dbname out whenever it writes primary_conninfo.
+void compare_slot_sync(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  const Database_Facts& database = inputs.database();
+  if (!database.in_recovery || database.setting("sync_replication_slots") != "on") return;
+  if (conninfo_values(database.setting("primary_conninfo")).contains("dbname")) return;
+  plan.add(Action{"Add the dbname that sync_replication_slots needs to primary_conninfo",
+                  host.postgres.owner,
+                  Edit_Primary_Conninfo{{{"dbname", host.repmgr.database}}},
+                  {Follow_Up::reload_postgres}});
   plan.reload_postgres();
 }
 
@@ -140,6 +172,12 @@ Requirements postgres_requirements() {
        "wal_keep_size is not set, so the WAL that pg_rewind needs may be removed at the next "
        "checkpoint",
        Severity::warning, compare_wal_keep_size},
+      {"auto-conf", "repmgr can rewrite postgresql.auto.conf",
+       "this node could not follow a new primary, and would not start again", Severity::problem,
+       compare_auto_conf},
+      {"slot-sync", "primary_conninfo has a dbname, if sync_replication_slots is on",
+       "primary_conninfo has no dbname, so failover slots are not synchronized", Severity::warning,
+       compare_slot_sync},
       {"restart-settings", "PostgreSQL has the settings that pg_rewind and repmgrd need",
        "repmgrd would not start, or the old primary could not be rewound", Severity::none,
        compare_restart_settings},

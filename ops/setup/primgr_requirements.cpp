@@ -4,6 +4,7 @@
 #include "base/text.hpp"
 #include "ops/host/saved_nodes.hpp"
 #include "ops/host/shell_words.hpp"
+#include "ops/setup/clock.hpp"
 #include "ops/setup/database_access.hpp"
 #include "ops/setup/primgr_unit.hpp"
 #include "ops/setup/rejoin_timer.hpp"
@@ -221,7 +222,7 @@ void compare_database_login(const Inputs& inputs, Plan& plan) {
   } else if (login.role.empty()) {
     plan.add(Task{.description = "primgr cannot open a new connection, so this node will be Down "
                                  "after the next restart of PostgreSQL or primgr: " +
-                                 and_then(login.error, "Check pg_hba.conf."),
+                                 login.error + ".",
                   .commands = commands});
   } else if (login.role == primgr_name && database &&
              !admits_daemon(inputs, find_local_rule(inputs.database().hba, *database))) {
@@ -266,11 +267,16 @@ Requirements primgr_requirements() {
       {"unit", "systemd has a unit for this cluster's primgr", "nothing would start the daemon",
        Severity::none, compare_unit},
       {"database-role", "the database role primgr has the privileges that it needs",
-       "the database role primgr is missing, or lacks a privilege that this version needs",
+       "the database role primgr is missing, or its privileges or its schema are not those of this "
+       "version",
        Severity::warning, compare_database_role},
       {"cluster-key", "this node's database has the cluster key",
        "the cluster key is missing or outdated, so the nodes cannot authenticate each other",
        Severity::warning, compare_cluster_key},
+      {"key-encryption", "the cluster key crosses the network encrypted",
+       "an eavesdropper could vote as any node", Severity::warning, compare_key_encryption},
+      {"publications", "no publication includes primgr's table",
+       "a subscription could not be created or refreshed", Severity::warning, compare_publications},
       {"peer-rule", "pg_hba.conf admits the role primgr",
        "pg_hba.conf has no rule that admits the role primgr", Severity::warning, compare_peer_rule},
       {"configuration", "primgr's configuration identifies this node and its server",
@@ -286,6 +292,9 @@ Requirements primgr_requirements() {
       {"event-command", "repmgr notifies primgr of each event",
        "primgr would notice a promotion up to refresh_interval later", Severity::none,
        compare_event_command},
+      {"clock-slew", "chrony, if it is installed, keeps the clock's rate steady",
+       "chrony has no maxslewrate, so it may change the clock's rate by more than leases allow",
+       Severity::warning, compare_clock_slew},
       {"saved-nodes", "root has a copy of the nodes' addresses",
        "a repair could not find the other nodes while PostgreSQL is down", Severity::none,
        compare_saved_nodes},

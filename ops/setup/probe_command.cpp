@@ -7,6 +7,7 @@
 #include "base/text.hpp"
 #include "ops/host/shell_words.hpp"
 #include "ops/setup/probes.hpp"
+#include "ops/setup/sudo_rules.hpp"
 
 namespace primgr::ops {
 
@@ -38,8 +39,16 @@ Judgement judge_sudo(const Host& host, const std::string& sudo, const Strings& w
   Strings arguments = {sudo, "-n", "-l"};
   std::copy_if(words.begin() + 1, words.end(), std::back_inserter(arguments),
                [](const std::string& word) { return word != "-n" && word != "--non-interactive"; });
-  if (run_program(host.postgres.owner, arguments).succeeded()) return {};
-  return {Verdict::fails, "sudo does not allow it without a password"};
+  const Judgement refused{Verdict::fails, "sudo does not allow it without a password"};
+  const Program_Result allowed = run_program(host.postgres.owner, arguments);
+  if (!allowed.succeeded()) return refused;
+  const Program_Result rules =
+      run_program(host.postgres.owner, {sudo, "-n", "-ll"}, {{"LC_ALL", "C"}});
+  // Warnings, such as that of a host name which does not resolve, come before the command.
+  const std::string command = split(allowed.output.substr(0, allowed.output.rfind('\n')), '\n').back();
+  const std::optional<bool> needs_password = sudo_needs_password(rules.output, command);
+  if (!needs_password) return {Verdict::unknown, "it is not known whether sudo needs a password"};
+  return *needs_password ? refused : Judgement();
 }
 
 // polkit may let the owner control a unit without sudo. Starting a unit that is already active

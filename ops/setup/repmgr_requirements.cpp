@@ -159,12 +159,20 @@ void compare_outage(const Inputs& inputs, Plan& plan) {
   }
 }
 
+bool is_repmgrd_wanted(const Plan& plan) {
+  return planned_value(plan, "failover") == "automatic" &&
+         !planned_value(plan, "promote_command").empty() &&
+         !planned_value(plan, "follow_command").empty();
+}
+
+void compare_repmgrd_restart(const Inputs& inputs, Plan& plan) {
+  if (is_repmgrd_wanted(plan)) plan_repmgrd_restart(inputs.host, plan);
+}
+
 void compare_repmgrd_service(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const Repmgrd& repmgrd = host.repmgrd;
-  const bool is_wanted = planned_value(plan, "failover") == "automatic" &&
-                         !planned_value(plan, "promote_command").empty() &&
-                         !planned_value(plan, "follow_command").empty();
+  const bool is_wanted = is_repmgrd_wanted(plan);
   const bool has_unit = plan_repmgrd_unit(host, plan, is_wanted);
   plan.reload_systemd();
   if (!inputs.database().preloads_repmgr()) return;  // see the row restart-settings
@@ -229,6 +237,10 @@ Requirements repmgr_requirements() {
        "the conninfo in repmgr.nodes, which the other nodes use, differs from the one in "
        "repmgr.conf",
        Severity::warning, compare_registration},
+      {"repmgrd-restart", "systemd starts repmgrd again when it fails",
+       "nothing would start repmgrd again if it exits because the primary boots later than this "
+       "host",
+       Severity::warning, compare_repmgrd_restart},
       {"repmgrd-service", "repmgrd is running, and starts at boot", "no standby would be promoted",
        Severity::none, compare_repmgrd_service},
       {"repmgrd-conninfo", "each repmgrd uses the current conninfo of its upstream node",

@@ -89,6 +89,29 @@ bool plan_new_unit(const Host& host, Plan& plan) {
 
 }  // namespace
 
+void plan_repmgrd_restart(const Host& host, Plan& plan) {
+  const Repmgrd& repmgrd = host.repmgrd;
+  if (!host.has_systemd || repmgrd.origin == Repmgrd::Origin::none || repmgrd.unit.restarts) return;
+  const std::string restart =
+      "[Unit]\nStartLimitIntervalSec=0\n\n[Service]\nRestart=on-failure\nRestartSec=5s\n";
+  const std::string path = unit_directory + repmgrd.unit.name + ".service.d/primgr-restart.conf";
+  if (repmgrd.origin == Repmgrd::Origin::administrator) {
+    plan.warnings.push_back(
+        "The unit " + repmgrd.unit.name +
+        " does not start repmgrd again when it has exited, as it does when the primary boots later "
+        "than this host. Add Restart=on-failure and StartLimitIntervalSec=0 to the unit.");
+    return;
+  }
+  // systemd does not know the process of an init script unless it is told, and takes the status
+  // with which repmgrd reports a failed connection for a success.
+  const std::string watch = "PIDFile=/run/repmgrd.pid\nRemainAfterExit=no\nSuccessExitStatus=\n";
+  const bool is_init_script = repmgrd.origin == Repmgrd::Origin::debian;
+  plan.add(Action{"Let systemd start repmgrd again when it fails",
+                  {},
+                  Write_File{path, is_init_script ? restart + watch : restart},
+                  {Follow_Up::reload_systemd, Follow_Up::restart_repmgrd}});
+}
+
 bool plan_repmgrd_unit(const Host& host, Plan& plan, bool is_wanted) {
   if (!host.has_systemd) return false;
   switch (host.repmgrd.origin) {

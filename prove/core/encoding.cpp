@@ -158,7 +158,7 @@ class Encoder {
     number(static_cast<std::int64_t>(nodes.size()));
     for (const Node& node : nodes) {
       const auto& [id, name, site, type, active, host, hostaddr, port, priority, upstream, conf,
-                   reached_by, connect_timeout, user_timeout] = node;
+                   reached_by, connect_timeout, user_timeout, keepalives_idle] = node;
       number(id);
       byte(static_cast<unsigned char>(type.empty() ? ' ' : type[0]));
       flag(active);
@@ -198,7 +198,7 @@ class Encoder {
   void facts(const Facts& facts) {
     const auto& [asked_at, reachable, gone, in_recovery, superuser, system, nodes_known, rows,
                  nodes_read_at, blocked, nodes_pending, primary_rows, problem, replication, notes,
-                 refusal] = facts;
+                 refusal, login_problem] = facts;
     flag(reachable);
     if (!reachable) return;
     flag(in_recovery), flag(nodes_known), flag(nodes_pending);

@@ -9,6 +9,7 @@
 
 #include "config/key_file.hpp"
 #include "daemon/state/file_texts.hpp"
+#include "node/auth/signature.hpp"
 #include "tests/served.hpp"
 #include "tests/state_folder.hpp"
 
@@ -189,6 +190,28 @@ TEST_CASE("a configuration of the greatest size is parsed in linear time") {
   const auto began = Steady::now();
   CHECK(parse_config(spaces + "node_name = a", "file").node.node_name == "a");
   CHECK(seconds_since(began) < 4);
+}
+
+TEST_CASE("the key of a file that was removed is still accepted after a restart") {
+  Authenticator before, after;
+  before.use_file_keys({second_key});
+  before.use_database_keys({{first_key}});
+  const std::string file = print_saved_keys(before.review(2, Voter_List(), no_log).value());
+  REQUIRE_FALSE(before.status().accepts_older_keys);
+  after.restore(parse_saved_keys(file).value());
+  const auto saved = after.review(2, std::nullopt, no_log);
+  CHECK(saved.value().accepted == std::vector{first_key, second_key});
+  CHECK(after.status().enforced);
+}
+
+TEST_CASE("the keys that version 2.3.0 has saved are read") {
+  const std::string oldest = fingerprint(first_key);
+  Authenticator node;
+  node.restore(parse_saved_keys(R"({"format":1,"keys":[")" + first_key + R"(",")" + second_key +
+                                R"("],"olderNodesAllowed":false,"oldestAccepted":")" + oldest +
+                                "\"}")
+                   .value());
+  CHECK(node.review(2, std::nullopt, no_log).value().accepted == std::vector{first_key});
 }
 
 TEST_SUITE_END();

@@ -1,5 +1,5 @@
-// Every order of upgrades, rotations, replication and polls on three nodes, through the rules of
-// node/rules/key_policy.hpp.
+// Every order of upgrades, rotations, restores, changes of the key file and polls on three nodes,
+// through the rules of node/rules/key_policy.hpp.
 
 #include "node/rules/key_policy.hpp"
 
@@ -15,7 +15,14 @@ namespace {
 
 using Key_List = std::vector<std::string>;
 
-enum class Omitted { nothing, waiting_for_all, keeping_shown_key };
+enum class Omitted {
+  nothing,
+  waiting_for_all,
+  keeping_shown_key,
+  keeping_former_keys,
+  forgetting_shown_keys,
+  exception_to_rule_2
+};
 
 struct Keyed_Node {
   std::size_t step = 0;  // how many of its key lists it has read
@@ -42,16 +49,27 @@ bool refuses_a_member(const Keyed_Cluster& cluster) {
   });
 }
 
+void read_next_list(Keyed_Node& node, const Key_List& list, Omitted omitted) {
+  const Key_List before = node.policy.keys;
+  if (omitted == Omitted::keeping_former_keys) node.policy.keys.clear();
+  node.policy = with_keys(node.policy, list, false);
+  if (omitted == Omitted::exception_to_rule_2) node.policy.has_former_keys = false;
+  if (omitted != Omitted::forgetting_shown_keys && node.policy.keys != before) node.shown = {};
+}
+
 struct Key_Search {
   bool refused = false, relaxed = false, retired_everywhere = false;
   std::size_t states = 0;
 };
 
 // `lists`: for each node, the key lists that it reads one after the other, each at any time.
-Key_Search search_keys(const std::array<std::vector<Key_List>, 3>& lists, Omitted omitted) {
+// `first`: the policy of every node at the start.
+Key_Search search_keys(const std::array<std::vector<Key_List>, 3>& lists, Omitted omitted,
+                       const primgr::Key_Policy& first = {}) {
   Key_Search found;
-  std::set<Keyed_Cluster> seen = {{}};
-  std::vector<Keyed_Cluster> open = {{}};
+  const Keyed_Node each{0, first, {first.oldest_accepted, first.oldest_accepted}};
+  std::vector<Keyed_Cluster> open = {{each, each, each}};
+  std::set<Keyed_Cluster> seen(open.begin(), open.end());
   while (!open.empty() && !found.refused) {
     const Keyed_Cluster cluster = open.back();
     open.pop_back();
@@ -67,7 +85,7 @@ Key_Search search_keys(const std::array<std::vector<Key_List>, 3>& lists, Omitte
       };
       go([&](Keyed_Node& node) {
         if (node.step == lists[k].size()) return;
-        node.policy = with_keys(node.policy, lists[k][node.step++], false);
+        read_next_list(node, lists[k][node.step++], omitted);
       });
       go([&](Keyed_Node& node) {
         const std::size_t peers = omitted == Omitted::waiting_for_all ? 1 : 2;
@@ -103,6 +121,26 @@ TEST_CASE("no order of upgrades and rotations makes a node refuse a member") {
   CHECK(!search_keys({in_order, reversed, in_order}, Omitted::nothing).refused);
 }
 
+TEST_CASE("no order of routine changes of the keys makes a node refuse a member") {
+  // The key file "a" is added and removed again, beside the key "b" of the database.
+  const std::vector<Key_List> file_and_back = {{"a", "b"}, {"b"}};
+  // The primary is restored from a backup that has only "b", and the others are cloned from it.
+  const std::vector<Key_List> restore = {{"b"}};
+  const primgr::Key_Policy with_database_key{{"b"}, false, "b"}, rotated{{"a", "b"}, false, "a"};
+  for (const auto& [lists, first] :
+       {std::pair(file_and_back, with_database_key), std::pair(restore, rotated)}) {
+    const Key_Search found = search_keys({lists, lists, lists}, Omitted::nothing, first);
+    CHECK(!found.refused);
+    CHECK(!found.relaxed);
+    CHECK(search_keys({lists, lists, lists}, Omitted::keeping_former_keys, first).refused);
+  }
+  CHECK(search_keys({restore, restore, restore}, Omitted::nothing, rotated).retired_everywhere);
+  for (const Omitted omitted : {Omitted::forgetting_shown_keys, Omitted::exception_to_rule_2}) {
+    CHECK(search_keys({file_and_back, file_and_back, file_and_back}, omitted, with_database_key)
+              .refused);
+  }
+}
+
 TEST_CASE("each condition of the key policy is needed") {
   CHECK(search_keys({rotation, rotation, rotation}, Omitted::waiting_for_all).refused);
   CHECK(search_keys({in_order, reversed, in_order}, Omitted::keeping_shown_key).refused);
@@ -110,7 +148,7 @@ TEST_CASE("each condition of the key policy is needed") {
 
 TEST_CASE("only the database suspends the enforcement") {
   const primgr::Key_Policy enforced{{"a"}, false, "a"};
-  CHECK(with_keys(enforced, {"c", "b"}, false).oldest_accepted == "b");
+  CHECK(with_keys(enforced, {"c", "b"}, false).oldest_accepted == "a");
   const primgr::Key_Policy suspended = with_keys(enforced, {"a"}, true);
   CHECK(!suspended.is_enforced());
   CHECK(!with_peer_policy(suspended, "a", "a").is_enforced());

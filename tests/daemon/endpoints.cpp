@@ -492,7 +492,7 @@ TEST_CASE("/node tells a candidate's votes, and a standby's lag") {
   CHECK(told["replication"]["replayLagBytes"] == 0x1000);
   CHECK(
       told["standbys"].dump() ==
-      R"([{"name":"n9","address":"10.0.0.9","state":"streaming","sync":"async","lagBytes":2048,"lagSeconds":0.02,"silentSeconds":null}])");
+      R"([{"name":"n9","address":"10.0.0.9","state":"streaming","sync":"async","lagBytes":2048,"lagSeconds":0.02,"silentSeconds":null,"flushLagBytes":null}])");
 }
 
 TEST_CASE("/node and /metrics read repmgr.conf every three seconds at most") {

@@ -82,13 +82,41 @@ void check_rotation(const Authenticating_Hosts& cluster) {
   CHECK(cluster.has_votes(3));
 }
 
-// The witness gets a key of its own, as a process would have that listens in its place.
+// The node keeps only a key of its own, as a process would have that listens in its place.
+void replace_saved_key(const Authenticating_Hosts& cluster, const std::string& node) {
+  const std::string file = R"({"format":1,"keys":[")" + std::string(64, 'x') + "\"]}";
+  cluster.hosts.must(node, "root",
+                     "systemctl stop primgr && echo " + shell_word(file) +
+                         " >/var/lib/primgr/keys && systemctl start primgr");
+}
+
 void check_wrong_key(const Authenticating_Hosts& cluster) {
-  cluster.lab.sql("w3", "UPDATE primgr.cluster_keys SET key = reverse(key)");
+  cluster.lab.sql("w3", "SELECT primgr.store_keys('[]')");
+  replace_saved_key(cluster, "w3");
   CHECK(cluster.has_votes(2));
   CHECK(cluster.status_says("has a different cluster key"));
   cluster.hosts.must("w3", "root", "primgr --setup");
   CHECK(cluster.has_votes(3));
+}
+
+// The role repmgr loses SUPERUSER, and tries to get it back through a function of its own.
+void check_neighbours(const Authenticating_Hosts& cluster) {
+  const auto as_postgres = [&](const std::string& sql) {
+    return cluster.hosts.run("n1", "postgres", "psql -XAtqd repmgr -c " + shell_word(sql)).output;
+  };
+  as_postgres(
+      "CREATE ROLE backup; GRANT USAGE ON SCHEMA repmgr TO backup;"
+      " GRANT SELECT ON ALL TABLES IN SCHEMA repmgr, primgr TO backup");
+  cluster.hosts.must("n1", "root", "primgr --setup");
+  CHECK(as_postgres("SELECT has_table_privilege('backup', 'primgr.cluster_keys', 'SELECT')") ==
+        "f");
+  cluster.hosts.must("n1", "postgres", "pg_dump --role backup -f /dev/null repmgr");
+  as_postgres("REFRESH MATERIALIZED VIEW primgr.cluster_keys");
+  CHECK(as_postgres("SELECT count(*) FROM primgr.cluster_keys") == "2");
+  CHECK(as_postgres("BEGIN; ALTER ROLE repmgr NOSUPERUSER; CREATE OR REPLACE FUNCTION"
+                    " repmgr.repmgrd_is_paused() RETURNS boolean LANGUAGE sql AS"
+                    " 'SELECT rolsuper FROM pg_roles WHERE rolname = current_user';"
+                    " SELECT primgr.repmgrd_is_paused(); ROLLBACK") == "f");
 }
 
 void check_downgrade_and_back(const Authenticating_Hosts& cluster) {
@@ -114,6 +142,7 @@ TEST_CASE("after --setup only nodes with the cluster key vote, and the role read
     check_role(cluster);
     check_rotation(cluster);
     check_wrong_key(cluster);
+    check_neighbours(cluster);
     check_downgrade_and_back(cluster);
     CHECK(!primary.ever(509));
   }
@@ -122,6 +151,15 @@ TEST_CASE("after --setup only nodes with the cluster key vote, and the role read
   cluster.lab.run("stop n2");
   cluster.hosts.must("n2", "root", "systemctl restart primgr");
   CHECK(cluster.lab.ask("n2", "/primary?candidate=n1").status == 403);
+
+  // A repair gets the key that this node lacks from the primary's database, and is logged.
+  replace_saved_key(cluster, "n2");
+  CHECK(cluster.status_says("n2 does not have the cluster key"));
+  CHECK(eventually(
+      30, [&] { return cluster.hosts.run("n2", "root", "primgr --repair start").status == 0; }));
+  CHECK(cluster.has_votes(3));
+  cluster.hosts.must("n2", "root",
+                     "journalctl -t primgr | grep -q -e '--repair start (run by .*root)'");
 
   // The service does not log in as a superuser when its own role is refused.
   cluster.lab.sql("w3", "ALTER ROLE primgr NOLOGIN");

@@ -164,7 +164,7 @@ TEST_CASE("the commands of the guides and of Troubleshooting work as they stand"
   follow("runbook.md", "## repmgr.nodes is blocked");
 
   fail_over("n1", "n2");
-  follow("runbook.md", "### Rejoin with repmgr alone");
+  follow("runbook.md", "## After a failover");
   CHECK(lab.answers("n1", 202));
   hosts.must("n1", "postgres", "repmgr standby switchover --siblings-follow");
   REQUIRE(has_all_votes("n1"));

@@ -100,6 +100,11 @@ constexpr const char* await_successor =
 std::vector<Ingredient> primary_faults() {
   return {{"a crash", "", {"kill @1", await_successor}},
           {"a lost host that returns", "", {"poweroff @1", await_successor, "boot @1"}},
+          {"sessions that stall, and then a lost host",
+           "",
+           {"postgres@@1$ kill -STOP $(psql -XAtc \"SELECT pid FROM pg_stat_activity WHERE usename "
+            "= 'repmgr' AND backend_type = 'client backend'\")",
+            "sleep 3", "poweroff @1", await_successor, "boot @1"}},
           {"a clean stop", "", {"stop @1", await_successor}},
           {"a crash while the standbys lag",
            "",
@@ -113,6 +118,29 @@ std::vector<Ingredient> primary_faults() {
             "postgres@@2$ h=$(primgr --status | sed -n 's/^Primary: \\([^ ]*\\).*/\\1/p'); for i "
             "in $(seq 8); do psql -XqAt -h $h -U repmgr repmgr -c 'SELECT txid_current(), "
             "pg_switch_wal()' -c CHECKPOINT; done"}}};
+}
+
+// The primary does not simply disappear, so it is open whether a standby takes over.
+std::vector<Ingredient> unclear_faults() {
+  const std::string postmaster = "$(head -n 1 $files/data/postmaster.pid)";
+  const std::string start_repmgrd = "# systemctl start --no-block repmgrd";
+  return {
+      {"a hung postmaster", "", {"root@@1# kill -STOP " + postmaster}},
+      // The backend holds the lock for writing WAL while it sleeps for commit_delay.
+      {"WAL that is not written",
+       "--postgres-set 'fsync = on'",
+       {"postgres@@1$ PGAPPNAME=stall PGOPTIONS='-c commit_delay=100000 -c commit_siblings=0' "
+        "setsid psql -Xc 'DO $$ BEGIN FOR i IN 1..999 LOOP UPDATE robot SET n = n WHERE n = 1; "
+        "COMMIT; END LOOP; END $$' </dev/null >/dev/null 2>&1 & sleep 2; kill -STOP $(psql -XAtc "
+        "\"SELECT pid FROM pg_stat_activity WHERE application_name = 'stall'\")"}},
+      {"a shutdown that hangs",
+       "",
+       {"root@@1# pkill -STOP -f ': [a]rchiver' && kill -INT " + postmaster}},
+      {"a power failure, after which the primary boots last",
+       "",
+       {"poweroff @1", "poweroff @2", "poweroff @3", "boot @2", "boot @3",
+        "root@@2" + start_repmgrd, "root@@3" + start_repmgrd, "sleep 15", "boot @1",
+        "root@@1" + start_repmgrd}}};
 }
 
 std::vector<Ingredient> interruptions() {
@@ -227,8 +255,9 @@ Scene draw_repair_scene(unsigned seed) {
                {"rows 5",
                 "postgres@@1$ until [ $(psql -XAtc 'SELECT bool_and(replay_lsn = "
                 "pg_current_wal_lsn()) FROM pg_stat_replication') = t ]; do sleep 0.1; done"}});
-  builder.add(one_of(primary_faults()));
-  if (!one_in(6)) {
+  const bool is_unclear = one_in(4);
+  builder.add(one_of(is_unclear ? unclear_faults() : primary_faults()));
+  if (!is_unclear && !one_in(6)) {
     const std::string repair = one_in(3) ? "clone" : "rejoin";
     const std::size_t step = 1 + random() % 7;
     const std::string name = repair + " is interrupted in step " + std::to_string(step);

@@ -189,8 +189,7 @@ TEST_CASE("--setup shows what it does, misses each right, and --remove leads bac
 
   // Each right that the role needs is missed. By default everybody may connect.
   lab.sql("n1", "REVOKE CONNECT ON DATABASE repmgr FROM PUBLIC");
-  for (const char* right : {"USAGE ON SCHEMA primgr", "SELECT ON primgr.cluster_keys",
-                            "EXECUTE ON FUNCTION primgr.nodes()",
+  for (const char* right : {"SELECT ON primgr.cluster_keys", "EXECUTE ON FUNCTION primgr.nodes()",
                             "EXECUTE ON FUNCTION pg_ls_waldir()", "CONNECT ON DATABASE repmgr"}) {
     CAPTURE(right);
     lab.sql("n1", std::string("REVOKE ") + right + " FROM primgr");
@@ -199,7 +198,7 @@ TEST_CASE("--setup shows what it does, misses each right, and --remove leads bac
   }
   // The repmgrd of a witness fills its list anew, again and again: here until somebody waits for
   // it.
-  lab.sql("n1", "REVOKE SELECT ON primgr.settings FROM primgr");
+  lab.sql("n1", "REVOKE SELECT ON primgr.cluster_keys FROM primgr");
   std::jthread filling([&] {
     CHECK(lab.attempt(
                  "psql n1 -X -q -v ON_ERROR_STOP=1 -c BEGIN"
@@ -403,7 +402,12 @@ TEST_CASE("--setup works on all hosts at once, with --keep, a package and a seco
 
 TEST_CASE("every command of doc/setup.md works as it stands, in order, on hosts without primgr") {
   if (!hosts_possible("doc/setup.md")) return;
-  const std::vector<Command> commands = commands_of(primgr::read_file("doc/setup.md"));
+  std::vector<Command> commands = commands_of(primgr::read_file("doc/setup.md"));
+  // The page links to these before its check of the cluster.
+  const std::vector<Command> haproxy = commands_of(
+      text_below(primgr::read_file("doc/loadbalancer.md"), "## Install the configuration"));
+  commands.insert(std::ranges::find(commands, "primgr --check-cluster", &Command::text),
+                  haproxy.begin(), haproxy.end());
   const Lab lab("--hosts debian --bare --nodes 2 --names n1,n2,w --witness");
   make_package(lab_folder());
   const Hosts hosts(lab);

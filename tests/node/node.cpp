@@ -82,8 +82,10 @@ TEST_CASE(
   CHECK(state().state == State::primary);
   answers_there("another");
   CHECK(state().state == State::unknown);
+  // The original is gone. The copy must not hold the votes back from its successor.
   world.states["n1"] = {0, "", Cause::timed_out};
-  CHECK(state().state == State::primary);
+  for (int i = 0; i < 5; ++i) CHECK(state().state == State::unknown);
+  CHECK(world.node.read([](const Core& core, Now) { return core.asked_for_votes(); }).empty());
 }
 
 TEST_CASE("answers that came after the last decision do not settle it") {

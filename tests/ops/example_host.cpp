@@ -19,6 +19,7 @@ Printed_Plan print_whole(const ops::Plan& plan, const std::string& node) {
   for (const ops::Unchecked& unchecked : plan.unchecked()) {
     text.remarks += "unchecked: " + unchecked.reason + "\n";
   }
+  for (const std::string& warning : plan.warnings) text.remarks += "Warning: " + warning + "\n";
   for (const std::string& note : plan.notes()) text.remarks += note + "\n";
   return text;
 }
@@ -37,7 +38,8 @@ ops::Hba debians_hba() {
 }  // namespace
 
 std::string limited_conninfo(int node_id) {
-  return "host=n" + std::to_string(node_id) + " connect_timeout=2 tcp_user_timeout=3000";
+  return "host=n" + std::to_string(node_id) +
+         " connect_timeout=2 keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=3000";
 }
 
 Example_Host::Example_Host(int node_id) {
@@ -187,6 +189,8 @@ ops::Rows Example_Host::answer(const ops::Query& query) const {
   if (!asked.answers) throw std::runtime_error("connection refused");
   const auto has = [&](const char* name) { return query.sql.find(name) != std::string::npos; };
   const auto boolean = [](bool value) { return ops::Rows{{value ? "t" : "f"}}; };
+  if (has("pg_stat_ssl")) return asked.unencrypted;
+  if (has("pg_publication")) return asked.publications;
   if (has("pg_stat_replication")) return asked.streaming;
   if (has("rolcanlogin")) return boolean(asked.has_role);
   if (has("aclexplode")) return boolean(!asked.has_older_privileges);

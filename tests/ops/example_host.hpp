@@ -15,6 +15,7 @@ struct Example_Database {
   bool has_older_privileges = false;
   std::string key = {};  // empty: there is none
   primgr::ops::Rows streaming = {{"n2"}, {"n3"}};
+  primgr::ops::Rows unencrypted = {}, publications = {};
 };
 
 // A plan as it is printed.

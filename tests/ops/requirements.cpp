@@ -138,7 +138,7 @@ TEST_CASE("with allow_alter_system = off, --setup uses no ALTER SYSTEM and still
   example.database().settings["allow_alter_system"] = {"off"};
   example.database().settings["wal_log_hints"] = {"off"};
   const Printed_Plan plan = example.print_plan();
-  CHECK(count(plan.all(), "ALTER SYSTEM") + count(plan.all(), "postgresql.auto.conf") == 0);
+  CHECK(count(plan.all(), "ALTER SYSTEM") + count(plan.all(), "/data/postgresql.auto.conf") == 0);
   CHECK(count(plan.actions, "systemctl restart repmgrd") == 1);
 }
 

@@ -292,7 +292,10 @@ Row_Cases postgres_cases() {
       {"hba-syntax",
        "an error",
        on_primary,
-       [](auto& e) { e.database().hba.rules[0].error = "bad method"; },
+       [](auto& e) {
+         e.database().hba.rules[0] = {"/hba/pg_hba.conf", 90};
+         e.database().hba.rules[0].error = "bad method";
+       },
        {.task = "pg_hba.conf:90 is not valid"}},
       {"rewind-config",
        "missing",
@@ -608,7 +611,11 @@ Row_Cases conninfo_cases() {
       {"time-limits",
        "the administrator's",
        on_primary,
-       [](auto& e) { e.set_repmgr_key("conninfo", "connect_timeout=9 tcp_user_timeout=9000"); },
+       [](auto& e) {
+         e.set_repmgr_key(
+             "conninfo",
+             "connect_timeout=9 tcp_user_timeout=9000 keepalives_idle=9 keepalives_interval=9");
+       },
        {}},
       {"time-limits",
        "they cannot be appended",
@@ -619,7 +626,7 @@ Row_Cases conninfo_cases() {
        "missing",
        on_standby,
        [](auto& e) { e.register_conninfo(1, "host=n1"); },
-       {"tcp_user_timeout for n1 in repmgr.nodes"}},
+       {"keepalives for n1 in repmgr.nodes"}},
       {"upstream-limits",
        "no primary",
        on_standby,
@@ -632,7 +639,7 @@ Row_Cases conninfo_cases() {
        "no limits",
        on_standby,
        [](auto& e) { e.register_conninfo(2, "host=n2"); },
-       {"tcp_user_timeout for n2 in repmgr.nodes"}},
+       {"keepalives for n2 in repmgr.nodes"}},
       {"registration",
        "limits only in the row",
        on_primary,
@@ -787,11 +794,91 @@ Row_Cases cluster_cases() {
   };
 }
 
+// The primary admits the application from the load balancer.
+void admit_application(Example_Host& example) {
+  example.inputs.balancer_addresses = {"10.0.0.9"};
+  example.database().hba.rules.push_back({.type = "host",
+                                          .address = "all",
+                                          .method = "scram-sha-256",
+                                          .databases = {"orders"},
+                                          .roles = {"app"}});
+}
+
+auto with_chrony(const std::string& configuration) {
+  return [configuration](Example_Host& example) {
+    example.files["/etc/chrony.conf"] = {.exists = true, .text = configuration};
+    example.host.run = [configuration](const auto&...) {
+      return ops::Program_Result{"", configuration};
+    };
+  };
+}
+
+Row_Cases next_failover_cases() {
+  return {
+      {"client-rules",
+       "only on the primary",
+       on_primary,
+       admit_application,
+       {"", "on n2,n3: pg_hba.conf does not admit the role app to the database orders"}},
+      {"client-rules",
+       "on all nodes",
+       on_primary,
+       [](auto& e) {
+         admit_application(e);
+         for (ops::Node_Probe& probe : e.probes.nodes) probe.hba = e.database().hba;
+       },
+       {}},
+      {"hba-syntax",
+       "hostssl while ssl is off",
+       on_primary,
+       [](auto& e) { e.database().hba.rules.push_back({.type = "hostssl", .error = "no SSL"}); },
+       {}},
+      {"auto-conf",
+       "a quote",
+       on_standby,
+       [](auto& e) { e.files["/data/postgresql.auto.conf"].text = "archive_command = 'a ''b'''"; },
+       {"", "ALTER SYSTEM RESET archive_command"}},
+      {"slot-sync",
+       "repmgr has written primary_conninfo",
+       on_standby,
+       [](auto& e) {
+         e.database().settings["sync_replication_slots"] = {"on"};
+         e.database().settings["primary_conninfo"] = {"host=n1 password=secret"};
+       },
+       {"Add the dbname"}},
+      {"repmgrd-restart",
+       "Debian's init script",
+       on_standby,
+       [](auto& e) { e.files.erase("/etc/systemd/system/repmgrd.service.d/primgr-restart.conf"); },
+       {"PIDFile=/run/repmgrd.pid"}},
+      {"repmgrd-restart",
+       "the administrator's unit",
+       on_standby,
+       [](auto& e) { e.host.repmgrd.origin = ops::Repmgrd::Origin::administrator; },
+       {"", "", "Add Restart=on-failure"}},
+      {"clock-slew", "chrony's default", on_standby, with_chrony("pool a\n"), {"maxslewrate 4000"}},
+      {"clock-slew", "too high", on_standby, with_chrony("maxslewrate 9000\n"), {"", "Lower it"}},
+      {"clock-slew", "low enough", on_standby, with_chrony("maxslewrate 1000\n"), {}},
+      {"key-encryption",
+       "no SSL",
+       on_primary,
+       [](auto& e) {
+         e.own_database.unencrypted = {{"n2"}, {"n3"}};
+       },
+       {"", "", "reaches n2, n3 unencrypted"}},
+      {"publications",
+       "FOR ALL TABLES",
+       on_primary,
+       [](auto& e) { e.own_database.publications = {{"everything"}}; },
+       {"", "", "The publication everything"}},
+  };
+}
+
 Row_Cases all_row_cases() {
   Row_Cases all;
   for (const Row_Cases& part :
        {installation_cases(), database_cases(), postgres_cases(), repmgr_cases(), max_loss_cases(),
-        conninfo_cases(), cluster_cases()}) {
+        conninfo_cases(), cluster_cases(), next_failover_cases()}) {
     all.insert(all.end(), part.begin(), part.end());
   }
   return all;

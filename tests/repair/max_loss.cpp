@@ -134,6 +134,18 @@ TEST_CASE("--status names the standby with the most WAL when repmgrd elects anot
   CHECK(nodes.next() == "root@n3 primgr --repair promote");
 }
 
+TEST_CASE("a veto is shown while the WAL receivers have not noticed that the host is lost") {
+  Nodes nodes = nodes_with_limit(16 * megabyte);
+  nodes.gone(1);
+  for (const int id : {2, 3}) {
+    nodes.at(id)["replication"]["streaming"] = true;
+    nodes.at(id)["repmgr"]["primarySeenSeconds"] = 45;
+    nodes.at(id)["primaryPosition"] = {
+        {"name", "n1"}, {"position", "0/6000000"}, {"ageSeconds", 45}};
+  }
+  CHECK(nodes.next().starts_with("primgr vetoes the failover: n2 lacks 48 MB"));
+}
+
 TEST_CASE("a node that would weaken the promise is reported, with the command that corrects it") {
   CHECK(nodes_with_limit(0).next() == "");
   Nodes nodes = nodes_with_limit(0);

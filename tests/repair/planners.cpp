@@ -478,7 +478,11 @@ TEST_CASE("only the primary of an earlier timeline sends its WAL to the archive"
     scene.postgres.data.unarchived = 1;
     scene.settings["archive_command"] = "save %p";
     const ops::Plan plan = scene.plan(Repair::clone, "n2");
-    return std::get<ops::Archive_Wal>(plan.actions().at(1).operation).command;
+    for (const ops::Action& action : plan.actions()) {
+      if (const auto* archive = std::get_if<ops::Archive_Wal>(&action.operation))
+        return archive->command;
+    }
+    return std::string("no such action");
   };
   Repair_Scene old_primary(1), second_writer(3);
   CHECK(command(old_primary) == "save %p");

@@ -1,0 +1,55 @@
+// Finds out whether the server still accepts new clients.
+
+#include <utility>
+
+#include "node/database/database.hpp"
+
+namespace primgr {
+
+namespace {
+
+constexpr Time login_interval = 10s;
+constexpr Time look_up_limit = 100ms;  // of the host name, which blocks the refresher
+
+}  // namespace
+
+// A login that hangs keeps its slot in the pool, so its result stands until the server moves again.
+void Database::begin_login_probe(Time now) {
+  if (login_due_ == Time::max()) login_due_ = now + login_interval;
+  if (now < login_due_ || login_.connection || !refusal_.empty()) return;
+  // It takes neither the last connection from the clients, nor a slot that the survey needs.
+  const bool has_room = facts_.notes.free_connections > 1 && pool_.open() >= 2;
+  if (!has_room || !pool_.reserve()) return;
+  login_due_ = now + login_interval;
+  login_ = {Phase::idle, pulse, now, now + settings_.db_timeout};
+  connect(login_, look_up_limit);
+  if (!login_.connection) pool_.discard(nullptr);
+}
+
+// A refusal of primgr's role says nothing about other clients.
+void Database::advance_login_probe(Time now) {
+  while (login_.connection && PQstatus(login_.connection) != CONNECTION_BAD) {
+    pollfd ready{PQsocket(login_.connection), login_.events, 0};
+    if (::poll(&ready, 1, 0) <= 0) {
+      if (now < login_.deadline) return;
+      return end_login_probe(
+          {"new clients hang, because the postmaster does not answer", Cause::silent});
+    }
+    const auto next = PQconnectPoll(login_.connection);
+    if (next == PGRES_POLLING_OK) return end_login_probe({});
+    login_.events = next == PGRES_POLLING_READING ? POLLIN : POLLOUT;
+  }
+  if (!login_.connection) return;
+  std::string message = PQerrorMessage(login_.connection);
+  if (!take_sqlstates(message).contains("57P03")) return end_login_probe({});
+  end_login_probe(
+      {"new clients are refused, because PostgreSQL is shutting down", Cause::stopping});
+}
+
+void Database::end_login_probe(Reason problem) {
+  pool_.discard(std::exchange(login_.connection, nullptr));
+  login_.phase = Phase::idle;
+  if (facts_.reachable) facts_.login_problem = std::move(problem);
+}
+
+}  // namespace primgr

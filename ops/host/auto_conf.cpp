@@ -1,0 +1,84 @@
+#include "ops/host/auto_conf.hpp"
+
+#include "base/error.hpp"
+#include "base/text.hpp"
+#include "ops/host/perform.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+std::string auto_conf_path(const Host& host) {
+  return host.postgres.data_directory + "/postgresql.auto.conf";
+}
+
+// `quoted`: the rest of a line, from the opening quote on.
+std::string read_quoted_value(std::string_view quoted) {
+  try {
+    std::string_view rest = quoted;
+    std::string value = take_quoted(rest, true);
+    if (trimmed(rest).empty() || trimmed(rest).starts_with('#')) return value;
+  } catch (const Input_Error&) {
+    // It is corrupted, too.
+  }
+  return std::string(quoted.substr(1, quoted.rfind('\'') - 1));
+}
+
+}  // namespace
+
+std::map<std::string, std::string> find_quoted_settings(const std::string& text) {
+  std::map<std::string, std::string> settings;
+  for (const std::string& line : split(text, '\n')) {
+    const std::size_t equals = line.find('=');
+    if (equals == line.npos) continue;
+    const std::string key(trimmed(std::string_view(line).substr(0, equals)));
+    const std::string_view quoted = trimmed(std::string_view(line).substr(equals + 1));
+    settings.erase(key);
+    if (!is_word(key, "_.") || key == "primary_conninfo" || !quoted.starts_with('\'')) continue;
+    const std::string value = read_quoted_value(quoted);
+    if (value.find_first_of("'\\") != value.npos) settings[key] = value;
+  }
+  return settings;
+}
+
+std::string with_quoted_settings(std::string text,
+                                 const std::map<std::string, std::string>& settings) {
+  for (const auto& [key, value] : settings) {
+    text = with_setting(without_setting(text, Syntax::repmgr, key), Syntax::repmgr, key, value);
+  }
+  return text;
+}
+
+void perform(const Host& host, const Rewrite_Auto_Conf& rewrite) {
+  const User& owner = host.postgres.owner;
+  const std::string path = auto_conf_path(host);
+  const auto settings = find_quoted_settings(host.file(owner, path).text.value_or(""));
+  const auto restore = [&] {
+    if (settings.empty()) return;
+    replace_file(owner, path,
+                 [&](const std::string& text) { return with_quoted_settings(text, settings); });
+  };
+  restore();  // repmgr cannot read what it has corrupted earlier
+  try {
+    perform(owner, rewrite.run);
+  } catch (const std::runtime_error&) {
+    restore();
+    throw;
+  }
+  restore();
+}
+
+void perform(const Host& host, const Edit_Primary_Conninfo& edit) {
+  replace_file(host.postgres.owner, auto_conf_path(host), [&](const std::string& text) {
+    const std::string quoted =
+        find_setting(text, Syntax::repmgr, "primary_conninfo").value_or("''");
+    std::string_view rest = quoted;
+    const std::string present = take_quoted(rest, true);
+    if (present.empty()) throw std::runtime_error("primary_conninfo is set in another file");
+    const auto conninfo = conninfo_with(present, edit.values, true);
+    if (!conninfo) throw std::runtime_error("the name of the role or database needs quotes");
+    return with_setting(text, Syntax::repmgr, "primary_conninfo", *conninfo);
+  });
+}
+
+}  // namespace primgr::ops

@@ -1,0 +1,38 @@
+// What primgr reads of the files and listings of other programs.
+
+#include <doctest/doctest.h>
+
+#include "ops/host/auto_conf.hpp"
+#include "ops/setup/sudo_rules.hpp"
+
+using namespace primgr::ops;
+
+TEST_SUITE_BEGIN("setup");
+
+TEST_CASE("a value that repmgr has corrupted in postgresql.auto.conf is restored") {
+  const std::string others = "primary_conninfo = 'password=''a'''\nwork_mem = '4MB'\n";
+  const std::string valid = others + "archive_command = 'test -f ''%p'''\n";
+  const std::string corrupted = others + "archive_command = 'test -f '%p''\n";
+  const std::map<std::string, std::string> expected = {{"archive_command", "test -f '%p'"}};
+  CHECK(find_quoted_settings(valid) == expected);
+  CHECK(find_quoted_settings(corrupted) == expected);
+  CHECK(with_quoted_settings(corrupted, expected) == valid);
+  CHECK(find_quoted_settings("a = 'x\\\\y'\n").at("a") == "x\\y");
+  CHECK(find_quoted_settings(valid + "archive_command = 'true'\n").empty());
+}
+
+TEST_CASE("sudo needs a password unless the last rule that matches says otherwise") {
+  const std::string listing =
+      "User postgres may run the following commands on n1:\n\n"
+      "Sudoers entry:\n    RunAsUsers: root\n    Options: !authenticate\n    Commands:\n"
+      "\t/bin/systemctl * postgresql\n\t/usr/bin/pg_ctlcluster\n\n"
+      "Sudoers entry:\n    RunAsUsers: root\n    Commands:\n\t/usr/bin/systemctl stop postgresql\n";
+  CHECK(sudo_needs_password(listing, "/usr/bin/systemctl start postgresql") == false);
+  CHECK(sudo_needs_password(listing, "/usr/bin/pg_ctlcluster 15 main start") == false);
+  CHECK(sudo_needs_password(listing, "/usr/bin/systemctl stop postgresql") == true);
+  CHECK(sudo_needs_password("    env_reset, !authenticate\n" + listing,
+                            "/usr/bin/systemctl stop postgresql") == false);
+  CHECK_FALSE(sudo_needs_password(listing, "/usr/bin/reboot").has_value());
+}
+
+TEST_SUITE_END();
