@@ -25,9 +25,28 @@ void add_prefixed(Texts& texts, const Texts& more, const std::string& prefix) {
   for (const std::string& text : more) texts.push_back(prefix + text);
 }
 
+// Each text once, after the names of all nodes that share it.
+class Shared_Texts {
+ public:
+  void add(const std::string& node, const std::string& text) {
+    if (!nodes_.contains(text)) order_.push_back(text);
+    nodes_[text].push_back(node);
+  }
+  Texts all() const {
+    Texts texts;
+    for (const std::string& text : order_) texts.push_back(joined(nodes_.at(text)) + ": " + text);
+    return texts;
+  }
+
+ private:
+  Texts order_;
+  std::map<std::string, Texts> nodes_;
+};
+
 // What the nodes report of themselves and of each other.
 void check_nodes(const Cluster_Status& cluster, Findings& findings) {
-  Texts primary, nodes, paths, memory;
+  Texts primary, paths;
+  Shared_Texts nodes, memory;
   if (cluster.real_primary.empty()) {
     primary.emplace_back(
         !cluster.claimants.empty()
@@ -36,7 +55,7 @@ void check_nodes(const Cluster_Status& cluster, Findings& findings) {
   }
   for (const Cluster_Node* node : cluster.nodes()) {
     const std::string& name = node->row.name;
-    add_prefixed(nodes, node->problems, name + ": ");
+    for (const std::string& problem : node->problems) nodes.add(name, problem);
     for (const Missing_Vote& peer : node->unanswered) {
       paths.push_back(name + " does not reach " + peer.name + " (" + peer.why +
                       "). Check the firewall between them, and that primgr is running on " +
@@ -46,16 +65,16 @@ void check_nodes(const Cluster_Status& cluster, Findings& findings) {
     for (const auto& [path, setting] : {std::pair(node->state_file, "state_file"),
                                         std::pair(node->state_directory, "state_directory")}) {
       if (!path.empty()) continue;
-      memory.push_back(name + ": " + setting +
-                       " is not set, so the node forgets its votes or the membership at a "
-                       "restart. Set it in primgr.conf, or run primgr with its systemd unit.");
+      memory.add(name, std::string(setting) +
+                           " is not set, so the node forgets its votes or the membership at a "
+                           "restart. Set it in primgr.conf, or run primgr with its systemd unit.");
     }
   }
   add_check(findings, "primary", "exactly one node is the primary and has a quorum", primary);
-  add_check(findings, "nodes", "every node answers, and reports no problem", nodes);
+  add_check(findings, "nodes", "every node answers, and reports no problem", nodes.all());
   add_check(findings, "network", "every node reaches every other node", paths);
   add_check(findings, "state", "every node keeps its votes and the membership across a restart",
-            memory);
+            memory.all());
 }
 
 // A daemon that cannot read repmgr.conf does not know whether repmgrd should run, and so reports

@@ -8,6 +8,7 @@
 
 #include "cli/check_cluster.hpp"
 #include "cli/check_config.hpp"
+#include "cli/help.hpp"
 #include "cli/notes.hpp"
 #include "cli/once.hpp"
 #include "cli/output.hpp"
@@ -43,9 +44,9 @@ int run_look(const Options& options) {
 // Throws Input_Error if the status is to be exit_config.
 int run_command(const Options& options, const char* httplib_version) {
   const Mode mode = options.mode;
+  if (options.help) return print_result(help_for(mode));
   if (mode == Mode::setup) return run_setup(options);
   if (mode == Mode::look) return run_look(options);
-  if (mode == Mode::help) return print_result(usage);
   if (mode == Mode::repair) return run_repair(options);
   if (mode == Mode::validate_failover) return run_validate_failover(options);
   if (mode == Mode::example_config) return print_result(example_file);

@@ -11,6 +11,7 @@
 
 #include "base/file.hpp"
 #include "base/text.hpp"
+#include "cli/audit.hpp"
 #include "cli/client.hpp"
 #include "cli/output.hpp"
 #include "cli/state_access.hpp"
@@ -144,8 +145,9 @@ Voter_List written_voters(const std::string& directory, bool whole_cluster) {
 }  // namespace
 
 int run_lost(const Config& config, const Tls& tls, const Options& options) {
-  const Command_Note note(options.mode == Options::Mode::found ? "--found" : "--lost",
-                          lost_note_file, config, tls);
+  const char* const command = options.mode == Options::Mode::found ? "--found" : "--lost";
+  log_command(std::string(trimmed(command + (" " + joined(options.lost, " ")))));
+  const Command_Note note(command, lost_note_file, config, tls);
   Voter_List known;
   try {
     known = written_voters(note.folder(), config.node.consensus_cluster);

@@ -19,103 +19,6 @@
 
 namespace primgr {
 
-const char* const usage =
-    R"(usage: primgr [--config FILE] [--listen ADDR:PORT] [--log-level LEVEL]
-              [--log-format FORMAT]
-       primgr --status [--watch] [--json] [--url URL]
-       primgr --history [--json] [--url URL]
-       primgr --check-cluster [--json | --nagios] [--url URL]
-       primgr --once [state|primary|real-primary] [--json]
-       primgr --setup [--outage TIME] [--keep FILE]... [--auto-rejoin]
-              [--dry-run] [--json] [--remove]
-       primgr --repair [NAME [NODE]] [--yes] [--dry-run] [--json] [--unattended]
-       primgr --drain [REASON...] | --undrain
-       primgr --lost NODE... | --found
-       primgr --forget-timeline | --look
-       primgr --check-config | --example-config | --version | --help
-
-primgr is a health-check agent for PostgreSQL clusters managed by repmgr. It
-reports this node's state: Primary (a primary with a quorum), Standby, Unknown
-(no quorum, or a witness) or Down. Without a command, it runs as the daemon that
-answers load balancers over HTTP.
-
-Commands that report, with their exit statuses:
-  -s, --status            show the cluster, its problems and the next step
-                            0 exactly one primary has a quorum, even if there
-                            are other problems; 2 none or several
-  -H, --history           show past state changes, and periods without a primary
-  -k, --check-cluster     check the configuration, and whether a failover would
-                          work; as root, also test this host's logins and
-                          repmgr's commands. Takes 12 s and changes nothing
-                            0 no problems, 2 problems
-  -1, --once [WHAT]       print one word; also works without a daemon
-        state             this node's state (the default)
-                            0 Primary, 1 Standby, 2 Unknown, 3 Down
-        primary           the primary according to this node's database
-                            0 found, 2 none, 3 Down
-        real-primary      the primary that has the quorum
-                            0 found, 2 none or several, 3 Down
-
-Commands that change this host (run them as root):
-  -S, --setup             configure this node for primgr and for automatic
-                          failover. Shows each step before it applies it
-  -r, --repair [NAME [NODE]]
-                          check, show and run a repair that --status suggests;
-                          without NAME, offer the one that this host needs
-
-Commands that control this host's daemon:
-  -d, --drain [REASON...] stop reads on this standby: /replica and similar
-                          checks return 503, also after a restart. The node
-                          still votes. Refused on the primary
-  -D, --undrain           resume reads
-  -x, --lost NODE...      declare these voters permanently lost, so that this
-                          node can reach a quorum without them. If one is still
-                          running, two nodes can accept writes (split brain)
-                            64 NODE is not a voter, 69 NODE still responds
-  -X, --found             withdraw --lost for all voters
-  -T, --forget-timeline   allow votes for a primary on an older timeline. Run it
-                          on each voter after restoring the cluster from backup
-  -n, --look              probe the database now. Any user may run this; it is
-                          meant for repmgr's event_notification_command
-
-Commands that print information:
-  -C, --check-config      validate the configuration and print its settings
-  -E, --example-config    print a configuration file that explains every key
-  -V, --version           print the versions of primgr and its libraries
-  -h, --help              print this text
-
-Options:
-  -c, --config FILE       the configuration file (default: /etc/primgr.conf)
-  -l, --listen ADDR:PORT  the daemon's address; overrides the configuration
-  -L, --log-level LEVEL   error, warning, info or debug
-  -F, --log-format FORMAT text or json, one line for each message
-  -j, --json              print the result as JSON
-  -u, --url URL           query the daemon at http[s]://HOST[:PORT]
-  -w, --watch             repeat --status every 2 s
-  -g, --nagios            run --check-cluster as a Nagios plugin
-                            0 OK, 1 warning, 2 critical, 3 unknown
-  -N, --dry-run           only show the steps of --setup or --repair
-
-Options of --setup:
-  -o, --outage TIME       set repmgr's timeouts so that writes stop for about
-                          TIME (8s or more) if the primary's host is lost. Short
-                          times raise the risk of an unnecessary failover
-  -K, --keep FILE         do not change this file, but print the lines that it
-                          needs. A path, or a name such as pg_hba.conf. May be
-                          repeated
-  -A, --auto-rejoin       install a systemd timer that runs --repair
-                          --unattended every 2 s
-  -R, --remove            undo the setup
-
-Options of --repair:
-  -y, --yes               do not ask for confirmation
-  -U, --unattended        only rejoin an old primary, or make a standby follow
-                          the primary, without confirmation
-
-Other exit statuses: 0 success, 64 invalid usage, 69 no daemon responds or the
-command was refused or failed, 78 invalid configuration. See also man primgr.
-)";
-
 namespace {
 
 using Mode = Options::Mode;
@@ -184,7 +87,7 @@ constexpr Option option_table[] = {
     {'M', "max-loss", &Options::max_loss, [](const std::string& value) { parse_loss_limit(value); },
      7},
     {'v', "validate-failover", Mode::validate_failover, nullptr, 7},
-    {'h', "help", Mode::help}};
+    {'h', "help", &Options::help}};
 
 // Whether this beginning of the option's name stands for it. It does if it did when the option was
 // new: getopt(3) alone would refuse it as soon as a later option begins in the same way.
@@ -330,6 +233,7 @@ bool asks_for_nagios(int argc, char** argv) {
 Options parse_options(int argc, char** argv) {
   Options options;
   for_each_option(argc, argv, [&](int letter) { apply(options, letter, argv); });
+  if (options.help) return options;
   if (options.mode == Mode::once && optind < argc) {
     options.subject = argv[optind++];
     if (options.subject != "state" && options.subject != "primary" &&

@@ -29,9 +29,9 @@ struct Options {
     setup,
     repair,
     validate_failover,
-    version,
-    help
+    version
   } mode = Mode::daemon;
+  bool help = false;  // only explains the command
   std::string config_file;
   std::string listen;
   std::string log_level;
@@ -66,8 +66,5 @@ bool asks_for_nagios(int argc, char** argv);
 // --once, --status, --history and --check-cluster, the name is not read from repmgr_conf. Throws
 // Input_Error.
 Config load_config(const Options& options);
-
-// The text that --help prints.
-extern const char* const usage;
 
 }  // namespace primgr

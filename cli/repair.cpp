@@ -6,6 +6,7 @@
 #include <memory>
 
 #include "base/text.hpp"
+#include "cli/audit.hpp"
 #include "cli/cluster_source.hpp"
 #include "cli/question.hpp"
 #include "cli/repair_report.hpp"
@@ -206,7 +207,11 @@ class Repair_Command : Reporter {
   }
 
   void begin_action(const ops::Plan& plan, std::size_t number) override {
-    if (number == 1) began_ = boottime();
+    if (number == 1) {
+      began_ = boottime();
+      const std::string command = make_step(advice_.value()).command;
+      log_command(plan.warnings.empty() ? command : command + ": " + joined(plan.warnings, " "));
+    }
     report_.begin_action(plan, number);
   }
 

@@ -9,7 +9,8 @@ _primgr() {
       mapfile -t COMPREPLY < <(compgen -f -- "$word")
       return
       ;;
-    -l | --listen | -o | --outage | -u | --url) return ;;
+    -l | --listen | -o | --outage | -u | --url | -v | --validate-failover) return ;;
+    -M | --max-loss) words='0 16MB any' ;;
     -L | --log-level) words='error warning info debug' ;;
     -F | --log-format) words='text json' ;;
     -s | --status) words='--watch --json --url --config' ;;
@@ -18,9 +19,14 @@ _primgr() {
     -1 | --once) words='state primary real-primary --json --config --log-level' ;;
     -n | --look) words='--config --listen' ;;
     -x | --lost | -X | --found | -T | --forget-timeline | -d | --drain | -D | --undrain) words='--config' ;;
-    -S | --setup) words='--json --keep --auto-rejoin --outage --dry-run --remove --config' ;;
-    -r | --repair) words='--yes --dry-run --json --unattended --config' ;;
-    *) words='--setup --keep --auto-rejoin --nagios --outage --dry-run --remove --config --listen --log-level --log-format --once --status --watch --history --check-cluster --url --json --look --lost --found --forget-timeline --drain --undrain --check-config --example-config --repair --yes --unattended --version --help' ;;
+    -S | --setup) words='--json --keep --auto-rejoin --outage --max-loss --dry-run --remove --config --help' ;;
+    -r | --repair)
+      words='start stop restart promote follow rejoin clone switchover register unregister unpause-repmgrd restart-repmgrd
+        enable-failover remove-invalid-setting set-node-name set-consensus reset-conninfo grant-role resume-replay raise-limits
+        clear-recovery-target clear-apply-delay cancel-queries unlock-nodes allow-writes commit-without-standby
+        wait-for-any-standby drop-slots --yes --dry-run --json --unattended --config --help'
+      ;;
+    *) words='--setup --keep --auto-rejoin --nagios --outage --max-loss --validate-failover --dry-run --remove --config --listen --log-level --log-format --once --status --watch --history --check-cluster --url --json --look --lost --found --forget-timeline --drain --undrain --check-config --example-config --repair --yes --unattended --version --help' ;;
   esac
   mapfile -t COMPREPLY < <(compgen -W "$words" -- "$word")
 }

@@ -57,7 +57,11 @@ bool Plan::add(Action action) {
 
 void Plan::add(Task task) {
   task.requirement = requirement_;
-  tasks_.push_back(std::move(task));
+  const auto on_other_nodes = std::ranges::find_if(tasks_, [&](const Task& other) {
+    return !other.nodes.empty() && !task.nodes.empty() && other.description == task.description;
+  });
+  if (on_other_nodes == tasks_.end()) return tasks_.push_back(std::move(task));
+  on_other_nodes->nodes.insert(on_other_nodes->nodes.end(), task.nodes.begin(), task.nodes.end());
 }
 
 void Plan::add(Unchecked unchecked) {

@@ -47,6 +47,7 @@ class Plan {
   // Adds the action if it is needed. If its file is kept, or cannot be changed, the action becomes
   // a task. Returns whether its result will be there after the plan was applied.
   bool add(Action action);
+  // The same task for other nodes extends the first one.
   void add(Task task);
   void add(Unchecked unchecked);
   // Adds a remark that asks for nothing.

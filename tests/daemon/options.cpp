@@ -71,7 +71,7 @@ TEST_CASE("the command line") {
                                              {"--status", "--remove"},
                                              {"--outage", "20s"},
                                              {"--setup", "--remove", "--outage", "20s"},
-                                             {"--help", "--version"}}) {
+                                             {"--status", "--version"}}) {
     CAPTURE(words[0]);
     CHECK(error_of([&] { parse(words); }) != "no error");
   }
@@ -97,7 +97,7 @@ TEST_CASE("an abbreviation means what it meant in the first release that knew it
   const std::pair<const char*, Mode> known[] = {{"--s", Mode::status},
                                                 {"--st", Mode::status},
                                                 {"--o", Mode::once},
-                                                {"--h", Mode::help},
+
                                                 {"--chec", Mode::check_config},
                                                 {"--check-", Mode::check_config},
                                                 {"--d", Mode::drain},
@@ -109,6 +109,8 @@ TEST_CASE("an abbreviation means what it meant in the first release that knew it
     CAPTURE(abbreviation.first);
     CHECK(parse({abbreviation.first}).mode == abbreviation.second);
   }
+  CHECK(parse({"--h"}).help);
+  CHECK(parse({"--repair", "rejoin", "--help"}).mode == Mode::repair);
   CHECK(parse({"--s", "--u", "http://n2"}).url == "http://n2");
   CHECK(parse({"--setup", "--r"}).remove);
   CHECK(parse({"--setup", "--ou", "20s"}).outage == "20s");

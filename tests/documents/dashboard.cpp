@@ -27,6 +27,9 @@ const std::map<std::string, std::string> left_out{
     {"primgr_last_primary_ended_seconds", "likewise"},
     {"primgr_authentication_enforced", "only an operator switches it off; --check-cluster warns"},
     {"primgr_inactive_slot_retained_bytes", "it is 0 in a healthy cluster; an alert tells of it"},
+    {"primgr_clients_blocked", "likewise"},
+    {"primgr_archiver_failing", "likewise"},
+    {"primgr_failover_vetoed", "likewise"},
     {"primgr_repmgrd_ready", "it does not change by itself; an alert tells of it"}};
 
 struct Query {

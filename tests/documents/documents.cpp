@@ -15,8 +15,8 @@
 #include <vector>
 
 #include "base/file.hpp"
-#include "cli/options.hpp"
 #include "config/config.hpp"
+#include "tests/all_help.hpp"
 #include "tests/matches.hpp"
 #include "tests/support.hpp"
 
@@ -216,6 +216,7 @@ TEST_CASE("each alert is in the table of monitoring.md, with its severity") {
 }
 
 TEST_CASE("each option of primgr that a page names exists") {
+  const std::string usage = all_help();
   std::size_t commands = 0;
   for (const Page& page : pages()) {
     CAPTURE(page.path);
@@ -253,6 +254,7 @@ TEST_CASE("each setting that a page for operators names exists") {
                               "cert_file",
                               "client_port",
                               "key_file",
+                              "log_connections",
                               "pg_monitor",
                               "pg_upgrade",
                               "primgr_refresh_seconds",

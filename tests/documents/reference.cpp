@@ -25,6 +25,7 @@
 #include "cluster/fields.hpp"
 #include "cluster/steps.hpp"
 #include "daemon/api/endpoints.hpp"
+#include "tests/all_help.hpp"
 #include "tests/certificates.hpp"
 #include "tests/matches.hpp"
 #include "tests/served.hpp"
@@ -390,7 +391,7 @@ struct Situations {
     for (Node& node : primary.nodes) {
       node.conf = "/etc/repmgr.conf";
       node.reached_by = "host=" + node.name;
-      node.connect_timeout = node.user_timeout = 3;
+      node.connect_timeout = node.user_timeout = node.keepalives_idle = 3;
       node.upstream = node.id == 1 ? 0 : 1;
     }
     return primary;
@@ -417,6 +418,9 @@ struct Situations {
     of_a_cluster.system = 7;
     of_a_cluster.notes.slots = {"n2_slot"};
     of_a_cluster.notes.read_only_database = "old";
+    of_a_cluster.notes.faults = {true, "archive_command", true};
+    of_a_cluster.notes.free_connections = 0;
+    of_a_cluster.replication.standbys[0].flushed = 0x900;
     return {refused,     denied,   standby, cut_off,     unlisted,
             in_capitals, old_list, primary, of_a_cluster};
   }
@@ -485,16 +489,24 @@ TEST_CASE("doc/http.md has each field of each endpoint, with its type, and when 
     told.notes.promotion_pending = told.in_recovery = true;
     told.notes.promotion_waits_for = "replay";
     told.failed_repair = Failed_Repair{"rejoin", target, "The login failed."};
+    told.conf.max_loss = 0;
+    told.discarded = {
+        {{3, "2026-01-31 12:00:00", "2026-01-31 12:00:01"}, 1, 0x100, "/kept", "then"},
+        {{}, 1, 0x100, "", "then"}};
     Json written;
     Fields writer(written);
     fields(writer, told);
-    for (const char* key : {"repair", "replication"}) after_failure[key] = written[key];
+    for (const char* key : {"repair", "replication", "repmgr", "discarded"})
+      after_failure[key] = written[key];
     reference.check("/node", after_failure);
   }
   Cluster_Status with_alternative = read_cluster_status(Json::parse(situations.ask("/cluster")));
   Node_Status primary;
   primary.row.name = "n2";
   told.row.name = "n1";
+  Site_Failover& failover = with_alternative.sites.at(0).failover;
+  failover.loss = failover.veto = "n2 lacks WAL";
+  failover.loss_bytes = 1;
   with_alternative.steps =
       make_steps(or_else({{Repair::start, told, "Start it."}}, "If it does not start",
                          {{Repair::clone, told, primary, "Clone it."}}));
@@ -586,7 +598,8 @@ TEST_CASE("doc/metrics.md has each metric with its type, its labels and its text
 
 TEST_CASE("doc/command-line.md has a heading for each option of --help, with its letter") {
   const std::string page = read_file("doc/command-line.md");
-  const auto options = matches(usage, "\n  (-\\w, --[a-z-]+)");
+  const auto listed = matches(all_help(), "\n  (-\\w, --[a-z-]+)");
+  const std::set<std::string> options(listed.begin(), listed.end());
   CHECK(options.size() > 10);
   for (const std::string& option : options) {
     CAPTURE(option);
@@ -600,7 +613,7 @@ TEST_CASE("doc/command-line.md has a heading for each option of --help, with its
 TEST_CASE("the man page has each option of --help, and no other; so has the completion") {
   const std::regex option("(--[a-z-]+)");
   std::set<std::string> told;
-  const std::string text = usage;
+  const std::string text = all_help();
   for (std::sregex_iterator at(text.begin(), text.end(), option), end; at != end; ++at) {
     told.insert(at->str(1));
   }
@@ -610,6 +623,24 @@ TEST_CASE("the man page has each option of --help, and no other; so has the comp
   for (const std::string& name : told) {
     CAPTURE(name);
     CHECK(completion.find(name) != std::string::npos);
+  }
+}
+
+TEST_CASE("--help fits two screens, and a command's help and the completion name the repairs") {
+  const std::vector<std::string> lines = split(help_for(Options::Mode::daemon), '\n');
+  CHECK(lines.size() <= 2 * 25);
+  for (const std::string& line : split(all_help(), '\n')) CHECK_MESSAGE(line.size() <= 80, line);
+  const std::string completed =
+      shell(
+          "bash -c '. deploy/primgr.bash; COMP_WORDS=(primgr --repair \"\") COMP_CWORD=2; _primgr; "
+          "printf \" %s \" \"${COMPREPLY[@]}\"'")
+          .output;
+  for (const Repair_Definition& repair : repair_definitions) {
+    const std::string word = std::string(" ") + repair.name + " ";
+    CAPTURE(word);
+    const bool is_listed = help_for(Options::Mode::repair).find("\n " + word) != std::string::npos;
+    CHECK(is_listed == repair.is_planned_on_host());
+    CHECK((completed.find(word) != std::string::npos) == repair.is_planned_on_host());
   }
 }
 
