@@ -26,7 +26,8 @@ std::span<const std::string> Key_Policy::accepted() const {
   return std::span(keys).first(std::min(age_of(*this, oldest_accepted) + 1, keys.size()));
 }
 
-Key_Policy with_keys(Key_Policy policy, std::vector<std::string> keys, bool older_nodes_allowed) {
+Key_Policy with_keys(const Key_Policy& policy, std::vector<std::string> keys,
+                     bool older_nodes_allowed) {
   const std::span<const std::string> accepted = policy.accepted();
   // A node that has been away for several rotations has only the oldest of them.
   std::vector<std::string> former;
@@ -41,7 +42,7 @@ Key_Policy with_keys(Key_Policy policy, std::vector<std::string> keys, bool olde
   std::string oldest_accepted = !stays_enforced         ? ""
                                 : oldest == keys.rend() ? keys.back()
                                                         : *oldest;
-  return {std::move(keys), older_nodes_allowed, std::move(oldest_accepted), kept > 0};
+  return {std::move(keys), older_nodes_allowed, std::move(oldest_accepted)};
 }
 
 Key_Policy with_shown_keys(Key_Policy policy, std::span<const std::string> shown) {
@@ -52,7 +53,7 @@ Key_Policy with_shown_keys(Key_Policy policy, std::span<const std::string> shown
 
 Key_Policy with_peer_policy(Key_Policy policy, const std::string& shown,
                             const std::string& its_oldest) {
-  if (policy.is_enforced() && policy.has_former_keys) return policy;
+  if (policy.is_enforced()) return policy;
   const std::size_t oldest = std::max(age_of(policy, shown), age_of(policy, its_oldest));
   return retire_older_than(std::move(policy), oldest);
 }

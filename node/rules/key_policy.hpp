@@ -8,9 +8,9 @@
 //
 // 1. Once every other registered node has responded with a key, the oldest of those keys becomes
 //    the oldest accepted key, and unsigned messages are refused.
-// 2. A node adopts the oldest accepted key of an authenticated peer. So a node that is new, or has
-//    lost its state, does not wait for a peer that is down, in whose place anybody could answer.
-//
+// 2. A node that still accepts unsigned messages adopts the oldest accepted key of an authenticated
+//    peer. So a node that is new, or has lost its state, does not wait for a peer that is down, in
+//    whose place anybody could answer.
 // 3. A change of the list retires nothing. An accepted key that is no longer listed, as after a
 //    restore from a backup or the removal of cluster_key_file, counts as older than all that are.
 //    What the peers have shown before the change is forgotten, since the order may differ now.
@@ -18,8 +18,8 @@
 // Why this never costs a vote: a key is retired only when every node has shown that it has a newer
 // one. That is rule 1 directly, and under rule 2 the peer has seen it. So any two nodes keep a key
 // in common. Lists can be in different orders, so rule 2 never retires the key with which that peer
-// has just responded. Nor does it apply while a key is kept by rule 3: the peer may never have had
-// that key, and another node may count on having seen it here.
+// has just responded. Nor does it apply to a node that already enforces a key: the peer's evidence
+// may be older than a third node's change of its list.
 //
 // Only the database makes the policy less strict, by `older_nodes_allowed`. No message can: a node
 // that has been downgraded cannot be told from a process that listens on its port.
@@ -43,7 +43,6 @@ struct Key_Policy {
   std::vector<std::string> keys = {};  // the newest first
   bool older_nodes_allowed = false;    // the operator has suspended the enforcement
   std::string oldest_accepted = {};    // one of `keys`; empty: unsigned messages are accepted too
-  bool has_former_keys = false;        // some of `keys` are kept only by rule 3
 
   bool is_enforced() const { return !oldest_accepted.empty(); }
   std::span<const std::string> accepted() const;
@@ -54,7 +53,8 @@ struct Key_Policy {
 inline constexpr std::size_t most_former_keys = 3;
 
 // Rule 3: the policy after the node has read these keys.
-Key_Policy with_keys(Key_Policy policy, std::vector<std::string> keys, bool older_nodes_allowed);
+Key_Policy with_keys(const Key_Policy& policy, std::vector<std::string> keys,
+                     bool older_nodes_allowed);
 
 // Rule 1. `shown` has an entry for every other registered node: the key of its last response, or an
 // empty string if that was unsigned or there has been none.

@@ -53,8 +53,18 @@ void read_next_list(Keyed_Node& node, const Key_List& list, Omitted omitted) {
   const Key_List before = node.policy.keys;
   if (omitted == Omitted::keeping_former_keys) node.policy.keys.clear();
   node.policy = with_keys(node.policy, list, false);
-  if (omitted == Omitted::exception_to_rule_2) node.policy.has_former_keys = false;
   if (omitted != Omitted::forgetting_shown_keys && node.policy.keys != before) node.shown = {};
+}
+
+void adopt_policy(Keyed_Node& node, const std::string& shown, const std::string& its_oldest,
+                  Omitted omitted) {
+  primgr::Key_Policy policy = node.policy;
+  if (omitted == Omitted::exception_to_rule_2) policy.oldest_accepted.clear();
+  policy = with_peer_policy(policy, omitted == Omitted::keeping_shown_key ? its_oldest : shown,
+                            its_oldest);
+  if (policy.is_enforced() && policy.accepted().size() <= node.policy.accepted().size()) {
+    node.policy = policy;
+  }
 }
 
 struct Key_Search {
@@ -96,9 +106,7 @@ Key_Search search_keys(const std::array<std::vector<Key_List>, 3>& lists, Omitte
           const Keyed_Node& server = cluster[(k + 1 + peer) % cluster.size()];
           const std::string& key = node.shown[peer] = response_key(node, server);
           if (key.empty()) return;
-          const std::string& oldest = server.policy.oldest_accepted;
-          node.policy = with_peer_policy(
-              node.policy, omitted == Omitted::keeping_shown_key ? oldest : key, oldest);
+          adopt_policy(node, key, server.policy.oldest_accepted, omitted);
         });
       }
     }
@@ -108,7 +116,7 @@ Key_Search search_keys(const std::array<std::vector<Key_List>, 3>& lists, Omitte
 }
 
 const std::vector<Key_List> rotation = {{"a"}, {"b", "a"}};
-const std::vector<Key_List> in_order = {{"b", "a"}}, reversed = {{"a", "b"}};
+const std::vector<Key_List> in_order = {{"b", "a"}}, reversed = {{"a", "b"}}, behind = {{"a"}};
 
 }  // namespace
 
@@ -119,6 +127,7 @@ TEST_CASE("no order of upgrades and rotations makes a node refuse a member") {
   CHECK(!found.relaxed);
   CHECK(found.retired_everywhere);
   CHECK(!search_keys({in_order, reversed, in_order}, Omitted::nothing).refused);
+  CHECK(!search_keys({in_order, reversed, behind}, Omitted::nothing).refused);
 }
 
 TEST_CASE("no order of routine changes of the keys makes a node refuse a member") {
@@ -143,7 +152,7 @@ TEST_CASE("no order of routine changes of the keys makes a node refuse a member"
 
 TEST_CASE("each condition of the key policy is needed") {
   CHECK(search_keys({rotation, rotation, rotation}, Omitted::waiting_for_all).refused);
-  CHECK(search_keys({in_order, reversed, in_order}, Omitted::keeping_shown_key).refused);
+  CHECK(search_keys({in_order, reversed, behind}, Omitted::keeping_shown_key).refused);
 }
 
 TEST_CASE("only the database suspends the enforcement") {
