@@ -1,6 +1,7 @@
 // The promise of --max-loss: a failover is vetoed, or the nodes could not keep the promise.
 
 #include <algorithm>
+#include <functional>
 
 #include "cluster/failover_loss.hpp"
 #include "cluster/situations.hpp"
@@ -45,7 +46,7 @@ Advices commits_do_not_wait(const Cluster_View& view) {
     if (!quorum.is_met_by(synchronous_of(node))) weak.push_back(&node);
   }
   // The veto on a standby assumes that the primary waits for as many standbys as it would.
-  std::ranges::stable_partition(weak, &Node_Status::is_primary);
+  std::stable_partition(weak.begin(), weak.end(), std::mem_fn(&Node_Status::is_primary));
   return set_up_each(weak, 0,
                      "synchronous_standby_names on {node} does not fit the registered nodes, so a "
                      "failover can lose commits in spite of --max-loss 0.");

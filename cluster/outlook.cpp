@@ -278,7 +278,7 @@ Promotion foresee_promotion(const std::vector<Node_Status>& nodes, const Node& p
   if (chosen.conf.automatic == false) {
     promotion.why_not = "failover = manual is set on " + chosen.row.name;
   } else if (chosen.repmgrd_runs() != true || chosen.notes.repmgrd_paused == true ||
-             (chosen.repmgrd_hangs() && !has_failed)) {
+             chosen.repmgrd_hangs()) {
     promotion.why_not = (chosen.repmgrd_runs() != true ? "repmgrd does not run on "
                          : chosen.repmgrd_hangs()      ? "repmgrd hangs on "
                                                        : "repmgrd is paused on ") +

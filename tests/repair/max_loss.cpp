@@ -140,6 +140,7 @@ TEST_CASE("a veto is shown while the WAL receivers have not noticed that the hos
   for (const int id : {2, 3}) {
     nodes.at(id)["replication"]["streaming"] = true;
     nodes.at(id)["repmgr"]["primarySeenSeconds"] = 45;
+    nodes.at(id)["failover"] = {{"counted", 2}, {"needed", 2}, {"of", 3}};
     nodes.at(id)["primaryPosition"] = {
         {"name", "n1"}, {"position", "0/6000000"}, {"ageSeconds", 45}};
   }
