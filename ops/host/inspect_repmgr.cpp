@@ -208,7 +208,10 @@ void inspect_repmgrd(Host& host) {
   const std::string version = std::to_string(host.postgres.version), pgdg = "repmgr-" + version;
   const auto exists = [](const std::string& path) { return access(path.c_str(), F_OK) == 0; };
   const std::string defaults = inspect_file({}, "/etc/default/repmgrd").text.value_or("");
-  const bool has_init_script = exists("/etc/init.d/repmgrd") &&
+  // Recent versions of systemd no longer run init scripts.
+  const bool runs_init_scripts =
+      !host.has_systemd || exists("/lib/systemd/system-generators/systemd-sysv-generator");
+  const bool has_init_script = runs_init_scripts && exists("/etc/init.d/repmgrd") &&
                                !exists("/etc/systemd/system/repmgrd.service") &&
                                !exists("/lib/systemd/system/repmgrd.service");
   const std::string pgdg_conf = "/etc/repmgr/" + version + "/repmgr.conf";
