@@ -198,7 +198,7 @@ check-style:
 tidy: $(HEADERS) $(EMBEDDED) $(TOP)/clang.stamp ## run only clang-tidy and the lock analysis
 	@tools/tidy $(FILES) -- $(STD) $(INCLUDES)
 
-docs: $(B)/tests ## write what the man page says of each configuration key, from primgr.conf.example
+docs: $(B)/tests ## write the keys of the man page and the manual from primgr.conf.example, and the fields of doc/http.md from the answers
 	WRITE_DOCUMENTS=yes $(B)/tests --test-case='documents:*'
 pictures: need-root primgr test-deps ## make the sample output in README.md and the pictures in doc/images
 	@tools/draw-diagrams doc/images

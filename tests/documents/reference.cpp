@@ -27,156 +27,12 @@
 #include "daemon/api/endpoints.hpp"
 #include "tests/all_help.hpp"
 #include "tests/certificates.hpp"
+#include "tests/documents/field_reference.hpp"
 #include "tests/matches.hpp"
 #include "tests/served.hpp"
 #include "tests/state_folder.hpp"
 
 namespace {
-
-std::vector<std::string> paragraphs(const std::string& text) {
-  std::vector<std::string> found(1);
-  for (const std::string& line : split(text, '\n')) {
-    if (line.empty()) {
-      found.emplace_back();
-    } else {
-      found.back() += line + "\n";
-    }
-  }
-  return found;
-}
-
-// The bodies that doc/http.md describes: a sentence with their paths, and then tables that have a
-// row for each field with its name, its type and what it means.
-class Reference {
- public:
-  Reference() {
-    const std::regex field(
-        R"(\| `([\w.\[\]]+)` \| (array of )?(string|integer|number|boolean|object))"
-        R"(s?( or null)?(, optional)? \| \S.* \|)");
-    for (const std::string& paragraph : paragraphs(read_file("doc/http.md"))) {
-      if (paragraph.starts_with("The response to `/")) {
-        bodies_.push_back({joined(matches(paragraph, "`(/[^`]*)`")), {}});
-      }
-      if (!paragraph.starts_with("| field | type |")) continue;
-      REQUIRE_FALSE(bodies_.empty());
-      for (const std::string& row : matches(paragraph, "\n(\\| `[^\n]*)")) {
-        CAPTURE(row);
-        std::smatch part;
-        REQUIRE(std::regex_match(row, part, field));
-        add_field(part[1], part[2].matched,
-                  {part[3], part[4].matched, part[5].matched, false, false});
-      }
-    }
-    REQUIRE(bodies_.size() > 5);
-    // A node in /cluster has the fields of /node, which are checked where they belong.
-    for (const auto& [name, other] : body("/node").fields) {
-      body("/cluster")
-          .fields.try_emplace("sites[].nodes[]." + name, Field{other.type, true, true, true, true});
-    }
-  }
-
-  // All of the body is documented. Without parameters, all that is always there is there.
-  void check(const std::string& path, const Json& answer, bool has_parameters = false) {
-    CAPTURE(path);
-    CAPTURE(answer.dump());
-    if (answer.contains("error")) {
-      CHECK(answer.size() == 1);
-      CHECK(answer["error"].is_string());
-    } else {
-      walk(path, answer, "", has_parameters);
-    }
-  }
-  // Every documented field was there, with a value, and without where it may be null.
-  void check_complete() const {
-    for (const Body& body : bodies_) {
-      CAPTURE(body.paths);
-      for (const auto& [name, field] : body.fields) {
-        const std::string which(name);
-        CAPTURE(which);
-        CHECK(field.seen);
-        CHECK((field.seen_null || !field.may_be_null));
-      }
-    }
-  }
-
- private:
-  struct Field {
-    std::string type;
-    bool may_be_null, may_be_absent, seen, seen_null;
-  };
-  struct Body {
-    std::string paths;
-    std::map<std::string, Field> fields;
-    // `/path?parameter=…` has the fields that there are besides with that parameter.
-    bool is_of(const std::string& path) const {
-      return (", " + paths + ",").find(", " + path + ",") != paths.npos || has_more_of(path);
-    }
-    bool has_more_of(const std::string& path) const { return paths.starts_with(path + "?"); }
-  };
-
-  void add_field(std::string name, bool is_array, Field field) {
-    std::map<std::string, Field>& fields = bodies_.back().fields;
-    if (is_array) {
-      fields[name] = {"array", field.may_be_null, field.may_be_absent, false, false};
-      name += "[]";
-      field.may_be_null = false;
-    }
-    fields[name] = field;
-  }
-  Body& body(const std::string& path) {
-    const auto found = std::find_if(bodies_.begin(), bodies_.end(),
-                                    [&](const Body& body) { return body.is_of(path); });
-    REQUIRE(found != bodies_.end());
-    return *found;
-  }
-  void walk(const std::string& path, const Json& value, const std::string& name, bool partial) {
-    if (!name.empty()) note(path, value, name);
-    if (value.is_array()) {
-      for (const Json& element : value) walk(path, element, name + "[]", partial);
-    } else if (value.is_object()) {
-      const std::string prefix = name.empty() ? "" : name + ".";
-      for (const auto& [key, inner] : value.items()) walk(path, inner, prefix + key, partial);
-      if (!partial) check_children(path, value, prefix);
-    }
-  }
-  void check_children(const std::string& path, const Json& value, const std::string& prefix) const {
-    for (const Body& body : bodies_) {
-      if (!body.is_of(path) || body.has_more_of(path)) continue;
-      for (const auto& [name, field] : body.fields) {
-        const std::string key = name.starts_with(prefix) ? name.substr(prefix.size()) : "";
-        if (key.empty() || key.find_first_of(".[") != key.npos || field.may_be_absent) continue;
-        CAPTURE(key);
-        CHECK(value.contains(key));
-      }
-    }
-  }
-  void note(const std::string& path, const Json& value, const std::string& name) {
-    CAPTURE(name);
-    bool documented = false;
-    for (Body& body : bodies_) {
-      const auto found = body.is_of(path) ? body.fields.find(name) : body.fields.end();
-      if (found == body.fields.end()) continue;
-      documented = true;
-      Field& field = found->second;
-      CAPTURE(field.type);
-      if (value.is_null()) {
-        field.seen_null = true;
-        CHECK(field.may_be_null);
-      } else {
-        field.seen = true;
-        CHECK(has_type(value, field.type));
-      }
-    }
-    CHECK(documented);
-  }
-  static bool has_type(const Json& value, const std::string& type) {
-    if (type == "integer") return value.is_number_integer();
-    if (type == "number") return value.is_number();
-    return type == value.type_name();
-  }
-
-  std::vector<Body> bodies_;
-};
 
 // The paths in the table of endpoints.
 std::set<std::string> documented_paths() {
@@ -462,11 +318,12 @@ TEST_CASE("doc/http.md has each endpoint, and no other") {
   CHECK(documented_paths() == std::set<std::string>(paths.begin(), paths.end()));
 }
 
-TEST_CASE("doc/http.md has each field of each endpoint, with its type, and when it is null") {
+TEST_CASE("documents: doc/http.md has each field, with its type, and when it is null") {
   Situations situations;
   std::set<std::string> paths = documented_paths();
   for (const char* text : {"/metrics", "/haproxy.cfg"}) paths.erase(text);
-  Reference reference;
+  const bool writes = std::getenv("WRITE_DOCUMENTS") != nullptr;
+  Reference reference(writes);
   situations.each([&] {
     for (const std::string& path : paths) {
       reference.check(path, Json::parse(situations.ask(path)));
@@ -527,7 +384,10 @@ TEST_CASE("doc/http.md has each field of each endpoint, with its type, and when 
                   true);
   const Params question = {{"node", "n2"}, {"site", "default"}};
   reference.check("/lists", Json::parse(get_lists(voter.node, question).body));
-  reference.check_complete();
+  const std::string page = reference.page();
+  if (writes) std::ofstream("doc/http.md") << page;
+  INFO("`make docs` writes the tables of doc/http.md. Then describe each new field there.");
+  CHECK((read_file("doc/http.md") == page));
 }
 
 TEST_CASE("what is refused has an error") {
