@@ -44,8 +44,8 @@ std::vector<Ingredient> host_traits() {
        {"postgres@@1$ psql -XAtc 'SHOW primary_conninfo' | grep -q user=streamer"}},
       {"passwords",
        "",
-       {"postgres@@1$ psql -XAtc \"SELECT format('ALTER ROLE %I PASSWORD %L;', rolname, 'a:b c') "
-        "FROM pg_roles WHERE rolname IN ('repmgr', 'streamer')\" | psql -X",
+       {("postgres@@1$ psql -XAtc \"SELECT format('ALTER ROLE %I PASSWORD %L;', rolname, 'a:b c') "
+         "FROM pg_roles WHERE rolname IN ('repmgr', 'streamer')\" | psql -X"),
         std::string("postgres@@1$ ") + save_password, std::string("postgres@@2$ ") + save_password,
         std::string("postgres@@3$ ") + save_password,
         "postgres@@*$ sed -i -E '/^host.*(repmgr|streamer)/s/trust/scram-sha-256/' $(psql -XAtc "
@@ -80,7 +80,8 @@ std::vector<Ingredient> host_traits() {
       {"an archive that was unavailable",
        "",
        {"postgres@@1$ mkdir ~/archive && touch ~/archive/closed && psql -Xc \"ALTER SYSTEM SET "
-        "archive_command = 'test ! -e ~/archive/closed && cp %p ~/archive/%f'\" -c 'SELECT "
+        "archive_command = 'test ! -e ~postgres/archive/closed && cp %p ~postgres/archive/%f'\" -c "
+        "'SELECT "
         "pg_reload_conf()'",
         "rows 1",
         "postgres@@1$ until psql -XAtc 'SHOW archive_command' | grep -q closed; do sleep 0.1; "
@@ -98,26 +99,27 @@ constexpr const char* await_successor =
     "@3 ' && exit; sleep 0.1; done; exit 1";
 
 std::vector<Ingredient> primary_faults() {
-  return {{"a crash", "", {"kill @1", await_successor}},
-          {"a lost host that returns", "", {"poweroff @1", await_successor, "boot @1"}},
-          {"sessions that stall, and then a lost host",
-           "",
-           {"postgres@@1$ kill -STOP $(psql -XAtc \"SELECT pid FROM pg_stat_activity WHERE usename "
-            "= 'repmgr' AND backend_type = 'client backend'\")",
-            "sleep 3", "poweroff @1", await_successor, "boot @1"}},
-          {"a clean stop", "", {"stop @1", await_successor}},
-          {"a crash while the standbys lag",
-           "",
-           {"postgres@@1$ kill -STOP $(psql -XAtc 'SELECT pid FROM pg_stat_replication')",
-            "postgres@@1$ psql -Xc 'SET synchronous_commit = local' -c 'UPDATE robot SET n = n' -c "
-            "'CREATE TABLE unsent AS SELECT generate_series(1, 50000)'",
-            "kill @1", await_successor}},
-          {"a crash, after which the WAL is recycled",
-           "--postgres-set 'wal_keep_size = 1MB'",
-           {"kill @1", await_successor,
-            "postgres@@2$ h=$(primgr --status | sed -n 's/^Primary: \\([^ ]*\\).*/\\1/p'); for i "
-            "in $(seq 8); do psql -XqAt -h $h -U repmgr repmgr -c 'SELECT txid_current(), "
-            "pg_switch_wal()' -c CHECKPOINT; done"}}};
+  return {
+      {"a crash", "", {"kill @1", await_successor}},
+      {"a lost host that returns", "", {"poweroff @1", await_successor, "boot @1"}},
+      {"sessions that stall, and then a lost host",
+       "",
+       {("postgres@@1$ kill -STOP $(psql -XAtc \"SELECT pid FROM pg_stat_activity WHERE usename "
+         "= 'repmgr' AND backend_type = 'client backend'\")"),
+        "sleep 3", "poweroff @1", await_successor, "boot @1"}},
+      {"a clean stop", "", {"stop @1", await_successor}},
+      {"a crash while the standbys lag",
+       "",
+       {"postgres@@1$ kill -STOP $(psql -XAtc 'SELECT pid FROM pg_stat_replication')",
+        "postgres@@1$ psql -Xc 'SET synchronous_commit = local' -c 'UPDATE robot SET n = n' -c "
+        "'CREATE TABLE unsent AS SELECT generate_series(1, 50000)'",
+        "kill @1", await_successor}},
+      {"a crash, after which the WAL is recycled",
+       "--postgres-set 'wal_keep_size = 1MB'",
+       {"kill @1", await_successor,
+        "postgres@@2$ h=$(primgr --status | sed -n 's/^Primary: \\([^ ]*\\).*/\\1/p'); for i "
+        "in $(seq 8); do psql -XqAt -h $h -U repmgr repmgr -c 'SELECT txid_current(), "
+        "pg_switch_wal()' -c CHECKPOINT; done"}}};
 }
 
 // The primary does not simply disappear, so it is open whether a standby takes over.

@@ -175,10 +175,9 @@ std::string Scene_Cluster::find_illness_of(const std::string& node,
   const auto has_row = [&](const std::string& where, const std::string& query) {
     return lab_.attempt("psql " + where + " -d postgres -qAtc " + shell_word(query)).output == "1";
   };
-  if (!has_row(primary,
-               "SELECT 1 FROM pg_stat_replication WHERE state = 'streaming' AND client_addr = '" +
-                   lab_.address(node) + "'")) {
-    return node + " does not stream from " + primary;
+  // In a cascade, its upstream is a standby. The last row shows that it leads to the primary.
+  if (!has_row(node, "SELECT 1 FROM pg_stat_wal_receiver WHERE status = 'streaming'")) {
+    return node + " does not stream";
   }
   const std::string last = "SELECT 1 FROM robot WHERE n = " + std::to_string(last_row_);
   return eventually(2, [&] { return has_row(node, last); }) ? "" : node + " lacks the last row";
