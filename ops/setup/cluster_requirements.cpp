@@ -153,8 +153,8 @@ void compare_logical_slots(const Inputs& inputs, Plan& plan) {
   const std::string advice =
       inputs.host.postgres.version >= 17
           ? "Enable the failover option of the slot. On each standby, turn sync_replication_slots "
-            "and hot_standby_feedback on, set use_replication_slots in repmgr.conf, and run "
-            "primgr --setup."
+            "and hot_standby_feedback on, and set use_replication_slots in repmgr.conf. Then run "
+            "repmgr standby follow there, which creates its physical slot, and primgr --setup."
           : "Synchronize it with an extension such as pg_failover_slots, or plan to resynchronize "
             "the subscriber after a failover.";
   for (const auto& [slot, standbys] : missing_on) {

@@ -1,6 +1,5 @@
 // --max-loss on hosts, and the commands of the manual that belong to it.
 
-#include "base/file.hpp"
 #include "base/text.hpp"
 #include "tests/lab/repair_lab.hpp"
 
@@ -11,11 +10,6 @@ namespace {
 constexpr const char* hosts_with_quick_failover =
     "--hosts debian --repmgr-set reconnect_attempts=3 --repmgr-set reconnect_interval=1 "
     "--repmgr-set monitor_interval_secs=1";
-
-void follow_manual(const Hosts& hosts, const std::string& page, const std::string& heading) {
-  for (const Command& command : commands_of(text_below(primgr::read_file(page), heading)))
-    hosts.follow(command);
-}
 
 // From now on, the standbys that meet the condition receive nothing.
 void hold_wal_senders(const Repair_Lab& cluster, const std::string& condition) {
@@ -75,7 +69,7 @@ TEST_CASE("a loss above --max-loss needs consent, is counted, and can be recover
                "&& primgr --setup --max-loss 1MB");
   }
   cluster.as_postgres("n1", "mkdir archive");
-  cluster.set_and_reload("n1", "archive_command = 'cp %p ~/archive/%f'");
+  cluster.set_and_reload("n1", "archive_command = 'cp %p ~postgres/archive/%f'");
   lab.run("write 'CREATE TABLE orders (note text)'");
   cluster.as_postgres("n1", "pg_basebackup -D backup -c fast");
   const std::string validate =

@@ -7,10 +7,16 @@
 #include <nlohmann/json.hpp>
 #include <regex>
 
+#include "base/file.hpp"
 #include "tests/lab/hosts.hpp"
 
 inline bool mentions(const Ran& ran, const std::string& text) {
   return ran.output.find(text) != std::string::npos;
+}
+
+inline void follow_manual(const Hosts& hosts, const std::string& page, const std::string& heading) {
+  for (const Command& command : commands_of(text_below(primgr::read_file(page), heading)))
+    hosts.follow(command);
 }
 
 class Repair_Lab {
