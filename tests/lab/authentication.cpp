@@ -5,6 +5,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "base/file.hpp"
 #include "tests/lab/hosts.hpp"
 
 TEST_SUITE_BEGIN("lab");
@@ -71,6 +72,7 @@ void check_rotation(const Authenticating_Hosts& cluster) {
       cluster.lab.sql("n1", "SELECT key FROM primgr.cluster_keys ORDER BY generation DESC LIMIT 1");
   REQUIRE(key.size() == 64);
   CHECK(copied.output.find(key) == std::string::npos);
+  CHECK(count(copied.output, "Warning: The cluster key reaches n2, w3 unencrypted") == 1);
   for (const std::string& node : cluster.lab.nodes()) {
     std::string log;
     CHECK(eventually(30, [&] {
@@ -119,6 +121,21 @@ void check_neighbours(const Authenticating_Hosts& cluster) {
                     " SELECT primgr.repmgrd_is_paused(); ROLLBACK") == "f");
 }
 
+void check_migration_of_schema(const Authenticating_Hosts& cluster) {
+  const std::string all_keys =
+      "SELECT json_agg(k ORDER BY generation) FROM primgr.cluster_keys AS k";
+  const std::string keys = cluster.lab.sql("n1", all_keys);
+  cluster.lab.sql("n1", "SET client_min_messages = error; BEGIN; DROP SCHEMA primgr CASCADE;" +
+                            primgr::read_file("tests/golden/schema-2.3.0.sql") +
+                            "INSERT INTO primgr.cluster_keys"
+                            " SELECT * FROM json_populate_recordset(NULL::primgr.cluster_keys, '" +
+                            keys + "')");
+  CHECK(cluster.has_votes(3));
+  cluster.hosts.must("n1", "root", "primgr --setup");
+  CHECK(cluster.lab.sql("n1", "SELECT matviewname FROM pg_matviews") == "cluster_keys");
+  CHECK(cluster.lab.sql("n1", all_keys) == keys);
+}
+
 void check_downgrade_and_back(const Authenticating_Hosts& cluster) {
   for (const char* node : {"n1", "w3"}) cluster.lab.sql(node, "SELECT primgr.allow_older_nodes()");
   CHECK(cluster.all_enforce(false));
@@ -142,6 +159,7 @@ TEST_CASE("after --setup only nodes with the cluster key vote, and the role read
     check_role(cluster);
     check_rotation(cluster);
     check_wrong_key(cluster);
+    check_migration_of_schema(cluster);
     check_neighbours(cluster);
     check_downgrade_and_back(cluster);
     CHECK(!primary.ever(509));

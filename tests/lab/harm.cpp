@@ -346,6 +346,8 @@ TEST_CASE("harm: the database is renamed for a while: no answer changes") {
   if (!lab_possible("a renamed database")) return;
   const Harm harm;
   const auto elsewhere = harm.connect("postgres", "postgres");
+  // If a session begins first, the rename waits for its end, and blocks all logins meanwhile.
+  REQUIRE(Harm::run(elsewhere.get(), "SET statement_timeout = '1s'") == "");
   const auto rename = [&](const std::string& from, const std::string& to) {
     return eventually(20, [&] {
       Harm::run(

@@ -87,7 +87,7 @@ void check_refused_looks(const Lab& lab, const Once& once) {
   lab.sql("n1", "ALTER ROLE primgr NOLOGIN; SELECT pg_reload_conf()");
   CHECK(once("n1", "").find("role \"primgr\" is not permitted to log in") != std::string::npos);
   lab.sql("n1",
-          "ALTER ROLE primgr LOGIN; REVOKE ALL ON SCHEMA repmgr, primgr FROM primgr; "
+          "ALTER ROLE primgr LOGIN; REVOKE ALL ON SCHEMA repmgr, primgr FROM primgr, PUBLIC; "
           "SELECT pg_reload_conf()");
   const std::string unreadable = once("n1", "");
   CHECK(unreadable.find("permission denied") != unreadable.npos);

@@ -5,6 +5,7 @@
 
 #include <filesystem>
 #include <nlohmann/json.hpp>
+#include <regex>
 #include <set>
 #include <thread>
 
@@ -70,11 +71,13 @@ class Bare_Hosts {
     for (const std::string& node : lab.nodes()) hosts.must(node, "root", "cp /run/lab/primgr .");
   }
 
+  // Without the warning that the servers have no SSL, which names the standbys that stream now.
   std::string set_up(const std::string& node, const std::string& options = "") const {
     const Ran ran = hosts.run(node, "root", "./primgr --setup " + options);
     CAPTURE(ran.output);
     CHECK(ran.status == 0);
-    return ran.output;
+    return std::regex_replace(ran.output, std::regex("Warning: The cluster key reaches .*\n\n?"),
+                              "");
   }
   primgr::Json set_up_as_json(const std::string& node, const std::string& options = "") const {
     return primgr::parse_json(set_up(node, "--json " + options));

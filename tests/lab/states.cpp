@@ -403,8 +403,9 @@ void rename_schema(const Disturbed& n1) {
 }
 
 void revoke_select(const Disturbed& n1) {
-  n1.lab.sql(
-      "n1", "REVOKE SELECT ON repmgr.nodes FROM primgr; REVOKE USAGE ON SCHEMA primgr FROM primgr");
+  n1.lab.sql("n1",
+             "REVOKE SELECT ON repmgr.nodes FROM primgr;"
+             " REVOKE USAGE ON SCHEMA primgr FROM primgr, PUBLIC");
   CHECK(n1.lab.answers("n1", 509));
   n1.lab.sql("n1",
              "GRANT SELECT ON repmgr.nodes TO primgr; GRANT USAGE ON SCHEMA primgr TO primgr");
@@ -681,7 +682,9 @@ TEST_CASE("without pg_read_all_stats only the lag is unknown, and the reason say
   if (!lab_possible("pg_read_all_stats")) return;
   const Lab lab("--no-repmgrd --no-haproxy");
   CHECK(lab.answers("n2", 200, "/replica"));
-  lab.sql("n1", "REVOKE pg_read_all_stats FROM primgr; REVOKE USAGE ON SCHEMA primgr FROM primgr");
+  lab.sql(
+      "n1",
+      "REVOKE pg_read_all_stats FROM primgr; REVOKE USAGE ON SCHEMA primgr FROM primgr, PUBLIC");
   CHECK(lab.answers("n2", 503, "/replica"));
   CHECK(Json::parse(lab.ask("n2", "/replica").body)["reason"] ==
         "primgr may not read the state of the WAL receiver: run primgr --setup on the primary");
