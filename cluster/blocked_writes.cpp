@@ -89,8 +89,9 @@ Advices admit_clients(const Node_Status& node) {
              "{node} refuses new clients, because max_connections is used up. A superuser can "
              "still log in: find the sessions in pg_stat_activity, and end those that are idle."}};
   }
-  return {Advice(Repair::restart, node, "Restart PostgreSQL on {node}: {value}. No commits are lost.")
-              .with_value(node.clients_blocked)};
+  return {
+      Advice(Repair::restart, node, "Restart PostgreSQL on {node}: {value}. No commits are lost.")
+          .with_value(node.clients_blocked)};
 }
 
 Advices clients_cannot_write(const Cluster_View& view) {

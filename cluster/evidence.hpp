@@ -77,7 +77,8 @@ struct Evidence {
 //   to become one. Otherwise the commits of one of them would be lost.
 // - A server that answers is restarted only to cancel its promotion.
 // - A primary that a majority of its voters name is stopped only if it cannot commit, or for a
-//   rival: another primary, or a standby that cannot follow it. Its data are replaced only from a server with such a majority.
+//   rival: another primary, or a standby that cannot follow it. Its data are replaced only from a
+//   server with such a majority.
 // - A node is unregistered only while its server does not answer.
 std::string find_contradiction(const Evidence& evidence, Repair repair, const std::string& other);
 

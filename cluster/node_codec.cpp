@@ -10,11 +10,9 @@ namespace primgr {
 
 namespace {
 
-constexpr std::pair<Server, std::string_view> servers[] = {{Server::up, "up"},
-                                                           {Server::starting, "starting"}, {Server::stopping, "stopping"},
-                                                           {Server::stopped, "stopped"},
-                                                           {Server::refuses, "refuses"},
-                                                           {Server::silent, "silent"}};
+constexpr std::pair<Server, std::string_view> servers[] = {
+    {Server::up, "up"},           {Server::starting, "starting"}, {Server::stopping, "stopping"},
+    {Server::stopped, "stopped"}, {Server::refuses, "refuses"},   {Server::silent, "silent"}};
 
 void count_fields(Fields& f, Vote_Count& votes) {
   f("counted", votes.counted)("needed", votes.needed)("of", votes.of);

@@ -658,7 +658,8 @@ bool Database::take_answer(Exchange& exchange) {
       const bool from_archive = facts_.in_recovery && known.known && !known.receiving;
       return due_[statement] - exchange.asked_at > (urgent_ ? blocked_interval : Time::zero()) ||
              (statement == keys && !has_schema_) || (statement == timeline && !from_archive) ||
-             (statement == promotion && !can_read_promotion()) || (statement == faults && !has_current_schema_) ||
+             (statement == promotion && !can_read_promotion()) ||
+             (statement == faults && !has_current_schema_) ||
              (statement == nodes && PQdb(exchange.connection) != own_database_);
     };
     const int end = is_pulse ? pulse + 1 : statement_end;

@@ -253,10 +253,10 @@ class Database {
   const Resolve resolve_;
   const Logger log_;
   const std::function<void(Database_Keys)> use_keys_;
-  bool has_schema_ = false;              // the role may use the schema primgr (deploy/primgr.sql)
+  bool has_schema_ = false;          // the role may use the schema primgr (deploy/primgr.sql)
   bool has_current_schema_ = false;  // it has the functions that version 2.3.0 lacks
-  std::size_t user_ = 0;                 // 0: that of conninfo; n: the nth of other_users
-  std::string let_in_;                   // whom the server let in last, as logged
+  std::size_t user_ = 0;             // 0: that of conninfo; n: the nth of other_users
+  std::string let_in_;               // whom the server let in last, as logged
   std::map<std::string, std::string> place_;  // see server_place(); empty: as in conninfo
   Connection_Pool pool_;
   Exchange pulse_, survey_, login_;

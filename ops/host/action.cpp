@@ -126,7 +126,8 @@ Operation_Summary describe(const One_Of<Start_Server, Recover_Server> auto& run)
   return describe(Run_Program{run.command});
 }
 
-Operation_Summary describe(const One_Of<Rewind_Data, Take_Base_Backup, Rewrite_Auto_Conf> auto& step) {
+Operation_Summary describe(
+    const One_Of<Rewind_Data, Take_Base_Backup, Rewrite_Auto_Conf> auto& step) {
   return describe(step.run);
 }
 
@@ -167,7 +168,7 @@ Edit edit_of(const Operation& operation) {
   const auto edit_line = std::holds_alternative<Add_Peer_Rule>(operation)        ? with_first_line
                          : std::holds_alternative<Remove_Peer_Rule>(operation)   ? without_line
                          : std::holds_alternative<Allow_Unit_Control>(operation) ? with_line
-: std::holds_alternative<Append_Line>(operation) ? with_line
+                         : std::holds_alternative<Append_Line>(operation)        ? with_line
                                                                                  : nullptr;
   if (!edit_line) return {};
   return [edit_line, line = summarize(operation).lines.at(0)](const std::string& text) {

@@ -213,8 +213,8 @@ using Operation =
                  Alter_System, Wait_For_Sql, Control_Unit, Run_Program, End_Process,
                  Wait_For_Repmgrd, Stop_Server, Start_Server, Remove_Pid_File, Wait_For_Streaming,
                  End_Replay_Conflicts, Recover_Server, Rewind_Data, Restore_Own_Files,
-                 Delete_Old_Data, Take_Base_Backup, Install_Copy, Archive_Wal, Rewrite_Auto_Conf, Edit_Primary_Conninfo, Append_Line,
-                 Record_Diverged_Wal>;
+                 Delete_Old_Data, Take_Base_Backup, Install_Copy, Archive_Wal, Rewrite_Auto_Conf,
+                 Edit_Primary_Conninfo, Append_Line, Record_Diverged_Wal>;
 
 template <class Type, class... Types>
 concept One_Of = (std::is_same_v<Type, Types> || ...);

@@ -29,9 +29,8 @@ constexpr std::pair<Follow_Up, const char*> follow_up_names[] = {
     {Follow_Up::restart_primgr, "primgr"},
     {Follow_Up::restart_repmgrd, "repmgrd"}};
 
-void perform(
-    const User& user,
-    const One_Of<Set_Keys, Remove_Key, Add_Peer_Rule, Remove_Peer_Rule, Append_Line, Write_File> auto& edit) {
+void perform(const User& user, const One_Of<Set_Keys, Remove_Key, Add_Peer_Rule, Remove_Peer_Rule,
+                                            Append_Line, Write_File> auto& edit) {
   replace_file(user, edit.path, edit_of(edit));
 }
 

@@ -1,6 +1,6 @@
 // postgresql.auto.conf, as repmgr treats it. `repmgr standby follow` reads every setting of the
-// file, and writes it back between quotes without escaping it. A value with a quote then is a syntax
-// error, for which PostgreSQL neither reloads nor starts, and a backslash is lost.
+// file, and writes it back between quotes without escaping it. A value with a quote then is a
+// syntax error, for which PostgreSQL neither reloads nor starts, and a backslash is lost.
 
 #pragma once
 

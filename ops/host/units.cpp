@@ -59,9 +59,10 @@ std::string full_unit_name(const std::string& name) {
 Unit inspect_unit(const std::string& name) {
   if (!is_safe_unit_name(name)) return {};
   if (!has_systemd()) return {name};
-  const Program_Result shown = ask_system(
-      {"systemctl", "show", "--property=LoadState,ActiveState,UnitFileState,MainPID,User,ExecStart,Restart",
-       full_unit_name(name)});
+  const Program_Result shown =
+      ask_system({"systemctl", "show",
+                  "--property=LoadState,ActiveState,UnitFileState,MainPID,User,ExecStart,Restart",
+                  full_unit_name(name)});
   if (!shown.succeeded()) {
     throw std::runtime_error("systemctl cannot show the unit " + name + ": " + shown.error + ": " +
                              one_line(shown.output));

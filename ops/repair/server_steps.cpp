@@ -154,12 +154,12 @@ void add_pause_if_replaceable(const Repair_Context& context, bool pauses, Plan& 
   if (!self.writes()) return;
   for (const Node_Status* standby : context.view.standbys_that_would_replace(self)) {
     const std::string& name = standby->row.name;
-    plan.add(Action{pauses ? "Pause repmgrd on " + name + ", which would promote that standby"
-                           : "Unpause repmgrd on " + name,
-                    context.host.postgres.owner,
-                    Run_Sql{{login_to(context, *standby), pauses
-                                                              ? "SELECT repmgr.repmgrd_pause(true)"
-                                                              : "SELECT repmgr.repmgrd_pause(false)"}}});
+    plan.add(Action{
+        pauses ? "Pause repmgrd on " + name + ", which would promote that standby"
+               : "Unpause repmgrd on " + name,
+        context.host.postgres.owner,
+        Run_Sql{{login_to(context, *standby), pauses ? "SELECT repmgr.repmgrd_pause(true)"
+                                                     : "SELECT repmgr.repmgrd_pause(false)"}}});
   }
 }
 

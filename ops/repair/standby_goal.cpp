@@ -83,11 +83,11 @@ void ensure_replication_settings(const Standby_Goal& goal, Plan& plan) {
   const Upstream& upstream = goal.upstream;
   // Unlike `standby follow`, this needs no replication login to the standby itself, no row for the
   // new primary in the standby's own copy of repmgr.nodes, and no restart.
-  const Run_Program write{
-      host.repmgr_command({"-d", conninfo_argument(upstream.login), "standby", "clone",
-                           "--replication-conf-only", "--force",
-                           "--upstream-node-id=" + upstream.id}),
-      environment_of(upstream.login), no_limit, "repmgr could not write the replication settings"};
+  const Run_Program write{host.repmgr_command({"-d", conninfo_argument(upstream.login), "standby",
+                                               "clone", "--replication-conf-only", "--force",
+                                               "--upstream-node-id=" + upstream.id}),
+                          environment_of(upstream.login), no_limit,
+                          "repmgr could not write the replication settings"};
   plan.add(Action{"Write primary_conninfo and the other replication settings", host.postgres.owner,
                   Rewrite_Auto_Conf{write}});
   // That command writes the user of the upstream's conninfo, whatever replication_user says.

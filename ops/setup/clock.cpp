@@ -31,7 +31,8 @@ void compare_clock_slew(const Inputs& inputs, Plan& plan) {
     const File_State file = host.file({}, path);
     if (!file.exists) continue;
     // With -p, chronyd prints its configuration with all included files, and exits.
-    const Program_Result printed = host.run({}, {"chronyd", "-p", "-f", path}, {}, inspection_limit);
+    const Program_Result printed =
+        host.run({}, {"chronyd", "-p", "-f", path}, {}, inspection_limit);
     const auto rate = find_slew_rate(printed.succeeded() ? printed.output : file.text.value_or(""));
     if (rate > highest_slew_rate) {
       plan.add(Task{.description = "maxslewrate lets chrony change the clock's rate by more than "
@@ -39,9 +40,8 @@ void compare_clock_slew(const Inputs& inputs, Plan& plan) {
                     .file = path,
                     .lines = {"maxslewrate 4000"}});
     } else if (!rate) {
-      const bool is_set = plan.add(Action{"Limit how fast chrony corrects the clock",
-                                          {},
-                                          Append_Line{path, "maxslewrate 4000"}});
+      const bool is_set = plan.add(Action{
+          "Limit how fast chrony corrects the clock", {}, Append_Line{path, "maxslewrate 4000"}});
       if (is_set && printed.succeeded() && host.has_systemd) {
         plan.add(Action{"Restart chrony, if it runs", {}, Control_Unit{{"try-restart"}, unit}});
       }

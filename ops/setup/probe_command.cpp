@@ -45,7 +45,8 @@ Judgement judge_sudo(const Host& host, const std::string& sudo, const Strings& w
   const Program_Result rules =
       run_program(host.postgres.owner, {sudo, "-n", "-ll"}, {{"LC_ALL", "C"}});
   // Warnings, such as that of a host name which does not resolve, come before the command.
-  const std::string command = split(allowed.output.substr(0, allowed.output.rfind('\n')), '\n').back();
+  const std::string command =
+      split(allowed.output.substr(0, allowed.output.rfind('\n')), '\n').back();
   const std::optional<bool> needs_password = sudo_needs_password(rules.output, command);
   if (!needs_password) return {Verdict::unknown, "it is not known whether sudo needs a password"};
   return *needs_password ? refused : Judgement();
