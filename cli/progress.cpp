@@ -1,7 +1,6 @@
 #include "cli/progress.hpp"
 
 #include <signal.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -10,12 +9,15 @@
 #include <thread>
 
 #include "base/json.hpp"
+#include "ops/host/process.hpp"
 
 namespace primgr {
 
-Progress::Progress(Time interval, const std::function<std::string()>& detail) : pid_(fork()) {
-  if (pid_ != 0) return;  // without a process, the action runs silently
-  prctl(PR_SET_PDEATHSIG, SIGKILL);
+Progress::Progress(Time interval, const std::function<std::string()>& detail) {
+  const pid_t parent = getpid();
+  pid_ = fork();
+  if (pid_ != 0) return;         // without a process, the action runs silently
+  ops::end_with_parent(parent);  // it shares the lock on the data directory
   try {
     const Time begin = boottime();
     while (true) {

@@ -24,7 +24,7 @@ class Progress {
   ~Progress();
 
  private:
-  pid_t pid_;
+  pid_t pid_ = 0;
 };
 
 }  // namespace primgr

@@ -42,11 +42,12 @@ class Child {
     output_.reset(ends[0]);
     const Descriptor input(ends[1]);
     fcntl(output_.get(), F_SETFL, O_NONBLOCK);
+    const pid_t parent = getpid();
     pid_ = fork();
     if (pid_ < 0) throw std::system_error(errno, std::generic_category(), "fork");
     if (pid_ > 0) return;
     try {
-      _exit(body(prepare(user, environment, input.get())));
+      _exit(body(prepare(user, environment, input.get(), parent)));
     } catch (...) {
       _exit(EXIT_FAILURE);  // the child must never return into the code of its parent
     }
@@ -82,7 +83,7 @@ class Child {
 
  private:
   // Runs in the child. Returns why it failed; empty: it did not.
-  static std::string prepare(const User& user, Environment environment, int output) {
+  static std::string prepare(const User& user, Environment environment, int output, pid_t parent) {
     setsid();
     dup2(open("/dev/null", O_RDONLY), STDIN_FILENO);
     dup2(output, STDOUT_FILENO);
@@ -102,7 +103,7 @@ class Child {
       return error.what();
     }
     // If the command is killed, its work must not go on beside that of the next run.
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    end_with_parent(parent);
     return chdir("/") == 0 ? "" : std::strerror(errno);
   }
 
@@ -182,10 +183,11 @@ int answer_call(const Call& call, const std::string& failure) {
 void supervise_group() {
   signal(SIGTERM, [](int /*number*/) { kill(0, SIGKILL); });
   prctl(PR_SET_PDEATHSIG, SIGTERM);
+  const pid_t supervisor = getpid();
   const pid_t program = fork();
   if (program == 0) {
     signal(SIGTERM, SIG_DFL);
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
+    end_with_parent(supervisor);
     return;
   }
   int status = 0;
@@ -279,6 +281,11 @@ std::string find_program(const std::string& name, bool for_root, const std::stri
     if (is_program && (!for_root || control_of(path).root_only)) return path;
   }
   return {};
+}
+
+void end_with_parent(int parent) {
+  prctl(PR_SET_PDEATHSIG, SIGKILL);
+  if (getppid() != parent) raise(SIGKILL);
 }
 
 bool holds_within(Time limit, const std::function<bool()>& condition) {

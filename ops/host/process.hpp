@@ -71,6 +71,11 @@ std::string search_path();
 std::string find_program(const std::string& name, bool for_root,
                          const std::string& directories = search_path());
 
+// Call this in a child process, with the ID that its parent had before the fork. The child is
+// killed when the parent ends, or at once if that has happened already. A change of user cancels
+// it.
+void end_with_parent(int parent);
+
 // Polls until the condition holds. Returns whether it did within the limit.
 bool holds_within(Time limit, const std::function<bool()>& condition);
 

@@ -160,6 +160,20 @@ TEST_CASE("a process ID that a user has chosen counts only for a process of that
   CHECK_FALSE(ops::inspect_process_of(ops::user_with_id(geteuid() + 1), getpid()));
 }
 
+TEST_CASE("a child ends although its parent has ended before the child first ran") {
+  const auto leave_orphan = [] {
+    const pid_t parent = getpid();
+    const pid_t child = fork();
+    if (child != 0) return ops::Strings{std::to_string(child)};
+    ops::holds_within(20s, [&] { return getppid() != parent; });
+    ops::end_with_parent(parent);
+    ops::holds_within(30s, [] { return false; });
+    _exit(EXIT_SUCCESS);
+  };
+  const int orphan = std::stoi(ops::call_as(ops::user_with_id(geteuid()), leave_orphan).at(0));
+  CHECK(ops::holds_within(10s, [&] { return !ops::inspect_process(orphan); }));
+}
+
 TEST_CASE("a postmaster is recognized under each of its names") {
   const auto is_postmaster = [](const char* name) {
     bool result = false;
