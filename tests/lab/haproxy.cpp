@@ -651,9 +651,11 @@ TEST_CASE("haproxy.cfg: over TLS, with a reload and a restart as the examples ha
   lab.run("haproxy reload");
   // On a busy host one check over TLS may be late, and after a reload one is enough.
   CHECK(eventually(20, [&] { return lab.server("write") == "n1"; }));
-  std::string reader;
-  CHECK(eventually(20, [&] { return !(reader = lab.server("read")).empty(); }));
-  CHECK_MESSAGE((reader == "n2" || reader == "n3"), reader);
+  // The primary serves reads until a standby has passed its checks.
+  CHECK(eventually(20, [&] {
+    const std::string reader = lab.server("read");
+    return reader == "n2" || reader == "n3";
+  }));
   lab.run("shipped");
   // A mistake in the file changes nothing.
   const std::string cfg = read_file(folder + "/haproxy.cfg");

@@ -85,12 +85,16 @@ TEST_CASE("a loss above --max-loss needs consent, is counted, and can be recover
   await_status(cluster, "lacks more WAL than --max-loss allows");
   lab.run("kill n1");
   await_logged_veto(cluster, "n2");
-  await_status(cluster, "primgr vetoes the failover: n2 lacks 3");
+  // The amount depends on when n1 was last seen.
+  await_status(cluster, "primgr vetoes the failover: n2 lacks ");
+  const std::string status = cluster.status().output;
+  std::smatch amount;
+  REQUIRE(std::regex_search(status, amount, std::regex("n2 lacks [123][0-9]{3} kB")));
   CHECK(lab.metric("n2", "primgr_failover_vetoed") == 1);
   hosts.must("n2", "root",
              "journalctl -u primgr | grep -q 'primgr vetoes' && test ! -e /tmp/validated");
   const Ran refused = hosts.run("n2", "root", "primgr --repair promote");
-  CHECK_MESSAGE((refused.status == 69 && mentions(refused, "n2 lacks 3")), refused.output);
+  CHECK_MESSAGE((refused.status == 69 && mentions(refused, amount.str())), refused.output);
   cluster.repair("n2", "promote --yes");
   REQUIRE_MESSAGE(lab.answers("n2", 200, "/state", 90), cluster.status().output);
   CHECK(lab.metric("n2", "primgr_failover_vetoed") == 0);

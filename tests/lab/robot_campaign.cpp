@@ -48,8 +48,8 @@ std::vector<Ingredient> host_traits() {
          "FROM pg_roles WHERE rolname IN ('repmgr', 'streamer')\" | psql -X"),
         std::string("postgres@@1$ ") + save_password, std::string("postgres@@2$ ") + save_password,
         std::string("postgres@@3$ ") + save_password,
-        "postgres@@*$ sed -i -E '/^host.*(repmgr|streamer)/s/trust/scram-sha-256/' $(psql -XAtc "
-        "'SHOW hba_file') && psql -Xc 'SELECT pg_reload_conf()'"}},
+        ("postgres@@*$ sed -i -E '/^host.*(repmgr|streamer)/s/trust/scram-sha-256/' $(psql -XAtc "
+         "'SHOW hba_file') && psql -Xc 'SELECT pg_reload_conf()'")}},
       {"a cascade",
        "",
        {"postgres@@3$ repmgr standby follow --upstream-node-id=2",
