@@ -55,7 +55,8 @@ commits_since() {
 # longest_gap TIME: the longest time without a commit since then, in seconds.
 longest_gap() { commits_since "$1" | awk 'NR > 1 && $1 - last > most { most = $1 - last } { last = $1 } END { printf "%.2f\n", most }'; }
 
-# count_lost_commits: how many of the acknowledged ones the primary lacks, and how many there are.
+# count_lost_commits: how many of the acknowledged ones the primary lacks, and how many there are. The writer
+# must still run, because its end adds a message to its log.
 count_lost_commits() {
   cut -d ' ' -f 1 "$TMP/writer.log" | sort >"$TMP/acknowledged"
   echo "$(lab psql "$(current_primary)" -d postgres -Atc 'TABLE written' | sort | comm -23 "$TMP/acknowledged" - | wc -l) $(wc -l <"$TMP/acknowledged")"

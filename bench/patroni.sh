@@ -230,8 +230,8 @@ measure_contender() {
   before_event "$system" 0
   read -r -a units < <("${system}_units")
   daemons_on "$(current_primary)" "${units[@]}" >"$TMP/$name.daemons"
-  stop writer
   count_lost_commits >"$TMP/$name.commits"
+  stop writer
 }
 
 median_and_longest() { printf '%.1f (%.1f)' "$(column "$1" 1)" "$(high "$1" 1 100)"; }
