@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "cluster/evidence.hpp"
+#include "cluster/node_status.hpp"
 #include "ops/host/data_files.hpp"
 #include "ops/host/edits.hpp"
 #include "ops/host/files.hpp"
@@ -182,6 +183,8 @@ struct Record_Diverged_Wal {
   Timeline_End fork;
   std::string kept_in;  // empty: their WAL is deleted
   bool copies;          // the WAL to that directory; else a later action moves it there
+  // The plan's count, if the server was stopped already and so could commit no more.
+  Diverged_Commits counted;
 };
 
 // Sets this node's own files aside, and runs pg_rewind.

@@ -17,11 +17,13 @@ namespace primgr::ops {
 namespace {
 
 // Runs its arguments, and reduces their output, which can have millions of lines, to
-// "COUNT,FIRST,LAST". pg_waldump exits with 1 at the end of the WAL.
+// "COUNT,FIRST,LAST,POSITION": the times of the first and the last commit, and where the last one
+// is. pg_waldump exits with 1 at the end of the WAL.
 constexpr const char* commit_counter = R"sh({ "$@" 2>/dev/null; echo "status $?"; } | awk '
   /desc: COMMIT/ && match($0, /[0-9]+-[0-9]+-[0-9]+ [0-9]+:[0-9]+:[0-9]+/) {
-    last = substr($0, RSTART, RLENGTH); if (count++ == 0) first = last }
-  /^status [01]$/ { print count + 0 "," first "," last }')sh";
+    last = substr($0, RSTART, RLENGTH); if (count++ == 0) first = last
+    match($0, /lsn: [^,]+/); position = substr($0, RSTART + 5, RLENGTH - 5) }
+  /^status [01]$/ { print count + 0 "," first "," last "," position }')sh";
 
 // Where the WAL in that file begins. None: it is no segment, or one that waits to be used again and
 // so has a header that does not fit its name.
@@ -57,21 +59,22 @@ Diverged_Commits count_diverged_commits(const Host& host, const Control_Data& co
     command.insert(command.end(), range.begin(), range.end());
     return host.run(postgres.owner, command, {{"LC_ALL", "C"}, {"TZ", "UTC"}}, 1h);
   };
+  const Program_Result counted = dump_wal({"sh", "-c", commit_counter, "-"},
+                                          {"-s", print_lsn(fork.position), "-r", "Transaction"});
+  const Strings values = split(one_line(counted.output), ',');
+  if (!counted.succeeded() || values.size() != 4) return {};
   // A missing segment ends the dump as the end of the WAL does. PostgreSQL removes no WAL after the
-  // last checkpoint, so it is enough to read up to that.
+  // last checkpoint, so the count is complete if the WAL can be read on from its last commit to
+  // that.
+  const Lsn read_to = parse_lsn(values[3]).value_or(fork.position);
   char checkpoint[32];
   std::snprintf(checkpoint, sizeof checkpoint, "lsn: %X/%08X,",
                 static_cast<unsigned>(control.checkpoint >> 32),
                 static_cast<unsigned>(control.checkpoint));
   const Program_Result reached =
       dump_wal({"sh", "-c", R"("$@" 2>/dev/null | grep -qF "$0")", checkpoint},
-               {"-s", print_lsn(std::min(fork.position, control.checkpoint)), "-r", "XLOG"});
+               {"-s", print_lsn(std::min(read_to, control.checkpoint)), "-r", "XLOG"});
   if (!reached.succeeded()) return {};
-  const std::string start = print_lsn(fork.position);
-  const Program_Result counted =
-      dump_wal({"sh", "-c", commit_counter, "-"}, {"-s", start, "-r", "Transaction"});
-  const Strings values = split(one_line(counted.output), ',');
-  if (!counted.succeeded() || values.size() != 3) return {};
   return {whole_number<std::uint64_t>(values[0]), printable(values[1]), printable(values[2])};
 }
 
@@ -127,11 +130,10 @@ void record_discarded_commits(const std::string& path, Discarded_Commits discard
                [&](const std::string& /*text*/) { return dump(file) + "\n"; });
 }
 
-// The server has stopped since the plan was made, so the commits are counted again.
 void perform(const Host& host, const Record_Diverged_Wal& record) {
-  const std::optional<Control_Data> control = read_control_data(host);
-  const Diverged_Commits commits =
-      control ? count_diverged_commits(host, *control, record.fork) : Diverged_Commits();
+  Diverged_Commits commits = record.counted;
+  if (const auto control = commits.count ? std::nullopt : read_control_data(host))
+    commits = count_diverged_commits(host, *control, record.fork);
   if (commits.count == 0U) return;
   if (record.copies) {
     const auto copy = [&] {

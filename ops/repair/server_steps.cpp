@@ -115,9 +115,11 @@ void add_loss_record(const Repair_Context& context, const std::optional<std::str
         (is_running ? ", and what it commits until it is stopped." : ".") +
         (kept_in.empty() ? "" : " The WAL after " + position + " is kept in " + kept_in + "."));
   }
-  plan.add(Action{moved_to ? "Record the commits that are discarded"
-                           : "Keep the WAL of any commits that are discarded in " + kept_in,
-                  host.postgres.owner, Record_Diverged_Wal{*fork, kept_in, !moved_to}});
+  plan.add(Action{
+      moved_to ? "Record the commits that are discarded"
+               : "Keep the WAL of any commits that are discarded in " + kept_in,
+      host.postgres.owner,
+      Record_Diverged_Wal{*fork, kept_in, !moved_to, is_running ? Diverged_Commits() : commits}});
   if (!host.is_root) plan.note("--history shows the loss only after a repair by root.");
 }
 

@@ -520,4 +520,29 @@ TEST_CASE("the plans have the actions that were recorded on hosts") {
   }
 }
 
+TEST_CASE("commits are counted only if the WAL is complete from the last one to the checkpoint") {
+  Repair_Scene scene(1);
+  scene.postgres.data.control->checkpoint = 0x9000;
+  std::string counter_output, readable_from;
+  scene.host.run = [&, other = scene.host.run](const auto& user, const ops::Strings& arguments,
+                                               const auto& environment, Time limit) {
+    if (arguments.back() == "Transaction") return ops::Program_Result{"", counter_output + "\n"};
+    if (arguments.back() != "XLOG") return other(user, arguments, environment, limit);
+    const bool is_readable = arguments.at(arguments.size() - 3) == readable_from;
+    return ops::Program_Result{is_readable ? "" : "exit status 1", ""};
+  };
+  const auto says = [&](const std::string& text) {
+    return one_line(scene.outcome(Repair::rejoin, "n2")).find(text) != std::string::npos;
+  };
+  counter_output = "3,2026-01-31 12:03:04,2026-01-31 12:03:09,0/00007000";
+  readable_from = "0/7000";
+  CHECK(says("only on n1: 3 commits"));
+  readable_from = "0/9000";
+  CHECK_FALSE(says("3 commits"));
+  counter_output = "0,,,";
+  CHECK_FALSE(says("no commit exists only on n1"));
+  readable_from = "0/5000";
+  CHECK(says("no commit exists only on n1"));
+}
+
 TEST_SUITE_END();
