@@ -55,7 +55,7 @@ struct Core_Settings {
   // Tells this daemon from others that have its name, or its database: it has another host, network
   // or port. A restart does not change it, a reboot does. Empty: the node does not check whether
   // another one has its name.
-  std::string instance;
+  std::string instance = {};
   // false (--once): reads which node the others name, and asks for no votes
   bool asks_for_votes = true;
 };

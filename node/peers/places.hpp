@@ -18,7 +18,7 @@ namespace primgr {
 // The addresses of peers. Without an entry in by_name, it is the host in repmgr.nodes and `port`.
 struct Peer_Addresses {
   int port = 5999;
-  std::map<std::string, Address> by_name;  // from the keys peer.<name>; port 0: `port`
+  std::map<std::string, Address> by_name = {};  // from the keys peer.<name>; port 0: `port`
 
   // The address in the key peer.<name>; none: there is no such key.
   std::optional<Address> of(const std::string& name) const;

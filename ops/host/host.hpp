@@ -127,7 +127,7 @@ struct Repmgrd {
 // primgr itself.
 struct Agent {
   std::string config_path = {};  // which need not exist
-  Config config = {};            // as the file has it
+  Config config = Config();      // as the file has it; {} draws a false warning from GCC 14
   User config_editor = {};
   std::string instance = {};  // the NAME of primgr@NAME; empty: primgr.service
   Unit unit = {};
