@@ -117,9 +117,10 @@ bool is_taken(const std::string& cfg) {
   CAPTURE(tried.output);
   CHECK(tried.status == 0);
   // The state of the servers is there from the first reload on.
-  CHECK(count(tried.output, "WARNING") == count(tried.output, "server state file") +
-                                              count(tried.output, "could not resolve") +
-                                              count(tried.output, "for nameserver"));
+  const std::regex expected("server state file|could not resolve|for nameserver");
+  for (const std::string& line : split(tried.output, '\n')) {
+    if (line.starts_with("[WARNING]")) CHECK_MESSAGE(std::regex_search(line, expected), line);
+  }
   CHECK(count(tried.output, "ALERT") == 0);
   return tried.status == 0;
 }

@@ -347,6 +347,7 @@ TEST_CASE("documents: doc/http.md has each field, with its type, and when it is 
     told.notes.promotion_waits_for = "replay";
     told.failed_repair = Failed_Repair{"rejoin", target, "The login failed."};
     told.conf.max_loss = 0;
+    told.conf.unit = "postgresql@15-main";
     told.discarded = {
         {{3, "2026-01-31 12:00:00", "2026-01-31 12:00:01"}, 1, 0x100, "/kept", "then"},
         {{}, 1, 0x100, "", "then"}};

@@ -12,9 +12,9 @@ TEST_SUITE_BEGIN("lab");
 
 namespace {
 
-// Two nodes and a witness.
+// Two nodes and a witness, without SSL, which Debian enables if the machine has a certificate.
 struct Authenticating_Hosts {
-  const Lab lab{"--hosts debian --nodes 2 --witness --no-repmgrd"};
+  const Lab lab{"--hosts debian --nodes 2 --witness --no-repmgrd --postgres-set 'ssl = off'"};
   const Hosts hosts{lab};
 
   bool all_enforce(bool wanted) const {

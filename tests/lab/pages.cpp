@@ -8,6 +8,7 @@
 #include <fstream>
 #include <functional>
 #include <map>
+#include <regex>
 #include <sstream>
 
 #include "base/file.hpp"
@@ -131,8 +132,10 @@ TEST_CASE("the commands of the guides and of Troubleshooting work as they stand"
   if (!hosts_possible("doc/runbook.md")) return;
   const Lab lab("--hosts debian --ssh --no-repmgrd");
   const Hosts hosts(lab);
+  const std::string unit = "postgresql@" + lab.postgresql_version() + "-main";
   const auto follow = [&](const std::string& page, const std::string& heading) {
-    const std::string section = text_below(read_file("doc/" + page), heading);
+    const std::string section = std::regex_replace(text_below(read_file("doc/" + page), heading),
+                                                   std::regex("postgresql@15-main"), unit);
     for (const Command& command : commands_of(section)) hosts.follow(command);
   };
   const auto has_all_votes = [&](const std::string& node) {

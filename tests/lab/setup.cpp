@@ -133,8 +133,11 @@ void live_by_readme(const std::string& kind) {
     CHECK(bare.set_up(node) == "Nothing is missing on " + node + ".");
     bare.set_up(node, "--outage 13s");
   }
+  const std::string version = lab.postgresql_version();
   const std::string repmgr =
-      kind == "redhat" ? "/usr/pgsql-15/bin/repmgr -f /etc/repmgr/15/repmgr.conf" : "repmgr";
+      kind == "redhat"
+          ? "/usr/pgsql-" + version + "/bin/repmgr -f /etc/repmgr/" + version + "/repmgr.conf"
+          : "repmgr";
   hosts.must("n2", "postgres", repmgr + " standby switchover --siblings-follow");
   CHECK(lab.answers("n2", 200));
   CHECK(lab.answers("n1", 202));
