@@ -119,7 +119,7 @@ bool is_taken(const std::string& cfg) {
   // The state of the servers is there from the first reload on.
   const std::regex expected("server state file|could not resolve|for nameserver");
   for (const std::string& line : split(tried.output, '\n')) {
-    if (line.starts_with("[WARNING]")) CHECK_MESSAGE(std::regex_search(line, expected), line);
+    if (count(line, "WARNING") > 0) CHECK_MESSAGE(std::regex_search(line, expected), line);
   }
   CHECK(count(tried.output, "ALERT") == 0);
   return tried.status == 0;
