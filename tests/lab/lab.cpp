@@ -195,10 +195,6 @@ std::vector<std::string> Lab::nodes() const {
   return nodes_;
 }
 
-std::string Lab::postgresql_version() const {
-  return sql(nodes().front(), "SELECT current_setting('server_version_num')::int / 10000");
-}
-
 Watcher::Watcher(const Lab& lab, const std::string& node)
     : address_(lab.address(node)), thread_([this, &lab] {
         const In_Namespace there(lab.hub());

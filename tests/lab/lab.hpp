@@ -82,8 +82,6 @@ class Lab {
   // The node that HAProxy's port leads to. Empty: none.
   std::string server(const std::string& port) const;
   std::vector<std::string> nodes() const;
-  // The major version of PostgreSQL, which is part of the names of its units and directories.
-  std::string postgresql_version() const;
 
  private:
   Ran call(const std::string& verb, const std::string& redirection) const;

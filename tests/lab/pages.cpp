@@ -132,7 +132,7 @@ TEST_CASE("the commands of the guides and of Troubleshooting work as they stand"
   if (!hosts_possible("doc/runbook.md")) return;
   const Lab lab("--hosts debian --ssh --no-repmgrd");
   const Hosts hosts(lab);
-  const std::string unit = "postgresql@" + lab.postgresql_version() + "-main";
+  const std::string unit = lab.run("env | sed -n 's/^PG_UNIT=//p'");
   const auto follow = [&](const std::string& page, const std::string& heading) {
     const std::string section = std::regex_replace(text_below(read_file("doc/" + page), heading),
                                                    std::regex("postgresql@15-main"), unit);

@@ -133,12 +133,7 @@ void live_by_readme(const std::string& kind) {
     CHECK(bare.set_up(node) == "Nothing is missing on " + node + ".");
     bare.set_up(node, "--outage 13s");
   }
-  const std::string version = lab.postgresql_version();
-  const std::string repmgr =
-      kind == "redhat"
-          ? "/usr/pgsql-" + version + "/bin/repmgr -f /etc/repmgr/" + version + "/repmgr.conf"
-          : "repmgr";
-  hosts.must("n2", "postgres", repmgr + " standby switchover --siblings-follow");
+  lab.run("type n2 postgres 'repmgr standby switchover --siblings-follow'");
   CHECK(lab.answers("n2", 200));
   CHECK(lab.answers("n1", 202));
   CHECK(lab.answers("n3", 202));
