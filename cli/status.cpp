@@ -239,6 +239,10 @@ void add_node_history(History_Rows& rows, const Site_Status& site, const Cluster
                  Table::Row{at_margin(change.time), site.name, name,
                             change.to ? state_cell(std::string(to_string(*change.to))) : "(end)",
                             describe_change(change)});
+    if (!change.lost) continue;
+    rows.emplace(change.ago,
+                 Table::Row{at_margin(change.time), site.name, name,
+                            Table::Cell("data loss", Colour::red), describe_loss(*change.lost)});
   }
   for (const Discarded_Commits& discarded : node.discarded) {
     const std::string details =

@@ -7,11 +7,16 @@
 #include "base/error.hpp"
 #include "cli/client.hpp"
 #include "cluster/failover_loss.hpp"
+#include "ops/host/election_rerun.hpp"
 #include "ops/repair/election.hpp"
 
 namespace primgr {
 
 namespace {
+
+// Of one judgement. repmgrd would wait for ever, as for a disk that hangs.
+constexpr unsigned longest_seconds = 30;
+constexpr const char* undetermined = "the loss cannot be determined: ";
 
 Cluster_Reply ask_own_daemon(Config config) {
   Cluster_Request request = cluster_request(config);
@@ -21,25 +26,40 @@ Cluster_Reply ask_own_daemon(Config config) {
   return fetch_cluster(config, request);
 }
 
-// Only the daemons know how far the primary had come.
-Election ask_for_election(const Config& config) {
+// Only the daemons know how far the primary had come. The daemon also logs a veto, and raises its
+// metric, when it assesses the cluster. Throws std::runtime_error.
+Wal_Account ask_for_account(const Config& config) {
   const Cluster_Reply reply = ask_own_daemon(config);
   if (!reply.cluster) throw std::runtime_error(reply.problem);
   const std::vector<Node_Status> nodes = reply.cluster->diagnosed_nodes();
   const Node_Status* self = find_status(nodes, reply.cluster->from);
-  if (!self || !self->is_standby()) throw std::runtime_error("this node is no running standby");
-  return reported_election(nodes, *self);
+  if (!self) throw std::runtime_error("primgr does not report this node");
+  return reported_account(nodes, *self);
 }
 
-std::string judge_this_node(const std::string& config_file, Lsn limit) try {
-  if (limit > 0) return find_veto(limit, ask_for_election(read_config(config_file)));
-  const ops::Host host = ops::inspect_configuration(config_file);
-  std::string veto = find_veto(0, ops::gather_election(host));
-  // The daemon logs a veto, and raises its metric, when it assesses the cluster.
-  if (!veto.empty()) ask_own_daemon(host.agent.config);
-  return veto;
+Primary_Wal ask_for_primary(const Config& config) try {
+  return ask_for_account(config).primary;
+} catch (const std::runtime_error&) {
+  return {};
+}
+
+std::string judge_this_node(const ops::Host& host, Lsn limit) try {
+  alarm(longest_seconds);
+  if (std::string early = ops::find_premature_election(host); !early.empty()) return early;
+  const Config& config = host.agent.config;
+  const Wal_Account account =
+      limit > 0 ? ask_for_account(config) : ops::gather_account(host, ask_for_primary(config));
+  const Standby_Wal* self = account.find(host.name());
+  if (!self) throw std::runtime_error("this node is no running standby");
+  return find_veto(limit, account, *self);
 } catch (const std::runtime_error& error) {
-  return std::string("the loss cannot be determined: ") + error.what();
+  return undetermined + std::string(error.what());
+}
+
+int print_veto(const std::string& veto) {
+  std::cout << "primgr vetoes this promotion: " << printable(veto) << ". See primgr --status.\n"
+            << std::flush;
+  return exit_unavailable;
 }
 
 }  // namespace
@@ -47,15 +67,23 @@ std::string judge_this_node(const std::string& config_file, Lsn limit) try {
 int run_validate_failover(const Options& options) {
   const Loss_Limit limit = parse_loss_limit(options.validated_limit);
   if (!limit) return 0;
-  // repmgrd would wait for ever, as for a disk that hangs.
-  constexpr unsigned longest_seconds = 30;
   alarm(longest_seconds);
-  const std::string veto = judge_this_node(options.config_file, *limit);
+  ops::Host host;
+  try {
+    host = ops::inspect_configuration(options.config_file);
+  } catch (const std::runtime_error& error) {
+    return print_veto(undetermined + std::string(error.what()));
+  }
+  const std::string veto = judge_this_node(host, *limit);
   // An approval prints nothing, because repmgrd closes the pipe after the first line, and the
   // operator's own command may follow.
   if (veto.empty()) return 0;
-  std::cout << "primgr vetoes this promotion: " << printable(veto) << ". See primgr --status.\n";
-  return exit_unavailable;
+  const int status = print_veto(veto);
+  if (ops::is_run_by_repmgrd()) {
+    ops::withdraw_notices_in_background(host);
+    ops::prolong_veto(host, [&] { return !judge_this_node(host, *limit).empty(); });
+  }
+  return status;
 }
 
 }  // namespace primgr

@@ -33,7 +33,7 @@ void add_loss(const Cluster_View& view, const std::string& site, Site_Failover& 
   const Node_Status* candidate =
       promotion.by.empty() ? view.best_standby() : view.find(promotion.by);
   if (!view.primary || !candidate) return;
-  const Loss_Forecast forecast = foresee_loss(*view.primary, *candidate);
+  const Loss_Forecast forecast = foresee_loss(view.all, *view.primary, *candidate);
   failover.loss = forecast.sentence;
   failover.loss_bytes = forecast.bytes;
 }
@@ -69,6 +69,10 @@ Assessment::Assessment(const std::vector<Node_Status>& nodes)
   // More urgent advice must not hide this.
   for (const Advice& advice : situations::loss_limit_is_not_kept(view))
     outlooks[view.primary->row.site].problems.push_back(advice.fill(advice.why));
+  if (const auto lost = view.primary ? find_unresolved_loss(nodes, *view.primary) : std::nullopt) {
+    outlooks[view.primary->row.site].problems.push_back(
+        describe_loss(*lost) + ". Its rejoin counts the commits in that WAL, and keeps it");
+  }
 }
 
 Promotion Assessment::promotion_in(const std::string& site) const {

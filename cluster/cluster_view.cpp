@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include "cluster/failover_loss.hpp"
 #include "node/rules/voting.hpp"
 
 namespace primgr {
@@ -66,19 +67,20 @@ Node_Pointers Cluster_View::standbys_that_would_replace(const Node_Status& node)
 
 const Node_Status* Cluster_View::best_standby() const {
   if (standbys.empty()) return nullptr;
-  const auto wal_end = [](const Node_Status* node) {
-    return std::pair(timeline_of(*node), node->position.value_or(0));
-  };
-  const auto furthest = wal_end(std::ranges::max(standbys, {}, wal_end));
+  const Wal_Account account = reported_account(
+      all,
+      *std::ranges::max(standbys, {}, [](const Node_Status* node) { return timeline_of(*node); }));
+  // While a primary writes, the standbys overtake each other, and the choice must not change
+  // between --status and --repair. A switchover waits until the standby has caught up.
+  const Lsn limit = primary ? negligible_wal : tolerated_lead(all);
   return std::ranges::max(standbys, {}, [&](const Node_Status* node) {
-    const auto [timeline, position] = wal_end(node);
-    const bool has_most =
-        timeline == furthest.first && position + negligible_wal >= furthest.second;
-    // While a primary writes, the standbys overtake each other, and the choice must not change
-    // between --status and --repair. A switchover waits until the standby has caught up.
-    const Lsn lead = primary && has_most ? 0 : position;
-    return std::tuple(has_most && !is_delayed(*node), node->row.priority > 0,
-                      last && node->row.site == last->row.site, timeline, lead, node->row.priority);
+    const Standby_Wal& wal = *account.find(node->row.name);
+    const bool has_most = !is_outranked(limit, account, wal);
+    // With --max-loss 0, a node that commits do not wait for has a quorum of its own.
+    const bool may_lead = !is_delayed(*node) && (limit > 0 || account.configured.has(wal.name));
+    return std::tuple(has_most && may_lead, wal.priority > 0,
+                      last && node->row.site == last->row.site, wal.timeline,
+                      primary && has_most ? 0 : wal.end(), wal.priority);
   });
 }
 

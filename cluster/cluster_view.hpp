@@ -26,8 +26,8 @@ struct Cluster_View {
   bool is_delayed_on_purpose(const Node_Status& node) const;
   // The standbys that repmgrd might promote if this server stopped.
   Node_Pointers standbys_that_would_replace(const Node_Status& node) const;
-  // The standby to promote; null: there is none. It is never one that lacks much WAL of another
-  // standby, whatever its location and priority.
+  // The standby to promote; null: there is none. It is never one that lacks more than
+  // tolerated_lead() of another standby's WAL, whatever its location and priority.
   const Node_Status* best_standby() const;
 
   const std::vector<Node_Status>& all;

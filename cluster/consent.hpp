@@ -16,7 +16,7 @@ enum class Loss {
   last_commits,  // those that it made or received after the other node's history had left its own
   all_data,      // they are deleted before there is a new copy
   own_timeline,  // all commits since a promotion that the other node has not followed
-  beyond_limit,  // a promotion loses more of the old primary's commits than --max-loss allows
+  beyond_limit,  // more of the old primary's commits than --max-loss allows
 };
 
 // What the command line and the terminal say.

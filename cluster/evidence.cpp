@@ -4,6 +4,7 @@
 #include <limits>
 
 #include "base/text.hpp"
+#include "cluster/wal_account.hpp"
 #include "node/rules/voting.hpp"
 
 namespace primgr {
@@ -156,6 +157,16 @@ std::optional<Timeline_End> find_fork(const Evidence& evidence, const std::strin
   if (other_end->position < mine->position)
     return Timeline_End{mine->timeline, other_end->position};
   return Timeline_End{std::next(mine)->timeline, mine->position};
+}
+
+bool holds_protected_wal(const Evidence& evidence, const std::string& other, Lsn limit) {
+  const Server_Evidence& self = evidence.self;
+  const std::optional<Timeline_End> fork = find_fork(evidence, other);
+  if (!fork || is_named_by_majority(evidence, *evidence.find(other))) return false;
+  const Synchronous voters{1, voters_of(evidence, *evidence.find(other))};
+  // Where exactly the WAL of a stopped server ends is not known.
+  const Lsn end = limit == 0 ? std::numeric_limits<Lsn>::max() : self.wal_end;
+  return is_protected(limit, voters, self.node.name, end, fork->position);
 }
 
 std::string find_doubt(const Evidence& evidence, Repair repair, const std::string& other) {

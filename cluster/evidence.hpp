@@ -45,9 +45,9 @@ struct Server_Evidence {
   Role role = Role::silent;
   std::string error = {};              // why it is silent
   std::string system_identifier = {};  // empty: not known
-  int timeline = 0;                    // 0: not known
+  int timeline = 0;                    // of its newest WAL; 0: not known
   std::optional<std::vector<Timeline_End>> ancestors = {};
-  Lsn wal_end = 0;
+  Lsn wal_end = 0;  // at the least
   bool is_streaming = false;
   std::optional<bool> is_promoting = {};
   std::vector<Node> rows = {};  // of its repmgr.nodes
@@ -93,6 +93,11 @@ bool has_own_timeline(const Evidence& evidence, const std::string& other);
 // Where this node's history leaves that of `other`, and the timeline on which this node went on.
 // None: a history could not be read, or both servers are on the same timeline.
 std::optional<Timeline_End> find_fork(const Evidence& evidence, const std::string& other);
+
+// Whether this node has WAL that `limit` protects and `other` lacks, so that replacing its data
+// would complete a failover which the veto refuses. It would not if a majority of the servers name
+// `other`: with the limit 0, that proves that no such commit was acknowledged; see Commit_Quorum.
+bool holds_protected_wal(const Evidence& evidence, const std::string& other, Lsn limit);
 
 // Why the servers do not prove that this node may follow or rejoin `other` without an operator;
 // empty: they do. A majority of the voters of `other` must name it. For a rejoin, see

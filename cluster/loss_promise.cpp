@@ -14,7 +14,9 @@ namespace {
 const Node_Status* find_approved_standby(const Cluster_View& view, const Node_Status& best) {
   if (find_reported_veto(view.all, best).empty()) return &best;
   const auto found = std::ranges::find_if(view.standbys, [&](const Node_Status* standby) {
-    return standby->conf.max_loss && find_reported_veto(view.all, *standby).empty();
+    return standby->conf.max_loss && !view.is_delayed_on_purpose(*standby) &&
+           (standby->conf.max_loss != 0U || is_waited_for(*standby, standby->row.name)) &&
+           find_reported_veto(view.all, *standby).empty();
   });
   return found == view.standbys.end() ? nullptr : *found;
 }
@@ -45,11 +47,12 @@ Advices commits_do_not_wait(const Cluster_View& view) {
     }
     if (!quorum.is_met_by(synchronous_of(node))) weak.push_back(&node);
   }
-  // The veto on a standby assumes that the primary waits for as many standbys as it would.
+  // Only the primary's setting has an effect now.
   std::stable_partition(weak.begin(), weak.end(), std::mem_fn(&Node_Status::is_primary));
   return set_up_each(weak, 0,
-                     "synchronous_standby_names on {node} does not fit the registered nodes, so a "
-                     "failover can lose commits in spite of --max-loss 0.");
+                     "synchronous_standby_names on {node} does not fit the registered nodes, so "
+                     "the failure of one node can stop commits, or lose them in spite of "
+                     "--max-loss 0.");
 }
 
 }  // namespace
@@ -76,9 +79,10 @@ Advices failover_is_vetoed(const Cluster_View& view, const Advices& start,
     recover.why = "primgr vetoes the failover: {value}. Bring PostgreSQL on {node} back.";
   }
   recover.value = find_reported_veto(view.all, best);
+  const Wal_Account account = reported_account(view.all, best);
   Advice accept = Advice(Repair::promote, best, last,
                          "Promote {node}. {other} must then not be started before it has rejoined.")
-                      .with_value(describe_lacking_wal(reported_election(view.all, best)))
+                      .with_value(describe_lacking_wal(account, *account.find(best.row.name)))
                       .with_warning("Acknowledged commits can be lost: {value}.");
   accept.with_yes = true;
   return or_else({recover}, "Only if that loss is acceptable", {accept});

@@ -58,8 +58,19 @@ void fields(Fields& f, Discarded_Commits& discarded) {
   f("keptIn", discarded.kept_in);
 }
 
+void fields(Fields& f, Commit_Wait& wait) {
+  std::optional<Lsn> since = wait.since;
+  f("standbyNames", wait.standby_names).position("since", since);
+  wait.since = since.value_or(0);
+}
+
+void fields(Fields& f, Lost_Wal& lost) {
+  f("primary", lost.primary)("bytes", lost.bytes);
+}
+
 void fields(Fields& f, Primary_Position& seen) {
   f("name", seen.name).position("position", seen.position)("ageSeconds", seen.age);
+  f("intervalSeconds", seen.interval)("commitWait", seen.commit_wait);
 }
 
 void fields(Fields& f, Replication_Slot& slot) {
@@ -99,7 +110,7 @@ void fields(Fields& f, Reported_Change& change) {
   if (f.writes()) change.time = print_time(std::chrono::system_clock::now() - change.at);
   f("at", change.time)("agoSeconds", change.ago)("from", change.from)("to", change.to);
   f("seconds", change.lasted).text("reason", change.reason)("primary", change.primary);
-  f("handoverSeconds", change.handover);
+  f("handoverSeconds", change.handover)("lostWal", change.lost);
 }
 
 void fields(Fields& f, Load_Balancer& balancer) {
@@ -138,7 +149,8 @@ void fields(Fields& f, Node_Status& status) {
   f("drain", status.drain)("database", server)("startedSeconds", notes.started);
   f("configuredSeconds", notes.configured)("rewindable", notes.rewindable);
   f("readOnly", notes.read_only)("synchronousStandbyNames", notes.synchronous);
-  f("synchronousCommit", notes.synchronous_commit)("standbyLimits", notes.limits);
+  f("synchronousCommit", notes.synchronous_commit)("synchronousOptOut", notes.opted_out);
+  f("standbyLimits", notes.limits);
   f.position("promotedAt", notes.promoted_at).position("oldestWal", notes.oldest_wal);
   f("slot", notes.slot)("slots", notes.slots)("readOnlyDatabase", notes.read_only_database);
   f.object("repmgr", [&](Fields& r) {  // what commands need, and how repmgrd would fail over

@@ -23,7 +23,8 @@ std::optional<bool> Node_Status::repmgrd_runs() const {
 bool Node_Status::repmgrd_hangs() const {
   const double longest = conf.times.monitor + in_seconds(conf.times.shortest_fault()) + 15;
   // A WAL receiver notices a lost host only after wal_receiver_timeout.
-  const bool is_primary_silent = primary_position && in_seconds(primary_position->age) > 10;
+  const bool is_primary_silent = (primary_position && in_seconds(primary_position->age) > 10) ||
+                                 std::ranges::count(unanswered, primary, &Missing_Vote::name) > 0;
   return lag.streaming && !is_primary_silent && notes.repmgrd_runs == true &&
          notes.upstream_seen.value_or(0) > longest;
 }

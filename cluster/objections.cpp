@@ -32,9 +32,6 @@ Objection as_other_cluster(const Advice& advice) {
 
 bool has_left_history(const Server_Evidence& self, const Server_Evidence& source) {
   if (self.timeline == source.timeline || !source.ancestors) return false;
-  // The control file may lag behind a timeline switch that the standby has already replayed.
-  const Node* named = named_primary(self.rows);
-  if (named && names_equal(named->name, source.node.name)) return false;
   const auto fork = std::ranges::find(*source.ancestors, self.timeline, &Timeline_End::timeline);
   return fork == source.ancestors->end() ||
          has_wal_past_fork(self.replayed, self.wal_end, fork->position);
@@ -52,10 +49,10 @@ std::optional<Objection> against_follow(const Advice& advice, const Evidence& ev
 
 // pg_rewind finds the point of divergence in the timeline histories. It reports success, and leaves
 // a corrupt standby, if this server wrote on a timeline that the source has too.
-bool may_have_diverged_unnoticed(const Node_Status& self, const Control_Data& control,
+bool may_have_diverged_unnoticed(const Node_Status& self, const Evidence& evidence,
                                  const Server_Evidence& source) {
-  if (control.was_in_recovery) return false;
-  const int timeline = std::max(control.timeline, timeline_of(self));
+  if (evidence.control->was_in_recovery) return false;
+  const int timeline = evidence.self.timeline;
   return timeline == source.timeline || (timeline < source.timeline && !self.was_primary());
 }
 
@@ -72,7 +69,7 @@ std::optional<Objection> against_rejoin(const Cluster_View& view, const Advice& 
     return Objection{"pg_rewind cannot be used, because " + advice.fill(reason), Repair::clone};
   };
   if (advice.on == view.lacks_wal) return clone_because("{node} has lost WAL.");
-  if (may_have_diverged_unnoticed(*advice.on, *control, source)) {
+  if (may_have_diverged_unnoticed(*advice.on, evidence, source)) {
     return clone_because("{node} accepted writes on a timeline that {other} has too.");
   }
   if (!control->can_be_rewound) return clone_because("wal_log_hints and data checksums are off.");
@@ -120,7 +117,7 @@ bool may_archive(const Cluster_View& view, const Advice& advice, const Evidence&
 bool needs_rewind(const Evidence& evidence, const std::string& other) {
   const Server_Evidence* source = evidence.find(other);
   if (!evidence.control || !evidence.control->was_in_recovery || !source) return true;
-  return !evidence.has_backup_label && evidence.control->timeline != source->timeline;
+  return !evidence.has_backup_label && evidence.self.timeline != source->timeline;
 }
 
 }  // namespace primgr

@@ -225,6 +225,17 @@ std::optional<std::size_t> spare_child_nodes(const std::vector<Node_Status>& nod
   return static_cast<std::size_t>(std::max(connected - limits.required(registered), 0));
 }
 
+// Null: there are no candidates.
+const Node_Status* find_elected(const std::vector<Node_Status>& nodes,
+                                const std::vector<const Node_Status*>& candidates) {
+  if (candidates.empty()) return nullptr;
+  std::vector<std::string> names;
+  for (const Node_Status* candidate : candidates) names.push_back(candidate->row.name);
+  const Wal_Account account = reported_account(nodes, *candidates.front());
+  const Standby_Wal* winner = find_winner(account, names);
+  return winner ? find_status(nodes, winner->name) : candidates.front();
+}
+
 }  // namespace
 
 Promotion foresee_promotion(const std::vector<Node_Status>& nodes, const Node& primary) {
@@ -255,26 +266,20 @@ Promotion foresee_promotion(const std::vector<Node_Status>& nodes, const Node& p
   }
   promotion.manual = promotion.known && !automatic;
   if (!promotion.known || promotion.manual) return promotion;
-  // Each repmgrd finds the same node: that with the most WAL, then by priority, then by node_id. It
-  // skips a node whose repmgrd was stopped cleanly, but not one whose repmgrd was killed.
-  // While the primary runs, the standbys that keep up with it overtake each other.
+  // Each repmgrd finds the same node. It skips a node whose repmgrd was stopped cleanly, but not
+  // one whose repmgrd was killed.
   const Node_Status* const status = find_status(nodes, primary.name);
   const bool has_failed = !status || (!status->writes() && !status->is_primary());
-  const auto worth = [&](const Node_Status* m) {
-    const bool keeps_up =
-        !has_failed && m->lag.streaming && foresee_loss(*status, *m).bytes <= negligible_wal;
-    const Lsn received = m->replication.received.value_or(m->position.value_or(0));
-    return std::tuple(keeps_up, keeps_up ? 0 : received, m->row.priority, -m->row.id);
-  };
   const bool none_runs = stopped.size() == candidates.size() + excluded.size();
   const bool has_candidates = !candidates.empty();
   std::erase_if(candidates, std::mem_fn(&Node_Status::repmgrd_has_left));
-  if (none_runs || candidates.empty()) {
+  const Node_Status* const winner = none_runs ? nullptr : find_elected(nodes, candidates);
+  if (!winner) {
     promotion.why_not = none_runs || has_candidates ? "repmgrd does not run on " + listed(stopped)
                                                     : "priority = 0 is set on " + listed(excluded);
     return promotion;
   }
-  const Node_Status& chosen = *std::ranges::max(candidates, {}, worth);
+  const Node_Status& chosen = *winner;
   if (chosen.conf.automatic == false) {
     promotion.why_not = "failover = manual is set on " + chosen.row.name;
   } else if (chosen.repmgrd_runs() != true || chosen.notes.repmgrd_paused == true ||
@@ -298,10 +303,12 @@ Promotion foresee_promotion(const std::vector<Node_Status>& nodes, const Node& p
       promotion.why_not = "commits on " + chosen.row.name + " would wait for a lost standby";
       return promotion;
     }
-    if (has_failed) promotion.veto = find_reported_veto(nodes, chosen);
-    if (!promotion.veto.empty() || (!has_failed && foresee_loss(*status, chosen).exceeds_limit)) {
+    if (const std::string veto = find_reported_veto(nodes, chosen); !veto.empty()) {
+      if (has_failed) promotion.veto = veto;
       promotion.why_not = has_failed ? "primgr vetoes the promotion of " + chosen.row.name
-                                     : chosen.row.name + " lacks more WAL than --max-loss allows";
+                          : chosen.conf.max_loss == 0U
+                              ? "primgr would veto it: " + veto
+                              : chosen.row.name + " lacks more WAL than --max-loss allows";
       return promotion;
     }
     if (chosen.repmgrd_is_outdated()) return promotion;  // it goes by other times

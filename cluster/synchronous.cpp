@@ -51,6 +51,7 @@ std::string Commit_Quorum::setting() const {
 
 bool Commit_Quorum::is_met_by(const Synchronous& present) const {
   return present.needed >= needed &&
+         (present.needed == needed || tolerates_failure(present.needed)) &&
          std::ranges::all_of(present.names, [&](const std::string& name) { return has(name); }) &&
          std::ranges::all_of(names, [&](const std::string& name) { return present.has(name); });
 }
@@ -75,11 +76,10 @@ Commit_Quorum find_commit_quorum(const std::vector<Node>& rows, const Node& prim
     }
   }
   quorum.needed = std::max(static_cast<long>(voters) - static_cast<long>(votes_needed(voters)), 1L);
-  // After a failover, the new primary needs that many standbys without the old one.
-  if (const long least = quorum.needed + 2; std::ssize(quorum.names) < least) {
+  if (!quorum.tolerates_failure(quorum.needed)) {
     quorum.obstacle = "commits would stop when one node fails, because only " +
                       std::to_string(quorum.names.size()) + " of the voters have the data, and " +
-                      std::to_string(least) + " are needed. Add a standby";
+                      std::to_string(quorum.needed + 2) + " are needed. Add a standby";
   }
   return quorum;
 }

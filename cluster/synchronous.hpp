@@ -36,7 +36,11 @@ struct Commit_Quorum : Synchronous {
       {};  // why these nodes cannot keep the promise, as a clause; empty: they can
 
   std::string setting() const;
-  // Whether that setting waits for as many standbys, and counts no other server.
+  // Whether commits that wait for that many standbys continue after the failure of any one node.
+  // After a failover, the new primary needs them without the old one.
+  bool tolerates_failure(long standbys) const { return std::ssize(names) >= standbys + 2; }
+  // Whether that setting waits for as many standbys, and counts no other server. It may wait for
+  // more, as long as it tolerates a failure.
   bool is_met_by(const Synchronous& present) const;
 };
 

@@ -117,6 +117,8 @@ State_Change read_change(const Json& entry) {
   change.primary = text_at(entry, "primary");
   change.lasted = read_milliseconds(entry, "lasted");
   if (!at(entry, "handover").is_null()) change.handover = read_milliseconds(entry, "handover");
+  if (const auto bytes = whole_number<Lsn>(text_at(entry, "lostBytes")))
+    change.lost = {text_at(entry, "lostFrom"), *bytes};
   return change;
 }
 
@@ -134,6 +136,10 @@ std::string print_history(const History& history, const std::string& node,
                   {"primary", change.primary},
                   {"lasted", number(change.lasted)}};
     if (change.handover) entry["handover"] = number(*change.handover);
+    if (change.lost) {
+      entry["lostFrom"] = change.lost->primary;
+      entry["lostBytes"] = std::to_string(change.lost->bytes);
+    }
     changes.push_back(std::move(entry));
   }
   // Versions before 2.2 have one name, `node`, and would refuse the file with that of another

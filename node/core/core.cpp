@@ -501,6 +501,7 @@ State_Report Core::state_report(Now at) const {
     if (report.state == State::primary) report.position = r.position;
     report.timeline = r.timeline;
     report.wal = stored_wal(at);
+    report.commit_wait = facts.notes.commit_wait;
   }
   const Time paused_for = now - reads.paused_since.value_or(now);
   const Lag lag = report.state == State::standby ? measure_lag(facts, reads.replay) : Lag();

@@ -156,15 +156,39 @@ void Journal::before_decision(const Core& core, Time now) {
   over_at_ = decided_at_ && ended >= *decided_at_ ? ended : now;
 }
 
+// A primary that has lost its quorum may still commit for clients that connect to it directly, so
+// its reports continue to count.
 void Journal::note_primary_position(const Core& core, Now now) {
   const Node* primary = core.primary_at(now);
   if (!primary) return;
-  const auto& reported = core.members[primary->id].reported;
-  if (!reported || reported->second == primary_asked_at_) return;
-  const auto& [report, asked_at] = *reported;
-  if (report.state != State::primary || !report.position) return;
-  primary_position_ = {primary->name, report.position};
-  primary_asked_at_ = asked_at;
+  const auto note = [&](State state, const std::optional<Stored_Wal>& wal, Time asked_at,
+                        const std::optional<Commit_Wait>& commit_wait) {
+    const bool is_known = primary_position_ && primary_position_->name == primary->name;
+    const bool counts = state == State::primary || (state == State::unknown && is_known);
+    if (!counts || !wal || wal->from != primary->id) return;
+    primary_position_ = {primary->name, wal->end, {}, commit_wait, core.settings.refresh_interval};
+    primary_read_at_ = asked_at - wal->age;
+  };
+  if (primary->id == core.id) {
+    note(state_, core.stored_wal(now), now.time, core.facts.notes.commit_wait);
+  } else if (const auto& reported = core.members[primary->id].reported) {
+    const auto& [report, asked_at] = *reported;
+    // Version 2.0 reports only its position.
+    const auto position = report.position
+                              ? std::optional(Stored_Wal{*report.position, {}, primary->id})
+                              : std::nullopt;
+    note(report.state, report.wal ? report.wal : position, asked_at, report.commit_wait);
+  }
+}
+
+// REQUIRES: this node has just become the primary, and has not noted its own position yet.
+std::optional<Lost_Wal> Journal::find_lost_wal(const Core& core) const {
+  const std::optional<Lsn>& fork = core.facts.notes.promoted_at;
+  if (!primary_position_ || !fork || primary_position_->position <= fork ||
+      names_equal(primary_position_->name, core.settings.node_name)) {
+    return std::nullopt;
+  }
+  return Lost_Wal{primary_position_->name, *primary_position_->position - *fork};
 }
 
 void Journal::decided(const Core& core, Now at, Wall_Time wall) {
@@ -204,6 +228,7 @@ void Journal::decided(const Core& core, Now at, Wall_Time wall) {
   const Node* primary = named_primary(core.facts.nodes);
   if (core.facts.reachable && primary) change.primary = primary->name;
   if (handover_ && handover_->at == changed_at) change.handover = handover_->total();
+  if (is_primary) change.lost = find_lost_wal(core);
   const std::optional<State> last = logged_since_ ? changes_.back().to : std::nullopt;
   const bool changed = decision.state != last;
   if (changed && last) {
@@ -214,6 +239,7 @@ void Journal::decided(const Core& core, Now at, Wall_Time wall) {
   if (handover_ && handover_->at == now) line += "; " + describe_handover(*handover_);
   const bool well = is_primary || decision.state == State::standby;
   std::list<Log_Line> made = {{well ? Log_Level::info : Log_Level::warning, line}};
+  if (changed && change.lost) made.emplace_back(Log_Level::warning, describe_loss(*change.lost));
   if (changed) {
     add_change(changes_, std::move(change));
     logged_since_ = changed_at;
@@ -371,10 +397,11 @@ Report Journal::report(const Core& core, Now at) const {
                                              : Server::refuses;
   if (is_up) report.replication = facts.replication;
   if (is_up) report.notes = facts.notes;
+  if (auto& seen = report.notes.upstream_seen) *seen += in_seconds(now - facts.notes.read_at);
   if (is_up) report.clients_blocked = why_clients_are_blocked(facts);
   report.last_position = last_position_;
   report.primary_position = primary_position_;
-  if (primary_position_) report.primary_position->age = now - primary_asked_at_;
+  if (primary_position_) report.primary_position->age = now - primary_read_at_;
   if (streamed_at_) report.streamed = now - *streamed_at_;
   report.position = report.replication.position;
   if (report.position && report.in_recovery) {

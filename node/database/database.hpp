@@ -24,6 +24,15 @@
 
 namespace primgr {
 
+// The SQL expression for Server_Notes::opted_out.
+inline constexpr const char* opted_out_sql =
+    " CASE WHEN current_setting('synchronous_commit') NOT IN ('on', 'remote_apply')"
+    " THEN 'the server' ELSE (SELECT min(concat_ws(' in ',"
+    " 'the role ' || pg_get_userbyid(nullif(setrole, 0)), 'the database ' || datname,"
+    " CASE WHEN setrole = 0 AND setdatabase = 0 THEN 'every role' END))"
+    " FROM pg_db_role_setting LEFT JOIN pg_database AS d ON d.oid = setdatabase,"
+    " unnest(setconfig) AS c WHERE c ~* '^synchronous_commit=(?!on$|true|yes|1|remote_apply)') END";
+
 // The connections to the local database, `max` at most. A connection counts until the *server* has
 // closed its end: a backend that hangs keeps its slot and its locks after its client has gone.
 //
@@ -197,6 +206,8 @@ class Database {
   static const Statement statements[statement_end];
   // The text of a statement, for the privileges that the role has.
   std::string sql_of(int statement) const;
+  // Fills in Server_Notes::commit_wait. `flushed`: the end of the WAL; none in recovery.
+  void note_commit_wait(Server_Notes& read, std::optional<Lsn> flushed);
   bool can_read_promotion() const { return facts_.in_recovery && has_current_schema_; }
   enum class Phase { idle, waiting, connecting, checking, asking };
   // Statements that are sent one after the other on one connection. Phase::waiting: waits for a
@@ -255,8 +266,9 @@ class Database {
   const std::function<void(Database_Keys)> use_keys_;
   bool has_schema_ = false;          // the role may use the schema primgr (deploy/primgr.sql)
   bool has_current_schema_ = false;  // it has the functions that version 2.3.0 lacks
-  std::size_t user_ = 0;             // 0: that of conninfo; n: the nth of other_users
-  std::string let_in_;               // whom the server let in last, as logged
+  std::optional<Commit_Wait> commit_wait_;    // as last read, also before a restart of the server
+  std::size_t user_ = 0;                      // 0: that of conninfo; n: the nth of other_users
+  std::string let_in_;                        // whom the server let in last, as logged
   std::map<std::string, std::string> place_;  // see server_place(); empty: as in conninfo
   Connection_Pool pool_;
   Exchange pulse_, survey_, login_;

@@ -113,7 +113,8 @@ const Database::Statement Database::statements[] = {
        facts.asked_at = result.asked_at;
        facts.reachable = true;
        facts.refusal.clear();
-       facts.in_recovery = answer == "t";
+       if (std::exchange(facts.in_recovery, answer == "t") != facts.in_recovery)
+         database.due_[notes] = {};
        facts.superuser = superuser && superuser == std::string_view("on");
      }},
     // Asked in each survey, because --setup revokes the direct privileges while the daemon runs. A
@@ -275,19 +276,25 @@ const Database::Statement Database::statements[] = {
      " AS s (slot_name, slot_type, active, failover, bytes)),"
      " greatest(current_setting('max_connections')::int - clients -"
      " current_setting('superuser_reserved_connections')::int -"
-     " coalesce(current_setting('reserved_connections', true)::int, 0), 0), waits_for_wal"
+     " coalesce(current_setting('reserved_connections', true)::int, 0), 0), waits_for_wal,"
+     " CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END, "
+     " {opted out}"
      " FROM (SELECT count(*) FILTER (WHERE backend_type = 'client backend'),"
      " bool_or(wait_event ~* '^wal(init)?(write|sync)$') FROM pg_stat_activity)"
      " AS activity (clients, waits_for_wal)",
      [](Database& database, Result& result) {
        Server_Notes read;
        std::string slots, slot_details;
+       std::optional<Lsn> flushed;
        result.read_row(0, read.repmgrd_runs, read.repmgrd_paused, read.upstream_seen,
                        read.read_only, read.synchronous, read.promoted_at, read.limits,
                        read.recovery_target, read.replay_blocked, read.started, read.configured,
                        read.rewindable, read.repmgrd_connected, read.slot, slots,
                        read.read_only_database, read.repmgrd_registered, read.synchronous_commit,
-                       slot_details, read.free_connections, read.waits_for_wal);
+                       slot_details, read.free_connections, read.waits_for_wal, flushed,
+                       read.opted_out);
+       read.read_at = result.asked_at;
+       if (PQntuples(result.rows) > 0) database.note_commit_wait(read, flushed);
        read.slot_details = read_slot_details(slot_details);
        if (PQntuples(result.rows) > 0) {
          read.slots = slots.empty() ? std::vector<std::string>() : split(slots, ' ');
@@ -359,8 +366,18 @@ const Database::Statement Database::statements[] = {
      faults_interval, denied_interval},
 };
 
+void Database::note_commit_wait(Server_Notes& read, std::optional<Lsn> flushed) {
+  const std::string names = read.synchronous_commit == false ? "" : read.synchronous;
+  // A standby that is promoted has had its setting since before its first commit.
+  if (!flushed || !commit_wait_ || commit_wait_->standby_names != names)
+    commit_wait_ = {names, flushed.value_or(0)};
+  if (flushed) read.commit_wait = commit_wait_;
+}
+
 std::string Database::sql_of(int statement) const {
   std::string sql = statements[statement].sql;
+  if (constexpr std::string_view place = "{opted out}"; statement == notes)
+    sql.replace(sql.find(place), place.size(), opted_out_sql);
   if (!has_schema_) return sql;
   for (const auto& [direct, function] : schema_functions) {
     for (std::size_t at = 0; (at = sql.find(direct, at)) != sql.npos; at += function.size()) {

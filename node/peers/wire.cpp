@@ -302,6 +302,12 @@ Answer state_answer(const State_Report& report) {
     body["idle"] = report.idle->from / 1ms;
     body["idleUntil"] = report.idle->to / 1ms + 1;
   }
+  // A list of standbys that would make the answer too long is left out, and is then not known.
+  if (const auto& wait = report.commit_wait;
+      wait && dump(wait->standby_names).size() <= max_reply_size / 2) {
+    body["waitsFor"] = wait->standby_names;
+    body["waitsSince"] = print_lsn(wait->since);
+  }
   return {status_of(report.state), dump(body)};
 }
 
@@ -381,6 +387,8 @@ State_Report http_node_reports_state(const Http_Reply& reply) {
   const auto age = positive_at(body, "walAge"), from = positive_at(body, "walFrom");
   if (wal && age && from) report.wal = {*wal, milliseconds(*age), *from};
   report.system = parse_whole<std::uint64_t>(string_at(body, "system")).value_or(0);
+  if (const auto since = parse_lsn(string_at(body, "waitsSince")))
+    report.commit_wait = {string_at(body, "waitsFor"), *since};
   report.instance = string_at(body, "instance", longest_token);
   constexpr std::int64_t year = 365ll * 24 * longest_milliseconds;
   report.late = milliseconds_at(body, "late", year);

@@ -115,8 +115,9 @@ struct State_Report {
   std::optional<int> timeline;    // of its WAL, read at the same time
   std::optional<Stored_Wal> wal;  // the same for a standby, too; none: an earlier version
   std::uint64_t system = 0;       // the system identifier of its cluster; 0: it is not known
-  std::string instance;           // Core_Settings::instance of the node that answers
-  int id = 0;                     // the node_id of the node that answers; 0: it is not reported
+  std::optional<Commit_Wait> commit_wait;  // of a server that is not in recovery
+  std::string instance;                    // Core_Settings::instance of the node that answers
+  int id = 0;  // the node_id of the node that answers; 0: it is not reported
   // How late it learns from its database who the primary is: a standby replays WAL late, or
   // repmgr.nodes is blocked. None: not known, or at once.
   std::optional<Time> late;

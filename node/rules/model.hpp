@@ -159,6 +159,12 @@ struct Server_Faults {
   bool lacks_dbname = false;
 };
 
+// For which standbys the commits of a server wait.
+struct Commit_Wait {
+  std::string standby_names = {};  // synchronous_standby_names; empty: commits do not wait
+  Lsn since = 0;                   // commits up to this position may not have waited for them
+};
+
 // What people are told of a server. No decision depends on it. None: not known.
 struct Server_Notes {
   std::optional<bool> repmgrd_runs, repmgrd_paused;
@@ -196,6 +202,10 @@ struct Server_Notes {
   std::optional<double> free_connections = {};
   bool waits_for_wal = false;  // a process waits for a write or a sync of WAL
   Server_Faults faults = {};
+  Time read_at{};                               // when upstream_seen was read
+  std::optional<Commit_Wait> commit_wait = {};  // none in recovery
+  // Whose synchronous_commit is weaker than `on`: "the database shop". Empty: nobody's.
+  std::string opted_out = {};
 };
 
 constexpr const char* standby_limits[] = {"max_connections", "max_worker_processes",
@@ -379,6 +389,14 @@ struct Decision {
 using Wall_Time = std::chrono::system_clock::time_point;
 using Wall_Clock = std::function<Wall_Time()>;
 
+// The WAL that a primary is known to have had, and that its successor lacks.
+struct Lost_Wal {
+  std::string primary = {};
+  Lsn bytes = 0;
+
+  bool operator==(const Lost_Wal&) const = default;
+};
+
 // A final change of state. The state of a node before its voters have answered does not count.
 struct State_Change {
   Wall_Time at{};
@@ -388,6 +406,7 @@ struct State_Change {
   std::string primary = {};           // the node that its own database names; empty: none
   Time lasted{};                      // how long it had been `from`, zero without one
   std::optional<Time> handover = {};  // from the last 200 of the Primary before to its own first
+  std::optional<Lost_Wal> lost = {};  // when it first became the primary after a promotion
 
   bool operator==(const State_Change&) const = default;
 };

@@ -143,6 +143,11 @@ std::string describe_drain(const Drain& drain) {
   return "drained since " + drain.since + (drain.reason.empty() ? "" : ": " + drain.reason);
 }
 
+std::string describe_loss(const Lost_Wal& lost) {
+  return "the failover lost at least " + describe_size(static_cast<double>(lost.bytes)) +
+         " of WAL that " + lost.primary + " had written";
+}
+
 std::vector<std::string> find_problems(const Report& report) {
   std::vector<std::string> problems;
   const State state = report.decision.state;

@@ -96,11 +96,13 @@ struct Elsewhere {
   std::string name, at, listed;
 };
 
-// How far the WAL of a primary with a quorum had come, when it last told another node.
+// What a primary that has had a quorum last reported of its WAL, to another node or to itself.
 struct Primary_Position {
   std::string name = {};
   std::optional<Lsn> position = {};
   Time age{};
+  std::optional<Commit_Wait> commit_wait = {};  // none: it runs an older version
+  Time interval = std::chrono::seconds(1);      // at which it is asked
 };
 
 // The state of a node at one moment.
@@ -181,6 +183,9 @@ std::string describe_old_list(const std::string& problem, Time age);
 
 // The message that repmgr.nodes has that many rows, which is more than max_nodes.
 std::string describe_too_many_rows(std::size_t rows);
+
+// "the failover lost at least 48 kB of WAL that n1 had written".
+std::string describe_loss(const Lost_Wal& lost);
 
 // What is wrong with the node, one text for each problem. Empty: nothing is wrong. Only this
 // function decides it: /node lists the result, and the page and --status print that.

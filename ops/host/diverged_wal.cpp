@@ -1,8 +1,6 @@
 #include "ops/host/diverged_wal.hpp"
 
 #include <cstdio>
-#include <cstring>
-#include <fstream>
 
 #include "base/error.hpp"
 #include "base/file.hpp"
@@ -25,23 +23,6 @@ constexpr const char* commit_counter = R"sh({ "$@" 2>/dev/null; echo "status $?"
     match($0, /lsn: [^,]+/); position = substr($0, RSTART + 5, RLENGTH - 5) }
   /^status [01]$/ { print count + 0 "," first "," last "," position }')sh";
 
-// Where the WAL in that file begins. None: it is no segment, or one that waits to be used again and
-// so has a header that does not fit its name.
-std::optional<Lsn> find_segment_start(const std::filesystem::path& file) {
-  constexpr std::size_t name_length = 24, page_address_offset = 8;
-  const std::string name = file.stem();  // without ".partial"
-  if (name.size() != name_length) return std::nullopt;
-  const auto high = whole_number<Lsn>(name.substr(8, 8), 16),
-             number = whole_number<Lsn>(name.substr(16), 16);
-  char header[page_address_offset + sizeof(Lsn)] = {};
-  if (!high || !number || !std::ifstream(file, std::ios::binary).read(header, sizeof header))
-    return std::nullopt;
-  Lsn address = 0;
-  std::memcpy(&address, header + page_address_offset, sizeof address);
-  const Lsn start = (*high << 32) + *number * std::filesystem::file_size(file);
-  return address == start ? std::optional(start) : std::nullopt;
-}
-
 double seconds_since_epoch() {
   return in_seconds(std::chrono::system_clock::now().time_since_epoch());
 }
@@ -52,7 +33,12 @@ Diverged_Commits count_diverged_commits(const Host& host, const Control_Data& co
                                         const Timeline_End& fork) {
   const Postgres& postgres = host.postgres;
   const auto program = postgres.programs.find("pg_waldump");
-  if (program == postgres.programs.end() || fork.timeline != control.timeline) return {};
+  const Wal_Segments segments = host.own_wal();
+  // pg_waldump reads only one timeline.
+  if (program == postgres.programs.end() || segments.empty() ||
+      segments.back().timeline != fork.timeline) {
+    return {};
+  }
   const auto dump_wal = [&](Strings command, const Strings& range) {
     command.insert(command.end(), {program->second, "-p", postgres.data_directory + "/pg_wal", "-t",
                                    std::to_string(fork.timeline)});
@@ -67,28 +53,33 @@ Diverged_Commits count_diverged_commits(const Host& host, const Control_Data& co
   // last checkpoint, so the count is complete if the WAL can be read on from its last commit to
   // that.
   const Lsn read_to = parse_lsn(values[3]).value_or(fork.position);
+  const Diverged_Commits commits{whole_number<std::uint64_t>(values[0]), printable(values[1]),
+                                 printable(values[2])};
+  if (control.checkpoint <= read_to) return commits;
   char checkpoint[32];
   std::snprintf(checkpoint, sizeof checkpoint, "lsn: %X/%08X,",
                 static_cast<unsigned>(control.checkpoint >> 32),
                 static_cast<unsigned>(control.checkpoint));
   const Program_Result reached =
       dump_wal({"sh", "-c", R"("$@" 2>/dev/null | grep -qF "$0")", checkpoint},
-               {"-s", print_lsn(std::min(read_to, control.checkpoint)), "-r", "XLOG"});
-  if (!reached.succeeded()) return {};
-  return {whole_number<std::uint64_t>(values[0]), printable(values[1]), printable(values[2])};
+               {"-s", print_lsn(read_to), "-r", "XLOG"});
+  return reached.succeeded() ? commits : Diverged_Commits();
 }
 
 void copy_wal_since(const std::filesystem::path& wal, Lsn position,
                     const std::filesystem::path& to) {
   namespace fs = std::filesystem;
   create_private_directory(to);
+  Strings names;
+  for (const Wal_Segment& segment : read_wal_segments(wal)) {
+    if (segment.end > position) names.push_back(segment.name);
+  }
   for (const fs::path& file : contents_of(wal)) {
-    if (!fs::is_regular_file(file)) continue;
-    const std::optional<Lsn> start = find_segment_start(file);
-    if (file.extension() != ".history" && !(start && *start + fs::file_size(file) > position))
-      continue;
-    fs::copy_file(file, to / "incomplete", fs::copy_options::overwrite_existing);
-    fs::rename(to / "incomplete", to / file.filename());
+    if (file.extension() == ".history") names.push_back(file.filename());
+  }
+  for (const std::string& name : names) {
+    fs::copy_file(wal / name, to / "incomplete", fs::copy_options::overwrite_existing);
+    fs::rename(to / "incomplete", to / name);
   }
   flush_file_system(to);
 }

@@ -30,6 +30,10 @@ Rows Host::query(const Query& asked) const {
   return result.rows;
 }
 
+Loss_Limit Host::loss_limit() const {
+  return read_validation_command(repmgr.conf.value(validation_key)).limit;
+}
+
 const std::string& Host::server_program(const std::string& program) const {
   const auto found = postgres.programs.find(program);
   if (found != postgres.programs.end()) return found->second;

@@ -14,12 +14,14 @@
 
 #include "cluster/evidence.hpp"
 #include "config/config.hpp"
+#include "config/loss_limit.hpp"
 #include "config/repmgr_conf.hpp"
 #include "ops/host/data_files.hpp"
 #include "ops/host/files.hpp"
 #include "ops/host/pg_hba.hpp"
 #include "ops/host/sql.hpp"
 #include "ops/host/units.hpp"
+#include "ops/host/wal_segments.hpp"
 
 namespace primgr::ops {
 
@@ -165,10 +167,18 @@ struct Host {
       run = run_program;
   std::function<Area_Survey(const User&, const Data_Areas&, const std::string& stamp)> survey =
       survey_areas;
+  std::function<Wal_Segments(const User&, const std::string& directory)> segments =
+      list_wal_segments;
 
   Query_Result try_query(const Query& asked, Time limit = inspection_limit) const;
   // Throws std::runtime_error with the server's message.
   Rows query(const Query& asked) const;
+  // Those in this server's pg_wal now. Throws std::runtime_error.
+  Wal_Segments own_wal() const {
+    return segments(postgres.owner, postgres.data_directory + "/pg_wal");
+  }
+  // The value of --max-loss.
+  Loss_Limit loss_limit() const;
   // The path of one of PostgreSQL's programs. Throws Plan_Error if it is not installed.
   const std::string& server_program(const std::string& program) const;
   const std::string& name() const { return repmgr.conf.node_name; }

@@ -111,14 +111,14 @@ void fit_data_by_clone(const Standby_Goal& goal, Plan& plan) {
   std::string old_places;
   if (survey.lack_beside.empty()) {
     plan.checks.emplace_back("there is room for the copy beside the old data");
-    plan.loss = Loss::last_commits;
+    plan.loss = std::max(plan.loss, Loss::last_commits);
     old_places = joined(survey.old_places);
   } else {
     check_deletable(host, upstream, survey);
     plan.checks.emplace_back("there is room for the copy in place of the old data");
     plan.warnings.push_back("The old data of " + host.name() +
                             " are deleted before the copy, because " + survey.lack_beside + ".");
-    plan.loss = Loss::all_data;
+    plan.loss = std::max(plan.loss, Loss::all_data);
     plan.add(Action{"Delete the old data, but not this node's own files", owner,
                     Delete_Old_Data{areas}});
   }

@@ -1,5 +1,6 @@
 #include "ops/repair/election.hpp"
 
+#include <algorithm>
 #include <stdexcept>
 
 #include "base/text.hpp"
@@ -16,50 +17,80 @@ constexpr Time standby_limit = 2s;
 
 // A WAL receiver remains for up to wal_receiver_timeout after the primary's host is lost, and an
 // idle primary sends it nothing. So repmgrd's last sight of the primary counts as a sign of life
-// too. The parameter is the number of seconds for which such a sign counts.
-constexpr const char* standby_wal_sql = R"(
+// too. `recent`: the number of seconds for which such a sign counts.
+//
+// The timeline is that of the newest file with the last byte of its WAL. repmgr's role may lack the
+// privilege to list these files.
+std::string standby_wal_sql(int recent) {
+  return R"(
+DO $$ BEGIN
+  PERFORM set_config('primgr.timeline', max(left(name, 8)), false) FROM pg_ls_waldir(),
+    (SELECT greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) - '0/1' AS last,
+            pg_size_bytes(current_setting('wal_segment_size')) AS segment) AS wal
+  WHERE length(name) = 24 AND right(name, 16) =
+    lpad(upper(to_hex(div(last, 4294967296)::bigint)), 8, '0') ||
+    lpad(upper(to_hex(div(mod(last, 4294967296), segment)::bigint)), 8, '0');
+EXCEPTION WHEN insufficient_privilege THEN NULL;
+END $$;
 SELECT pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn(),
   (SELECT min(node_name) FROM repmgr.nodes WHERE type = 'primary' AND active),
-  EXISTS (SELECT FROM pg_stat_wal_receiver
-          WHERE least(extract(epoch FROM clock_timestamp() - last_msg_receipt_time),
-                      nullif(repmgr.get_upstream_last_seen(), -1)) < $1::int),
+  least(extract(epoch FROM clock_timestamp() - last_msg_receipt_time),
+        nullif(repmgr.get_upstream_last_seen(), -1)) < )" +
+         std::to_string(recent) + R"( AND pid IS NOT NULL,
+  sender_host, sender_port, current_setting('primgr.timeline', true),
   current_setting('synchronous_standby_names')
-WHERE pg_is_in_recovery())";
+FROM pg_is_in_recovery() AS is_standby LEFT JOIN pg_stat_wal_receiver ON true WHERE is_standby)";
+}
 
-// None: the server is no standby, or has not answered.
-std::optional<Standby_Wal> read_standby_wal(const std::string& name, const Rows& rows) {
-  if (rows.size() != 1 || rows[0].size() != 5) return std::nullopt;
+constexpr std::size_t standby_wal_columns = 8;
+
+// None: the server is no standby, or has not answered. `standbys`: the addresses of all of them.
+std::optional<Standby_Wal> read_standby_wal(const std::string& name, const Rows& rows,
+                                            const std::vector<Node>& standbys) {
+  if (rows.size() != 1 || rows[0].size() != standby_wal_columns) return std::nullopt;
   const Strings& row = rows[0];
-  return Standby_Wal{name, parse_lsn(row[0]), parse_lsn(row[1]).value_or(0), row[2], row[3] == "t"};
+  const auto is_sender = [&](const Node& node) {
+    return node.host == row[4] && std::to_string(node.port) == row[5];
+  };
+  return Standby_Wal{.name = name,
+                     .received = parse_lsn(row[0]),
+                     .replayed = parse_lsn(row[1]).value_or(0),
+                     .primary = row[2],
+                     .hears_upstream = row[3] == "t",
+                     .is_cascading = std::ranges::any_of(standbys, is_sender),
+                     .timeline = whole_number(row[6], 16).value_or(0)};
 }
 
 }  // namespace
 
-Election gather_election(const Host& host) {
+Wal_Account gather_account(const Host& host, const Primary_Wal& primary) {
   const Login own_login = login_by(host, host.repmgr.conf.conninfo);
-  const Strings recent = {std::to_string(2 * read_times(host.repmgr.conf.settings).monitor)};
+  const std::string sql = standby_wal_sql(2 * read_times(host.repmgr.conf.settings).monitor);
+  std::vector<Query> queries = {{own_login, sql}};
+  Strings names = {host.name()};
+  std::vector<Node> addresses;
   // An old primary that has not rejoined is a `primary` that is not active.
-  const Rows standbys = host.query({own_login,
-                                    "SELECT node_name, conninfo FROM repmgr.nodes"
-                                    " WHERE type = 'standby' AND node_name <> $1",
-                                    {host.name()}});
-  std::vector<Query> queries = {{own_login, standby_wal_sql, recent}};
-  for (const Strings& standby : standbys)
-    queries.push_back({login_by(host, standby.at(1)), standby_wal_sql, recent});
+  for (const Strings& row : host.query(
+           {own_login, "SELECT node_name, conninfo FROM repmgr.nodes WHERE type = 'standby'"})) {
+    addresses.push_back(conninfo_host(row.at(1)));
+    if (row.at(0) == host.name()) continue;
+    names.push_back(row.at(0));
+    queries.push_back({login_by(host, row.at(1)), sql});
+  }
   const std::vector<Query_Result> results = host.queries(queries, standby_limit);
 
+  Wal_Account account{primary};
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    if (const auto standby = read_standby_wal(names[i], results.at(i).rows, addresses))
+      account.standbys.push_back(*standby);
+  }
   const Query_Result& own = results.at(0);
-  const std::optional<Standby_Wal> candidate = read_standby_wal(host.name(), own.rows);
-  if (!candidate) {
+  if (!account.find(host.name())) {
     throw std::runtime_error(own.error.empty() ? "the server of " + host.name() + " is no standby"
                                                : without_passwords(own.error));
   }
-  Election election{*candidate, {}, parse_synchronous(own.rows[0][4])};
-  for (std::size_t i = 0; i < standbys.size(); ++i) {
-    if (const auto other = read_standby_wal(standbys[i].at(0), results.at(i + 1).rows))
-      election.others.push_back(*other);
-  }
-  return election;
+  account.configured = parse_synchronous(own.rows[0].back());
+  return account;
 }
 
 }  // namespace primgr::ops

@@ -1,4 +1,4 @@
-// The facts for the veto of --max-loss 0, read from the PostgreSQL servers.
+// The account of who has which WAL for --max-loss 0, read from the PostgreSQL servers.
 
 #pragma once
 
@@ -7,9 +7,10 @@
 
 namespace primgr::ops {
 
-// The election of this node in place of its primary. That one is not asked, because its host may be
-// lost. It needs only inspect_configuration(). Throws std::runtime_error unless this node's server
-// is a running standby.
-Election gather_election(const Host& host);
+// The standbys of the account, among them this node. The primary is not asked, because its host may
+// be lost: `primary` is what the daemons last heard from it, which can only add to a veto. It needs
+// only inspect_configuration(). Throws std::runtime_error unless this node's server is a running
+// standby.
+Wal_Account gather_account(const Host& host, const Primary_Wal& primary);
 
 }  // namespace primgr::ops

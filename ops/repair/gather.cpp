@@ -125,14 +125,21 @@ std::vector<Node> find_new_addresses(const Evidence& evidence) {
   return nodes;
 }
 
+// A server in recovery, or one that is stopped, shows the timeline of its WAL only in pg_wal.
 void read_own_files(const Host& host, Server_Evidence& self) {
   const std::optional<Control_Data>& control = host.postgres.data.control;
   if (!control) return;
   self.system_identifier = control->system_identifier;
-  self.timeline = control->timeline;
+  self.timeline = std::max(self.timeline, control->timeline);
+  if (const Wal_Segments wal = host.own_wal(); !wal.empty()) {
+    self.timeline = std::max(self.timeline, wal.back().timeline);
+    // A standby that was restarted has not received what it has on its disk.
+    self.wal_end = std::max(self.wal_end, wal.back().begin);
+  }
   char name[32];
   std::snprintf(name, sizeof name, "/pg_wal/%08X.history", static_cast<unsigned>(self.timeline));
   const File_State history = host.file(host.postgres.owner, host.postgres.data_directory + name);
+  self.ancestors.reset();
   if (history.text || self.timeline == 1) {
     self.ancestors = parse_timeline_history(history.text.value_or(""));
   }
@@ -149,7 +156,7 @@ void read_own_server(const Host& host, Server_Evidence& self) {
     self.is_stalled = self.role == Server_Evidence::Role::writer &&
                       host.try_query({login, is_stalled_sql}).rows == Rows{{"t"}};
   }
-  if (self.system_identifier.empty()) read_own_files(host, self);
+  if (self.role != Server_Evidence::Role::writer) read_own_files(host, self);
 }
 
 }  // namespace

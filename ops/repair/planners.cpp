@@ -63,19 +63,22 @@ void plan_stop(const Repair_Context& context, Plan& plan) {
 // repmgr runs no failover_validation_command for a manual promotion.
 void check_loss(const Repair_Context& context, Plan& plan) {
   const Host& host = context.host;
-  const Election reported = reported_election(context.view.all, *context.advice.on);
-  const Loss_Limit limit = read_validation_command(host.repmgr.conf.value(validation_key)).limit;
-  const std::string veto =
-      limit ? find_veto(*limit, limit == 0U ? gather_election(host) : reported) : "";
-  if (!veto.empty()) {
+  const Loss_Limit limit = host.loss_limit();
+  Wal_Account account = reported_account(context.view.all, *context.advice.on);
+  if (limit == 0U) account = gather_account(host, account.primary);
+  const Standby_Wal* self = account.find(host.name());
+  if (!self) throw Plan_Error("primgr does not report " + host.name() + " as a standby.");
+  if (const std::string veto = limit ? find_veto(*limit, account, *self) : ""; !veto.empty()) {
     plan.loss = Loss::beyond_limit;
     plan.warnings = {"This can lose acknowledged commits: " + veto + "."};
   } else if (limit == 0U) {
-    plan.checks.push_back(host.name() + " has every acknowledged commit");
-  } else if (reported.primary_position) {
-    plan.checks.push_back(describe_lacking_wal(reported));
+    const std::string gap = find_gap_in_proof(account, *self);
+    if (gap.empty()) return plan.checks.push_back(host.name() + " has every acknowledged commit");
+    plan.add(Unchecked{"whether an acknowledged commit is lost, because " + gap});
+  } else if (account.primary.is_current) {
+    plan.checks.push_back(describe_lacking_wal(account, *self));
   } else {
-    plan.add(Unchecked{"the loss, because " + describe_lacking_wal(reported)});
+    plan.add(Unchecked{"the loss, because " + describe_lacking_wal(account, *self)});
   }
 }
 
@@ -557,7 +560,7 @@ Plan plan_repair(const Repair_Context& context) {
   }
   if (makes_standby(advice.repair) && plan.loss != Loss::none &&
       has_own_timeline(context.evidence, other)) {
-    plan.loss = Loss::own_timeline;
+    plan.loss = std::max(plan.loss, Loss::own_timeline);
     plan.warnings.push_back(advice.fill(
         "{other} has an older history than {node}: it has never been on timeline " +
         std::to_string(context.evidence.self.timeline) +

@@ -92,8 +92,8 @@ void add_archiving(const Repair_Context& context, Plan& plan) {
 void add_loss_record(const Repair_Context& context, const std::optional<std::string>& moved_to,
                      Plan& plan) {
   const Host& host = context.host;
-  const std::optional<Timeline_End> fork =
-      find_fork(context.evidence, context.advice.other->row.name);
+  const std::string& other = context.advice.other->row.name;
+  const std::optional<Timeline_End> fork = find_fork(context.evidence, other);
   if (!fork || !context.evidence.control || context.evidence.has_interrupted_rewind) {
     plan.add(Unchecked{"how many commits exist only on " + host.name()});
     return;
@@ -114,6 +114,13 @@ void add_loss_record(const Repair_Context& context, const std::optional<std::str
         "This discards what exists only on " + host.name() + ": " + commits.describe() +
         (is_running ? ", and what it commits until it is stopped." : ".") +
         (kept_in.empty() ? "" : " The WAL after " + position + " is kept in " + kept_in + "."));
+    const Loss_Limit limit = host.loss_limit();
+    if (limit && holds_protected_wal(context.evidence, other, *limit)) {
+      plan.loss = Loss::beyond_limit;
+      plan.warnings.push_back(
+          "Clients may have been told that these commits are safe: --max-loss is " +
+          print_loss_limit(limit) + ", and " + other + " has no quorum.");
+    }
   }
   plan.add(Action{
       moved_to ? "Record the commits that are discarded"

@@ -3,7 +3,8 @@
 #include <algorithm>
 
 #include "base/error.hpp"
-#include "cluster/synchronous.hpp"
+#include "cluster/veto.hpp"
+#include "node/database/database.hpp"
 #include "ops/host/shell_words.hpp"
 
 namespace primgr::ops {
@@ -54,6 +55,16 @@ bool have_enough_standbys(const Inputs& inputs, const Commit_Quorum& quorum) {
              streaming, [&](const Strings& row) { return quorum.has(row.at(0)); }) >= quorum.needed;
 }
 
+// These may be intended, so they are no reason to refuse the limit.
+void note_opt_outs(const Inputs& inputs, Plan& plan) {
+  const Query query{inputs.database().superuser, "SELECT " + std::string(opted_out_sql)};
+  for (const Strings& row : inputs.host.query(query)) {
+    if (row.at(0).empty()) continue;
+    plan.note("A failover can lose acknowledged commits in spite of --max-loss 0, because " +
+              describe_opt_out(row.at(0)) + ". psql's \\drds lists all such settings.");
+  }
+}
+
 }  // namespace
 
 void compare_synchronous_replication(const Inputs& inputs, Plan& plan) {
@@ -78,6 +89,7 @@ void compare_synchronous_replication(const Inputs& inputs, Plan& plan) {
     return refuse_limit(
         inputs, std::string(name) + " is " + value + " on " + host.name() + ". Turn it on", plan);
   }
+  note_opt_outs(inputs, plan);
   if (!quorum.is_met_by(parse_synchronous(present))) {
     if (!database.in_recovery && !have_enough_standbys(inputs, quorum)) {
       return refuse_limit(inputs,

@@ -284,8 +284,8 @@ class Encoder {
     if (!settings_.reads) return;
     flag(reported.has_value());
     if (reported) {
-      const auto& [state, unbound_for, idle_ago, list, position, on, wal, system, instance, node_id,
-                   late, detailed, name] = reported->first;
+      const auto& [state, unbound_for, idle_ago, list, position, on, wal, system, commit_wait,
+                   instance, node_id, late, detailed, name] = reported->first;
       byte(static_cast<unsigned>(state));
       number(static_cast<std::int64_t>(position.value_or(0)));
       number(on.value_or(0));

@@ -596,7 +596,7 @@ TEST_CASE("a load balancer reaches each node but the Primary") {
   // The command is still right when another standby is a little ahead a moment later.
   nodes.at(3)["position"] = "0/3000100";
   CHECK(nodes.next() == "root@n2 primgr --repair switchover");
-  nodes.at(3)["position"] = "0/9000000";
+  nodes.at(1)["position"] = nodes.at(3)["position"] = "0/9000000";
   CHECK(nodes.next().find("root@n2") == std::string::npos);
   nodes.at(1)["loadBalancers"] = {{{"up", true}, {"totalWeight", 1}, {"ageSeconds", 0.1}}};
   CHECK(nodes.next() == "");

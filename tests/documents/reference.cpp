@@ -276,6 +276,8 @@ struct Situations {
     of_a_cluster.notes.read_only_database = "old";
     of_a_cluster.notes.faults = {true, "archive_command", true};
     of_a_cluster.notes.free_connections = 0;
+    of_a_cluster.notes.opted_out = "the database old";
+    of_a_cluster.notes.commit_wait = {"n2, n3", 0x800};
     of_a_cluster.replication.standbys[0].flushed = 0x900;
     return {refused,     denied,   standby, cut_off,     unlisted,
             in_capitals, old_list, primary, of_a_cluster};
@@ -347,6 +349,9 @@ TEST_CASE("documents: doc/http.md has each field, with its type, and when it is 
     told.notes.promotion_waits_for = "replay";
     told.failed_repair = Failed_Repair{"rejoin", target, "The login failed."};
     told.conf.max_loss = 0;
+    told.history.emplace_back().lost = {"n2", 4096};
+    told.history.back().from = told.history.back().to = State::standby;
+    told.primary_position = {"n2", 0x100, 1s, Commit_Wait{target}};
     told.conf.unit = "postgresql@15-main";
     told.discarded = {
         {{3, "2026-01-31 12:00:00", "2026-01-31 12:00:01"}, 1, 0x100, "/kept", "then"},
@@ -354,7 +359,8 @@ TEST_CASE("documents: doc/http.md has each field, with its type, and when it is 
     Json written;
     Fields writer(written);
     fields(writer, told);
-    for (const char* key : {"repair", "replication", "repmgr", "discarded"})
+    for (const char* key :
+         {"repair", "replication", "repmgr", "discarded", "history", "primaryPosition"})
       after_failure[key] = written[key];
     reference.check("/node", after_failure);
   }

@@ -12,10 +12,11 @@ constexpr const char* hosts_with_quick_failover =
     "--repmgr-set monitor_interval_secs=1";
 
 // From now on, the standbys that meet the condition receive nothing.
-void hold_wal_senders(const Repair_Lab& cluster, const std::string& condition) {
+void hold_wal_senders(const Repair_Lab& cluster, const std::string& condition,
+                      const std::string& primary = "n1") {
   const std::string senders = cluster.lab.sql(
-      "n1", "SELECT string_agg(pid::text, ' ') FROM pg_stat_replication WHERE " + condition);
-  cluster.hosts.must("n1", "root", "kill -STOP " + senders);
+      primary, "SELECT string_agg(pid::text, ' ') FROM pg_stat_replication WHERE " + condition);
+  cluster.hosts.must(primary, "root", "kill -STOP " + senders);
 }
 
 void await_status(const Repair_Lab& cluster, const std::string& text) {
@@ -58,6 +59,72 @@ TEST_CASE("--max-loss 0 vetoes the wrong standby after a restart of the right on
   lab.run("psql n2 -d postgres -c 'INSERT INTO kept SELECT 1 / count(*) FROM kept'");
 }
 
+TEST_CASE("a veto that lasts leaves neither descriptors nor notices behind in repmgrd") {
+  if (!hosts_possible("a veto that lasts")) return;
+  const Repair_Lab cluster(hosts_with_quick_failover);
+  const Lab& lab = cluster.lab;
+  const Hosts& hosts = cluster.hosts;
+  follow_manual(hosts, "doc/synchronous.md", "## Set a limit");
+  await_status(cluster, "A failover would lose no acknowledged commit");
+  // The standbys' own setting still has them wait.
+  cluster.set_and_reload("n1", "synchronous_standby_names = ''");
+  await_status(cluster, "primgr would veto it: commits on n1 do not wait");
+  REQUIRE(eventually(20, [&] {
+    const primgr::Json known = primgr::at(lab.node_document("n2"), "primaryPosition");
+    return primgr::text_at(primgr::at(known, "commitWait"), "standbyNames").empty();
+  }));
+  lab.run("kill n1");
+  await_logged_veto(cluster, "n2");
+  const Ran refused = hosts.run("n2", "root", "primgr --repair promote --dry-run");
+  CHECK_MESSAGE(mentions(refused, "can lose acknowledged commits: commits on n1"), refused.output);
+
+  const auto notice_on_n3 = [&] { return lab.sql("n3", "SELECT repmgr.get_new_primary()"); };
+  REQUIRE(eventually(30, [&] { return notice_on_n3() == "-2"; }));
+  // One run of the command stands for many.
+  const std::string is_prolonged =
+      "pgrep --older 8 -P $(pgrep -d, -P $(pgrep -x repmgrd)) -f validate-failover";
+  CHECK(eventually(90, [&] { return hosts.run("n2", "root", is_prolonged).status == 0; }));
+  cluster.repair("n1", "start");
+  CHECK(eventually(60, [&] { return notice_on_n3() == "-1"; }));
+
+  // A notice that is left all the same does not shorten the wait for the primary.
+  hosts.must("n3", "root", "echo 'reconnect_interval = 600' >>/etc/repmgr.conf");
+  hosts.must("n2", "root", "pkill -f '[v]alidate-failover' || true");
+  lab.sql("n3", "SELECT repmgr.notify_follow_primary(-2)");
+  CHECK(
+      mentions(hosts.run("n3", "postgres", "primgr --validate-failover 0"), "configured to wait"));
+}
+
+TEST_CASE("after a second failover, the only copy of a commit is counted and needs consent") {
+  if (!hosts_possible("a second failover")) return;
+  const Repair_Lab cluster(hosts_with_quick_failover);
+  const Lab& lab = cluster.lab;
+  const Hosts& hosts = cluster.hosts;
+  follow_manual(hosts, "doc/synchronous.md", "## Set a limit");
+  await_status(cluster, "A failover would lose no acknowledged commit");
+  lab.run("write 'CREATE TABLE kept (n int)'");
+  hold_wal_senders(cluster, "application_name = 'n3'");
+  lab.run("write 'INSERT INTO kept VALUES (1)'");
+  lab.run("kill n1");
+  REQUIRE(lab.answers("n2", 200, "/state", 90));
+  cluster.repair("n1", "rejoin n2");
+  for (const char* host : {"n1", "n3"}) hosts.must(host, "root", "systemctl stop repmgrd");
+  hold_wal_senders(cluster, "application_name = 'n1'", "n2");
+  lab.run("write 'INSERT INTO kept VALUES (2)'");
+  lab.run("kill n2");
+  cluster.as_postgres("n1", "repmgr standby promote");
+  REQUIRE(lab.sql("n3", "SELECT timeline_id FROM pg_control_checkpoint()") == "1");
+
+  // --status suggests going back to n2, and the rejoin only as its alternative.
+  Ran ran;
+  REQUIRE(eventually(60, [&] {
+    ran = hosts.run("n3", "root", "primgr --repair rejoin n1");
+    return mentions(ran, "only on n3");
+  }));
+  CHECK_MESSAGE((ran.status == 69 && mentions(ran, "rejoin n1 --yes")), ran.output);
+  CHECK_MESSAGE(std::regex_search(ran.output, std::regex("only on n3: [1-9] commit")), ran.output);
+}
+
 TEST_CASE("a loss above --max-loss needs consent, is counted, and can be recovered") {
   if (!hosts_possible("--max-loss SIZE")) return;
   const Repair_Lab cluster(hosts_with_quick_failover);
@@ -98,6 +165,11 @@ TEST_CASE("a loss above --max-loss needs consent, is counted, and can be recover
   cluster.repair("n2", "promote --yes");
   REQUIRE_MESSAGE(lab.answers("n2", 200, "/state", 90), cluster.status().output);
   CHECK(lab.metric("n2", "primgr_failover_vetoed") == 0);
+  await_status(cluster, "the failover lost at least ");
+  lab.run("primgr n2 restart");
+  CHECK(eventually(20, [&] {
+    return mentions(hosts.run("n3", "root", "primgr --history"), "of WAL that n1 had written");
+  }));
 
   const Command rejoin = cluster.suggested("n1", "rejoin n2");
   const Ran rejoined = hosts.run("n1", "root", rejoin.text);

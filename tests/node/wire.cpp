@@ -121,6 +121,9 @@ TEST_CASE("a state is read as it was written") {
     report.wal = {0x1234567880, 1500us, 2};
     report.system = 18446744073709551615U;
     report.late = 10min;
+    report.commit_wait = {std::string(max_reply_size, 'n'), 0x100};
+    CHECK_FALSE(http_node_reports_state(received(state_answer(report))).commit_wait.has_value());
+    report.commit_wait->standby_names = R"(ANY 1 (n1, "pg-2"))";
     const State_Report read = http_node_reports_state(received(state_answer(report)));
     CHECK(read.state == state);
     CHECK(read.detailed);
@@ -131,6 +134,9 @@ TEST_CASE("a state is read as it was written") {
     CHECK(read.wal == Stored_Wal{0x1234567880, 2ms, 2});  // never newer than it is
     CHECK(read.system == report.system);
     CHECK(read.late == 10min);
+    REQUIRE(read.commit_wait.has_value());
+    CHECK(read.commit_wait->standby_names == report.commit_wait->standby_names);
+    CHECK(read.commit_wait->since == 0x100);
     if (state != State::primary) continue;
     CHECK(read.position == report.position);
     report.unbound.reset();

@@ -190,6 +190,7 @@ ops::Rows Example_Host::answer(const ops::Query& query) const {
   const auto has = [&](const char* name) { return query.sql.find(name) != std::string::npos; };
   const auto boolean = [](bool value) { return ops::Rows{{value ? "t" : "f"}}; };
   if (has("pg_stat_ssl")) return asked.unencrypted;
+  if (has("pg_db_role_setting")) return {{asked.opted_out}};
   if (has("pg_publication")) return asked.publications;
   if (has("pg_stat_replication")) return asked.streaming;
   if (has("rolcanlogin")) return boolean(asked.has_role);

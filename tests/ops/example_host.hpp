@@ -14,6 +14,7 @@ struct Example_Database {
   bool has_role = false;
   bool has_older_privileges = false;
   std::string key = {};  // empty: there is none
+  std::string opted_out = {};
   primgr::ops::Rows streaming = {{"n2"}, {"n3"}};
   primgr::ops::Rows unencrypted = {}, publications = {};
 };

@@ -529,6 +529,18 @@ Row_Cases max_loss_cases() {
        }),
        {}},
       {synchronous,
+       "the setting is that of a larger cluster",
+       on_primary,
+       promising_no_loss([](auto& e) {
+         e.database().settings["synchronous_standby_names"] = {"ANY 2 (n1, n2, n3)"};
+       }),
+       {"ANY 1 (n1, n2, n3)"}},
+      {synchronous,
+       "a database does not wait",
+       on_primary,
+       promising_no_loss([](auto& e) { e.own_database.opted_out = "the database shop"; }),
+       {.remark = "synchronous_commit is turned down for the database shop"}},
+      {synchronous,
        "a backup tool could confirm commits",
        on_primary,
        promising_no_loss(

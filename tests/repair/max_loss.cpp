@@ -14,11 +14,17 @@ namespace {
 constexpr Lsn megabyte = 1 << 20;
 
 // n2 is to replace n1, and both standbys have all of its WAL.
-Election level_election() {
-  return {{"n2", 100, 100, "n1"},
-          {{"n3", 100, 100, "n1"}},
-          {1, {"n1", "n2", "n3"}},
-          Primary_Position{"n1", 100, 3s}};
+Wal_Account level_account() {
+  const Synchronous any_one{1, {"n1", "n2", "n3"}};
+  return {{100, 3s, true, any_one}, {{"n2", 100, 100, "n1"}, {"n3", 100, 100, "n1"}}, any_one};
+}
+
+std::string veto_of_n2(Lsn limit, const Wal_Account& account) {
+  return find_veto(limit, account, account.standbys.front());
+}
+
+std::string gap_of_n2(const Wal_Account& account) {
+  return find_gap_in_proof(account, account.standbys.front());
 }
 
 Nodes nodes_with_limit(Lsn limit) {
@@ -36,6 +42,25 @@ Nodes nodes_with_limit(Lsn limit) {
 void set_wal(Nodes& nodes, int id, const char* received, const char* position) {
   nodes.at(id)["replication"]["receivedPosition"] = received;
   nodes.at(id)["position"] = position;
+}
+
+// n1 has crashed. The standbys have its last report, and their repmgrd saw it `seen` seconds ago.
+void crash_after_report(Nodes& nodes, const char* position, int age, int seen) {
+  nodes.gone(1);
+  for (const int id : {2, 3}) {
+    nodes.at(id)["primaryPosition"] = {{"name", "n1"}, {"position", position}, {"ageSeconds", age}};
+    nodes.at(id)["repmgr"]["primarySeenSeconds"] = seen;
+  }
+}
+
+std::string forecast_of(const Nodes& nodes) {
+  const std::vector<Node_Status> statuses = nodes.told();
+  return foresee_loss(statuses, statuses[0], statuses[1]).sentence;
+}
+
+void set_priority_zero(Nodes& nodes, int id) {
+  for (Json& node : nodes.documents)
+    node["nodes"][static_cast<std::size_t>(id - 1)]["priority"] = 0;
 }
 
 bool has_part(const std::string& text, const std::string& part) {
@@ -65,65 +90,133 @@ TEST_CASE(
 }
 
 TEST_CASE("a size is compared with the last known position, and an unknown one is a veto") {
-  Election election = level_election();
-  election.primary_position->position = 100 + 16 * megabyte;
-  CHECK(find_veto(16 * megabyte, election) == "");
-  election.others[0].received = 100 + 48 * megabyte;
-  CHECK(find_veto(16 * megabyte, election) ==
-        "n2 lacks 48 MB of the WAL that n1 had when it was last seen, 3.0 s ago, and --max-loss is "
-        "16MB");
-  election = level_election();
-  election.primary_position.reset();
-  CHECK(has_part(find_veto(16 * megabyte, election), "no node knows"));
+  Wal_Account account = level_account();
+  account.primary.end = 100 + 16 * megabyte;
+  CHECK(veto_of_n2(16 * megabyte, account) == "");
+  account.standbys[1].received = 100 + 48 * megabyte;
+  CHECK(veto_of_n2(16 * megabyte, account) ==
+        "n2 lacks 48 MB of the WAL that n1 last reported, 3.0 s ago, and --max-loss is 16MB");
+  account = level_account();
+  account.primary.end.reset();
+  CHECK(has_part(veto_of_n2(16 * megabyte, account), "no node knows"));
+}
+
+TEST_CASE("a position from long before the primary's failure is no proof of a size") {
+  Nodes nodes = nodes_with_limit(16 * megabyte);
+  crash_after_report(nodes, "0/3000000", 100, 98);
+  CHECK_FALSE(has_part(nodes.next(), "vetoes"));
+  nodes.at(3)["repmgr"]["primarySeenSeconds"] = 80;
+  CHECK(has_part(nodes.next(), "n1 may have written any amount since then"));
 }
 
 TEST_CASE("with 0, only standbys of the same primary count, and only if they are listed by name") {
-  CHECK(find_veto(0, level_election()) == "");
-  Election election = level_election();
-  election.others[0].primary = "n4";
-  CHECK(has_part(find_veto(0, election), "may exist only on n3"));
-  for (const char* setting : {"", "ANY 1 (*)"}) {
-    election = level_election();
-    election.synchronous = parse_synchronous(setting);
-    CHECK(has_part(find_veto(0, election), "does not name the standbys"));
-  }
+  CHECK(veto_of_n2(0, level_account()) == "");
+  Wal_Account account = level_account();
+  account.standbys[1].primary = "n4";
+  CHECK(has_part(veto_of_n2(0, account), "may exist only on n3"));
+  account = level_account();
+  account.configured = parse_synchronous("ANY 1 (*)");
+  CHECK(has_part(veto_of_n2(0, account), "does not name the standbys"));
+  account.configured = {};
+  CHECK(has_part(veto_of_n2(0, account), "commits on n2 do not wait"));
+  account = level_account();
+  account.standbys.push_back({"n4", 900, 100, "n1", true});
+  CHECK(veto_of_n2(0, account) == "");
 }
 
-TEST_CASE("with --max-loss 0, no order of events loses an acknowledged commit") {
-  for (const prove::Loss_Scope& scope :
-       {prove::Loss_Scope{3, 0, 2}, {3, 1, 2}, {4, 1, 1}, {5, 0, 1}}) {
+TEST_CASE("no loss is certified only by the primary's own, current report") {
+  CHECK(gap_of_n2(level_account()) == "");
+  Wal_Account account = level_account();
+  account.primary.waited_for = Synchronous();
+  CHECK(has_part(veto_of_n2(0, account), "commits on n1 do not wait"));
+  account.primary.waited_for.reset();
+  CHECK(veto_of_n2(0, account) == "");
+  CHECK(has_part(gap_of_n2(account), "no node knows whether commits on n1 waited"));
+  account = level_account();
+  account.primary.opted_out = "the role batch";
+  CHECK(veto_of_n2(0, account) == "");
+  CHECK(has_part(gap_of_n2(account), "the role batch"));
+}
+
+namespace {
+
+using Rule = prove::Loss_Rule;
+using Last = prove::Last_Standby;
+
+// Each with the rules that are necessary there.
+const std::vector<std::pair<prove::Loss_Scope, std::vector<Rule>>> loss_scopes = {
+    {{3, 0, 2},
+     {Rule::enough_standbys_answer, Rule::none_has_more, Rule::none_hears_primary,
+      Rule::replayed_counts_too, Rule::replaying_standby_does_not_count,
+      Rule::follower_keeps_received_wal}},
+    {{3, 1, 2}, {}},
+    {{4, 1, 1}, {}},
+    {{5, 0, 1}, {Rule::commits_wait_for_quorum}},
+    {{3, 0, 2, {}, Last::priority_zero}, {Rule::any_wal_of_a_voter_is_protected}},
+    {{5, 0, 1, {}, Last::priority_zero, 0}, {}},
+    {{4, 0, 2, {}, Last::non_voter, 0}, {Rule::only_listed_standbys_count}},
+    {{4, 0, 1, {}, Last::cascade, 0}, {Rule::cascade_hears_no_primary}},
+    {{3, 0, 2, {}, {}, prove::setting_changes | prove::stale_reports},
+     {Rule::primary_reports_its_setting, Rule::earlier_commits_have_not_waited,
+      Rule::report_is_current}},
+    {{3, 0, 1, {}, {}, prove::opt_out}, {Rule::opt_out_is_named}},
+    {{3, 0, 3, {}, {}, prove::stale_reports, 1}, {Rule::report_is_current}},
+    {{3, 0, 1, {}, {}, prove::second_failover | prove::restarts},
+     {Rule::timeline_is_that_of_the_wal}},
+    {{4, 0, 1, {}, {}, prove::second_failover}, {Rule::older_timeline_holds_nothing}},
+    {{5, 0, 1, {}, {}, prove::second_failover}, {Rule::older_timeline_needs_a_quorum}}};
+
+}  // namespace
+
+TEST_CASE("with --max-loss, no order of events makes an assurance false or a veto last") {
+  for (const auto& entry : loss_scopes) {
+    const prove::Loss_Scope& scope = entry.first;
     const prove::Loss_Search found = prove::search_loss(scope);
-    INFO(scope.data_nodes, " nodes, ", scope.witnesses, " witnesses: ", found.states, " states");
+    INFO(scope.data_nodes, " nodes, events ", scope.events, ": ", found.states, " states");
     CHECK(found.violation == "");
     CHECK(found.quorums > 0);
   }
 }
 
-TEST_CASE("without any one rule of --max-loss 0, an acknowledged commit is lost") {
-  using Rule = prove::Loss_Rule;
-  for (const Rule rule :
-       {Rule::enough_standbys_answer, Rule::none_has_more, Rule::none_hears_primary,
-        Rule::replayed_counts_too, Rule::replaying_standby_does_not_count,
-        Rule::commits_wait_for_quorum, Rule::follower_keeps_received_wal}) {
-    CAPTURE(static_cast<int>(rule));
-    const bool needs_five = rule == Rule::commits_wait_for_quorum;
-    CHECK(prove::search_loss({needs_five ? 5U : 3U, 0, needs_five ? 1U : 2U, rule}).violation !=
-          "");
+TEST_CASE("without any one rule of --max-loss, an assurance is false or a veto lasts") {
+  std::set<Rule> shown = {Rule::none};
+  for (auto [scope, rules] : loss_scopes) {
+    for (const Rule rule : rules) {
+      CAPTURE(static_cast<int>(rule));
+      scope.left_out = rule;
+      CHECK(prove::search_loss(scope).violation != "");
+      shown.insert(rule);
+    }
   }
+  CHECK(shown.size() == static_cast<std::size_t>(Rule::older_timeline_needs_a_quorum) + 1);
 }
 
 TEST_CASE("--status names the amount of a veto, and both ways out") {
   Nodes nodes = nodes_with_limit(16 * megabyte);
-  nodes.gone(1);
-  nodes.at(3)["primaryPosition"] = {{"name", "n1"}, {"position", "0/6000000"}, {"ageSeconds", 9}};
+  crash_after_report(nodes, "0/6000000", 9, 9);
   const std::vector<std::string> steps = nodes.steps();
   REQUIRE(steps.size() == 2);
   CHECK(has_part(steps[0], "n2 lacks 48 MB"));
   CHECK(has_part(steps[0], "Start the host of n1"));
   CHECK(steps[1] == "root@n2 primgr --repair promote --yes");
 
-  nodes.at(3)["primaryPosition"]["position"] = "0/3000100";
+  crash_after_report(nodes, "0/3000100", 9, 9);
   CHECK_FALSE(has_part(nodes.next(), "vetoes"));
+}
+
+TEST_CASE("with 0, a voter with priority 0 is promoted for any WAL that it alone has") {
+  Nodes nodes = nodes_with_limit(0);
+  set_priority_zero(nodes, 3);
+  CHECK(has_part(forecast_of(nodes), "If n3 (priority = 0) then has more WAL"));
+  nodes.gone(1);
+  set_wal(nodes, 2, "0/3000000", "0/3000000");
+  set_wal(nodes, 3, "0/3000100", "0/3000100");
+  CHECK(nodes.next() == "root@n3 primgr --repair promote");
+
+  nodes.promoted(2);
+  nodes.writes(2, "Unknown", 0);
+  nodes.at(2)["promotedAt"] = "0/3000000";
+  CHECK(nodes.next() == "root@n2 primgr --repair stop");
 }
 
 TEST_CASE("--status names the standby with the most WAL when repmgrd elects another") {
@@ -145,6 +238,9 @@ TEST_CASE("a veto is shown while the WAL receivers have not noticed that the hos
         {"name", "n1"}, {"position", "0/6000000"}, {"ageSeconds", 45}};
   }
   CHECK(nodes.next().starts_with("primgr vetoes the failover: n2 lacks 48 MB"));
+  // As after a restart of primgr.
+  for (const int id : {2, 3}) nodes.at(id)["primaryPosition"] = nullptr;
+  CHECK(nodes.next().starts_with("primgr vetoes the failover: no node knows"));
 }
 
 TEST_CASE("a node that would weaken the promise is reported, with the command that corrects it") {
@@ -155,6 +251,8 @@ TEST_CASE("a node that would weaken the promise is reported, with the command th
   nodes = nodes_with_limit(0);
   nodes.at(1)["synchronousStandbyNames"] = "ANY 1 (n1, n2, n3, n4)";
   CHECK(nodes.next() == "root@n1 primgr --setup --max-loss 0");
+  nodes.at(1)["synchronousStandbyNames"] = "ANY 2 (n1, n2, n3)";
+  CHECK(nodes.next() == "root@n1 primgr --setup --max-loss 0");
   nodes = nodes_with_limit(0);
   nodes.at(1)["nodes"][2]["upstream"] = 2;
   nodes.at(1)["standbys"].erase(1);
@@ -164,10 +262,45 @@ TEST_CASE("a node that would weaken the promise is reported, with the command th
 TEST_CASE("the loss of a failover is estimated while the primary runs") {
   Nodes nodes = nodes_with_limit(16 * megabyte);
   for (Json& standby : nodes.at(1)["standbys"]) standby["flushLagBytes"] = 20 * megabyte;
-  const std::vector<Node_Status> statuses = nodes.told();
-  CHECK(foresee_loss(statuses[0], statuses[1]).sentence ==
-        "A failover now would lose 20 MB of WAL that n2 has not received (--max-loss 16MB).");
-  CHECK(Cluster_View(statuses).promotion.why_not == "n2 lacks more WAL than --max-loss allows");
+  CHECK(forecast_of(nodes) ==
+        "A failover can lose the last commits; at the moment, n2 lacks 20 MB of WAL (--max-loss "
+        "16MB).");
+  CHECK(Cluster_View(nodes.told()).promotion.why_not == "n2 lacks more WAL than --max-loss allows");
+  for (Json& standby : nodes.at(1)["standbys"]) standby["flushLagBytes"] = 0;
+  CHECK(forecast_of(nodes).starts_with("A failover can lose the last commits"));
+
+  nodes = nodes_with_limit(0);
+  CHECK(forecast_of(nodes) == "A failover would lose no acknowledged commit (--max-loss 0).");
+  nodes.at(1)["synchronousOptOut"] = "the database shop";
+  CHECK(has_part(forecast_of(nodes), "can lose acknowledged commits in spite of --max-loss 0"));
+}
+
+TEST_CASE("the estimate names the standby that keeps up with the primary") {
+  const auto winner = [](Lsn unsent, double silent) {
+    Nodes nodes = nodes_with_limit(megabyte);
+    nodes.at(1)["standbys"][0].update({{"flushLagBytes", unsent}, {"silentSeconds", silent}});
+    nodes.at(1)["standbys"][1]["flushLagBytes"] = 0;
+    return Cluster_View(nodes.told()).promotion.by;
+  };
+  CHECK(winner(8192, 0.01) == "n2");
+  CHECK(winner(8192, 3) == "n3");
+  CHECK(winner(6 * megabyte, 0.01) == "n3");
+}
+
+TEST_CASE("the loss of a failover is reported until the old primary has rejoined") {
+  Nodes nodes;
+  nodes.gone(1);
+  nodes.promoted(2);
+  nodes.writes(2, "Primary", 2);
+  nodes.at(2)["history"] = {
+      {{"from", "Standby"}, {"to", "Primary"}, {"lostWal", {{"primary", "n1"}, {"bytes", 4096}}}}};
+  const auto loss = [&] {
+    const std::vector<Node_Status> statuses = nodes.told();
+    return find_unresolved_loss(statuses, statuses[1]);
+  };
+  CHECK(loss() == Lost_Wal{"n1", 4096});
+  nodes.at(2)["nodes"][0]["type"] = "standby";
+  CHECK_FALSE(loss().has_value());
 }
 
 TEST_CASE("the fork of two histories is where the first of them leaves the other") {

@@ -45,6 +45,7 @@ struct Repair_Scene {
     host.survey = [this](const auto& /*user*/, const auto& /*areas*/, const auto& /*stamp*/) {
       return survey;
     };
+    host.segments = [this](const auto& /*user*/, const auto& /*directory*/) { return segments; };
     survey.old_places = {postgres.data_directory + ".primgr-old-" + host.stamp};
 
     nodes.down(1, "stopped");
@@ -136,6 +137,7 @@ struct Repair_Scene {
   ops::Program_Result program = {"", "postgres (PostgreSQL) 15.8"};
   std::map<std::string, std::string> settings;  // of the stopped server
   ops::Area_Survey survey;
+  ops::Wal_Segments segments = {{"000000010000000000000000", 1, 0, 0x1000000}};
 };
 
 struct Plan_Case {
@@ -239,8 +241,8 @@ std::vector<Plan_Case> standby_cases() {
        "1. Stop PostgreSQL.\n1. Keep the WAL", "--single"},
       {Repair::rejoin, 3, "n2", [](S& s) { s.has_backup_label = true; }, "needs no rewind",
        "discards"},
-      {Repair::rejoin, 3, "n2", [](S& s) { s.postgres.data.control->timeline = 2; },
-       "needs no rewind", "discards"},
+      {Repair::rejoin, 3, "n2", [](S& s) { s.servers["n3"].timeline = 2; }, "needs no rewind",
+       "discards"},
       {Repair::rejoin, 3, "n2", [](S& s) { s.servers["n3"].timeline = 3; },
        "n2 has an older history than n3"},
       {Repair::rejoin, 1, "n2", [](S& s) { s.postgres.data.control.reset(); },
@@ -249,7 +251,7 @@ std::vector<Plan_Case> standby_cases() {
        "clone: An earlier run"},
       {Repair::rejoin, 1, "n2", lose_wal_of_n1,
        "clone: pg_rewind cannot be used, because n1 has lost WAL"},
-      {Repair::rejoin, 1, "n2", [](S& s) { s.postgres.data.control->timeline = 2; },
+      {Repair::rejoin, 1, "n2", [](S& s) { s.servers["n1"].timeline = 2; },
        "clone: pg_rewind cannot be used, because n1 accepted writes"},
       {Repair::rejoin, 3, "n2", [](S& s) { s.postgres.data.control->was_in_recovery = false; },
        "clone: pg_rewind cannot be used, because n3 accepted writes"},
@@ -470,6 +472,18 @@ TEST_CASE("a plan says what it destroys") {
   CHECK(old_primary.plan(Repair::clone, "n2").loss == Loss::all_data);
   old_primary.servers["n1"].timeline = 3;
   CHECK(old_primary.plan(Repair::clone, "n2").loss == Loss::own_timeline);
+}
+
+TEST_CASE("with --max-loss 0, a voter's commits are discarded freely only for a majority") {
+  for (const Repair repair : {Repair::rejoin, Repair::clone}) {
+    Repair_Scene scene(3);
+    scene.example.set_repmgr_key(validation_key, "primgr --validate-failover 0 || exit 1");
+    scene.servers["n2"].rows = {make_node(1, "n1"), make_node(2, "n2", "primary"),
+                                make_node(3, "n3")};
+    CHECK(scene.plan(repair, "n2").loss == Loss::beyond_limit);
+    scene.servers["n1"].rows = scene.servers["n2"].rows;
+    CHECK(scene.plan(repair, "n2").loss == Loss::last_commits);
+  }
 }
 
 TEST_CASE("only the primary of an earlier timeline sends its WAL to the archive") {

@@ -1,0 +1,70 @@
+#include "ops/host/wal_segments.hpp"
+
+#include <algorithm>
+#include <cstring>
+#include <fstream>
+#include <optional>
+
+#include "ops/host/data_files.hpp"
+#include "ops/host/process.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+// None: that is not the name of a segment.
+std::optional<Wal_Segment> segment_named(const std::string& name, Lsn size) {
+  constexpr std::size_t name_length = 24;
+  const std::string_view digits = std::string_view(name).substr(0, name_length);
+  if (digits.size() < name_length || (name != digits && name.substr(name_length) != ".partial"))
+    return std::nullopt;
+  const auto timeline = whole_number(digits.substr(0, 8), 16);
+  const auto high = whole_number<Lsn>(digits.substr(8, 8), 16),
+             number = whole_number<Lsn>(digits.substr(16), 16);
+  if (!timeline || !high || !number || size == 0) return std::nullopt;
+  const Lsn begin = (*high << 32) + *number * size;
+  return Wal_Segment{name, *timeline, begin, begin + size};
+}
+
+// The position that the header of the first page gives. It is 0 in a preallocated segment, and an
+// earlier one in a recycled segment.
+Lsn read_page_address(const std::filesystem::path& file) {
+  constexpr std::size_t offset = 8;
+  char header[offset + sizeof(Lsn)] = {};
+  std::ifstream(file, std::ios::binary).read(header, sizeof header);
+  Lsn address = 0;
+  std::memcpy(&address, header + offset, sizeof address);
+  return address;
+}
+
+}  // namespace
+
+Wal_Segments read_wal_segments(const std::filesystem::path& directory) {
+  Wal_Segments segments;
+  for (const std::filesystem::path& file : contents_of(directory)) {
+    std::error_code is_gone;  // a running server may have recycled it
+    const std::uintmax_t size = std::filesystem::file_size(file, is_gone);
+    const auto segment = is_gone ? std::nullopt : segment_named(file.filename(), size);
+    if (segment && read_page_address(file) == segment->begin) segments.push_back(*segment);
+  }
+  std::ranges::sort(segments, {}, &Wal_Segment::name);
+  return segments;
+}
+
+Wal_Segments list_wal_segments(const User& owner, const std::string& directory) {
+  const auto list = [&] {
+    Strings found;
+    for (const Wal_Segment& segment : read_wal_segments(directory))
+      found.insert(found.end(), {segment.name, std::to_string(segment.end - segment.begin)});
+    return found;
+  };
+  const Strings found = call_as(owner, list, 1min);
+  Wal_Segments segments;
+  for (std::size_t i = 0; i + 1 < found.size(); i += 2) {
+    if (const auto segment = segment_named(found[i], whole_number<Lsn>(found[i + 1]).value_or(0)))
+      segments.push_back(*segment);
+  }
+  return segments;
+}
+
+}  // namespace primgr::ops

@@ -1,0 +1,31 @@
+// The WAL that a server has on its disk. The control file does not tell: it follows the WAL only at
+// checkpoints, and knows nothing of what a standby has received and not replayed.
+
+#pragma once
+
+#include <filesystem>
+#include <string>
+#include <vector>
+
+#include "base/text.hpp"
+#include "ops/host/user.hpp"
+
+namespace primgr::ops {
+
+struct Wal_Segment {
+  std::string name = {};  // of its file, which may end with ".partial"
+  int timeline = 0;
+  Lsn begin = 0, end = 0;
+};
+
+// By timeline, and then by position.
+using Wal_Segments = std::vector<Wal_Segment>;
+
+// The segments in that directory that contain WAL. Those that were preallocated, or recycled for
+// later use, are left out. Call it as the server's owner. Throws std::filesystem::filesystem_error.
+Wal_Segments read_wal_segments(const std::filesystem::path& directory);
+
+// The same, after changing to the owner. Throws std::runtime_error.
+Wal_Segments list_wal_segments(const User& owner, const std::string& directory);
+
+}  // namespace primgr::ops
