@@ -129,6 +129,7 @@ void add_findings(const ops::Requirement& requirement, const ops::Inputs& inputs
     add(level, task.nodes.empty() ? self : joined(task.nodes), task.description + command);
   }
   for (const std::string& warning : plan.warnings) add(Level::warning, self, warning);
+  for (const std::string& note : plan.notes()) add(Level::warning, self, note);
   for (const ops::Unchecked& unchecked : plan.unchecked()) {
     add(Level::unchecked, self,
         "could not check whether " + (requirement.what + (": " + unchecked.reason)));

@@ -55,8 +55,8 @@ std::vector<Descriptor> lock_for_repair(const Options& options) {
       });
 }
 
-std::string describe_failure(const ops::Plan_Error& error) {
-  if (!error.instead) return error.what();
+std::string describe_failure(const ops::Plan_Error& error, Repair failed) {
+  if (!error.instead || error.instead == failed) return error.what();
   return error.what() + std::string(" The repair ") + find_repair(*error.instead)->name +
          " can be used instead.";
 }
@@ -125,17 +125,18 @@ class Repair_Command : Reporter {
     requested_ = {find_repair(first.repair)->name, first.target(), ""};
     const std::string target = first.other->row.name;
     for (advice_ = first;;) {
+      attempted_ = advice_->repair;
       try {
         return plan_and_run(*advice_);
       } catch (const ops::Plan_Error& error) {
         report_.show_error(error);
-        if (!error.instead) return fail(error);
+        if (!error.instead || error.instead == attempted_) return fail(error);
         // The first attempt may have stopped the server, and the cluster may have changed.
         take_snapshot();
         advice_ =
             judge_fallback(*now_->view, *now_->self, *error.instead, target, invocation_).approved;
         if (!advice_) return fail(error);
-        report_.show_note(describe_failure(error));
+        report_.show_note(describe_failure(error, attempted_));
         fallback_cause_ = error.what();
       }
     }
@@ -240,7 +241,7 @@ class Repair_Command : Reporter {
 
   int fail(const ops::Plan_Error& error) {
     Failed_Repair failure = requested_;
-    failure.cause = describe_failure(error);
+    failure.cause = describe_failure(error, attempted_);
     failure.wal_diverged = error.wal_diverged;
     if (!options_.dry_run) record_failed_repair(record_path(), failure);
     return report_.finish(Outcome::failed, "--repair " + failure.name + ": " + failure.cause);
@@ -253,6 +254,7 @@ class Repair_Command : Reporter {
   // The terminal is looked at once: it may be lost while the repair runs.
   Invocation invocation_{{}, options_.yes, options_.unattended, is_interactive(), can_ask()};
   std::optional<Advice> advice_;  // the repair that is being planned or run
+  Repair attempted_{};            // the last such repair
   Time began_ = boottime();       // its first action
   Failed_Repair requested_;       // the first repair of this run
   std::string fallback_cause_;    // why the repair before this one could not be used; empty: none

@@ -244,12 +244,14 @@ void add_node_history(History_Rows& rows, const Site_Status& site, const Cluster
                  Table::Row{at_margin(change.time), site.name, name,
                             Table::Cell("data loss", Colour::red), describe_loss(*change.lost)});
   }
-  for (const Discarded_Commits& discarded : node.discarded) {
+  for (const Discarded_Commits& discarded : node.repairs.discarded) {
     const std::string details =
         "a repair discarded " + discarded.describe() + ", after " +
         print_lsn(discarded.position.value_or(0)) + " on timeline " +
         std::to_string(discarded.timeline) +
-        (discarded.kept_in.empty() ? "" : "; their WAL is in " + discarded.kept_in);
+        (discarded.kept_in.empty()      ? ""
+         : discarded.is_partly_recycled ? "; what was left of their WAL is in " + discarded.kept_in
+                                        : "; their WAL is in " + discarded.kept_in);
     rows.emplace(discarded.ago, Table::Row{at_margin(discarded.time), site.name, name,
                                            Table::Cell("data loss", Colour::red), details});
   }

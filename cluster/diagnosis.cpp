@@ -36,6 +36,7 @@ constexpr Situation by_urgency[] = {
     situations::standby_is_starting,      // it serves nothing yet
     situations::node_is_gone,             // its vote is missing
     situations::loss_limit_is_not_kept,   // a failover could lose more than was promised
+    situations::archive_has_gap,          // no backup can be restored to the present
     situations::slot_retains_wal,         // the disk will fill up
     situations::read_only_database,       // it may be intended
     situations::unexpected_standby,       // it may be intended

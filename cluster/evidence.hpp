@@ -34,6 +34,7 @@ struct Control_Data {
   int timeline = 0;
   bool can_be_rewound = false;  // wal_log_hints or data checksums were on
   Lsn checkpoint = 0;           // where the record of the last one begins
+  Lsn redo = 0;                 // where recovery from it starts
 };
 
 struct Server_Evidence {

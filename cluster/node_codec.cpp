@@ -51,13 +51,6 @@ void fields(Fields& f, Failed_Repair& failure) {
   f("needsYes", failure.needs_yes);
 }
 
-void fields(Fields& f, Discarded_Commits& discarded) {
-  f("at", discarded.time)("agoSeconds", discarded.ago)("commits", discarded.count);
-  f("firstCommit", discarded.first)("lastCommit", discarded.last);
-  f("timeline", discarded.timeline).position("position", discarded.position);
-  f("keptIn", discarded.kept_in);
-}
-
 void fields(Fields& f, Commit_Wait& wait) {
   std::optional<Lsn> since = wait.since;
   f("standbyNames", wait.standby_names).position("since", since);
@@ -220,7 +213,7 @@ void fields(Fields& f, Node_Status& status) {
   f("slotDetails", notes.slot_details).object("repair", status.can_repair, [&](Fields& r) {
     r("config", status.config_file)("failed", status.failed_repair);
   });
-  f("discarded", status.discarded);
+  f("discarded", status.repairs.discarded)("archiveGap", status.repairs.archive_gap);
   f.reason("clientsBlocked", "clientsBlockedCause", status.clients_blocked);
   f("archiverFails", notes.faults.archiver_fails)("quotedSetting", notes.faults.quoted_setting);
   f("slotSyncLacksDbname", notes.faults.lacks_dbname);

@@ -6,14 +6,6 @@
 
 namespace primgr {
 
-std::string Diverged_Commits::describe() const {
-  if (!count) return "an unknown number of commits";
-  if (*count == 1) return "1 commit, at " + first + " UTC";
-  const std::string day = first.substr(0, first.find(' ') + 1);
-  return std::to_string(*count) + " commits, from " + first + " to " +
-         last.substr(last.starts_with(day) ? day.size() : 0) + " UTC";
-}
-
 std::optional<bool> Node_Status::repmgrd_runs() const {
   const double patience = conf.times.monitor + conf.times.interval + 5;
   const bool has_just_started = notes.started.value_or(1e9) < patience;

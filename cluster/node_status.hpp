@@ -9,6 +9,7 @@
 
 #include "base/json.hpp"
 #include "cluster/load_balancers.hpp"
+#include "cluster/repair_record.hpp"
 #include "config/loss_limit.hpp"
 #include "config/repmgrd_times.hpp"
 #include "node/rules/report.hpp"
@@ -40,24 +41,6 @@ struct Failed_Repair {
   bool wal_diverged = false;
   Time ago{};
   bool needs_yes = false;  // it was refused, because it would lose what `cause` says
-};
-
-// The commits in a server's WAL after its history has left that of the primary.
-struct Diverged_Commits {
-  std::optional<std::uint64_t> count = {};  // none: they could not be counted
-  std::string first = {}, last = {};        // their times, in UTC: "2026-01-31 12:00:00"
-
-  // "312 commits, from 2026-01-31 12:03:04 to 12:03:09 UTC".
-  std::string describe() const;
-};
-
-// The commits that a repair has discarded on its host.
-struct Discarded_Commits : Diverged_Commits {
-  int timeline = 0;
-  std::optional<Lsn> position = {};  // from which on
-  std::string kept_in = {};          // the directory that has their WAL; empty: none
-  std::string time = {};             // of the repair
-  Time ago{};
 };
 
 struct Reported_Change : State_Change {
@@ -95,7 +78,7 @@ struct Node_Status : Report {
   bool can_repair = false;  // its version has --repair
   std::string config_file;  // of its primgr; empty: the default one
   std::optional<Failed_Repair> failed_repair;
-  std::vector<Discarded_Commits> discarded;
+  Repair_Record repairs;
 
   // A repair has found that this standby has WAL which its primary has lost.
   bool has_diverged() const { return failed_repair && failed_repair->wal_diverged; }
@@ -144,8 +127,6 @@ struct Node_Status : Report {
 
 // The one list of the fields of /node. doc/http.md describes each.
 void fields(Fields& fields, Node_Status& status);
-
-void fields(Fields& fields, Discarded_Commits& discarded);
 
 // Reads an answer to /node. It is not trusted: parts that do not match doc/http.md are ignored.
 Node_Status read_node_status(const Node& row, const Json& document);

@@ -45,6 +45,7 @@ enum class Repair {
   commit_without_standby,
   wait_for_any_standby,
   drop_slots,
+  archive_wal,
   // Other commands.
   restart_primgr,
   set_up,
@@ -129,6 +130,8 @@ inline constexpr Repair_Definition repair_definitions[] = {
     {Repair::drop_slots, "drop-slots", Targets::value,
      "drop SLOT, an inactive replication slot that retains much WAL",
      "The standby, subscriber or backup tool that uses the slot {value} has to be rebuilt."},
+    {Repair::archive_wal, "archive-wal", Targets::none,
+     "archive the WAL that a rejoin or clone could not archive"},
 
     // The daemon there does not answer, so its version is unknown. The second command names a
     // mistake in its configuration.

@@ -85,6 +85,10 @@ Advices missing_prerequisite(const Cluster_View& view);
 Advices failover_is_vetoed(const Cluster_View& view, const Advices& start, const Node_Status& best);
 Advices loss_limit_is_not_kept(const Cluster_View& view);
 
+// ---- archive.cpp: the WAL archive
+
+Advices archive_has_gap(const Cluster_View& view);
+
 // ---- slots.cpp: replication slots
 
 Advices slot_retains_wal(const Cluster_View& view);

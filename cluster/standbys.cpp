@@ -47,6 +47,11 @@ Advices resume_replay(const Cluster_View& view, const Node_Status& node) {
   return {{Repair::resume_replay, node, "WAL replay is paused on {node}."}};
 }
 
+bool has_wal_past_promotion(const Node_Status& standby, const Node_Status& writer) {
+  const auto& fork = writer.notes.promoted_at;
+  return fork && standby.position > fork && timeline_of(standby) < timeline_of(writer);
+}
+
 // The standby receives no WAL from the writer, or does not name it as the primary.
 Advices restore_streaming(const Node_Status& standby, const Node_Status& writer) {
   if (!standby.lag.streaming &&
@@ -67,8 +72,7 @@ Advices restore_streaming(const Node_Status& standby, const Node_Status& writer)
                    "If it does not advance",
                    {{Repair::clone, standby, writer, "Clone {node} from {other}."}});
   }
-  const auto& fork = writer.notes.promoted_at;
-  if (fork && standby.position > fork && timeline_of(standby) < timeline_of(writer)) {
+  if (has_wal_past_promotion(standby, writer)) {
     return {{Repair::rejoin, standby, writer,
              "Rewind {node}: it has WAL of the old primary that {other} did not have when it was "
              "promoted."}};
@@ -245,7 +249,9 @@ Advices reattach(const Cluster_View& view, const Node_Status& node) {
   // while it replays what it already has.
   const bool replays = node.replication.paused || node.lag.delay > 0s ||
                        node.time_in_state < node.replication.apply_delay;
-  if (view.is_delayed_on_purpose(node) && (node.lag.streaming || replays)) return {};
+  const bool is_on_course =
+      (node.lag.streaming || replays) && !has_wal_past_promotion(node, primary);
+  if (view.is_delayed_on_purpose(node) && is_on_course) return {};
   const bool is_cut_off = node.is_standby() && !is_attached(node, primary) && !node.lag.streaming;
   if (node.is_up() && names_as_primary(node, primary) && !is_cut_off) return {};
   if (node.is_standby() && node.time_in_state < 5s) {

@@ -24,7 +24,7 @@ _primgr() {
       words='start stop restart promote follow rejoin clone switchover register unregister unpause-repmgrd restart-repmgrd
         enable-failover remove-invalid-setting set-node-name set-consensus reset-conninfo grant-role resume-replay raise-limits
         clear-recovery-target clear-apply-delay cancel-queries unlock-nodes allow-writes commit-without-standby
-        wait-for-any-standby drop-slots --yes --dry-run --json --unattended --config --help'
+        wait-for-any-standby drop-slots archive-wal --yes --dry-run --json --unattended --config --help'
       ;;
     *) words='--setup --keep --auto-rejoin --nagios --outage --max-loss --validate-failover --dry-run --remove --config --listen --log-level --log-format --once --status --watch --history --check-cluster --url --json --look --lost --found --forget-timeline --drain --undrain --check-config --example-config --repair --yes --unattended --version --help' ;;
   esac

@@ -2,7 +2,8 @@
 # Part of lab/lab: PostgreSQL and repmgr: making a cluster, starting and ending its servers, promotion and
 # what puts a node back in its place.
 
-# The newest PostgreSQL that has repmgr, or nothing. LAB_PGBIN names another one; that does not work with --hosts.
+# The newest PostgreSQL that has repmgr, or nothing. LAB_PGBIN names another one. With --hosts, that must be
+# /var/…/MAJOR/bin, which the hosts see too, and takes the place of Debian's packages there.
 find_bindir() {
   local bin
   for bin in ${LAB_PGBIN:-$(printf '%s\n' /usr/lib/postgresql/*/bin | sort -rV)}; do

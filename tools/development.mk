@@ -105,8 +105,12 @@ HOSTS  = debian
 robot: primgr $(B)/tests lab-deps ## run the commands that primgr --status prints on broken clusters: SCENES=DIRECTORY ROBOT="word word" HOSTS=redhat; SEED=7 draws a scene
 	HOSTS='$(HOSTS)' $(if $(SEED),SEED=$(SEED) $(B)/tests --test-case='robot: what*',ROBOT='$(ROBOT)' SCENES='$(SCENES)' $(B)/tests --test-case='robot: the*')
 
-repairs: primgr $(B)/tests lab-deps ## interrupt rejoins and clones on drawn hosts, and follow primgr --status: SEED=1 ROUNDS=8 JOBS=4
-	@seq $(or $(SEED),1) $$(($(or $(SEED),1) + $(or $(ROUNDS),8) - 1)) | xargs -P $(or $(JOBS),4) -I {} \
+# Another major version of PostgreSQL, which the lab's hosts must be able to see.
+OTHER_POSTGRESQL = $(if $(POSTGRESQL),/var/tmp/primgr-postgresql/$(POSTGRESQL)/bin)
+/var/tmp/primgr-postgresql/%/bin/repmgrd: ; @tools/install-postgresql $* /var/tmp/primgr-postgresql/$*
+
+repairs: primgr $(B)/tests lab-deps $(OTHER_POSTGRESQL:=/repmgrd) ## break drawn clusters under load, and follow primgr --status: SEED=1 ROUNDS=8 JOBS=3 POSTGRESQL=17
+	@seq $(or $(SEED),1) $$(($(or $(SEED),1) + $(or $(ROUNDS),8) - 1)) | $(OTHER_POSTGRESQL:%=LAB_PGBIN=%) xargs -P $(or $(JOBS),3) -I {} \
 	  sh -c 'log=$(B)/repairs-{}.log; ROUND={} $(B)/tests --test-case="repairs: *" >$$log 2>&1 && grep "^seed {}:" $$log || { cat $$log; exit 1; }'
 
 forecasts: primgr $(B)/tests lab-deps ## kill the primary in many configurations, and compare the downtime with the estimate

@@ -8,12 +8,13 @@
 #include <system_error>
 #include <utility>
 
+#include "base/error.hpp"
+#include "base/file.hpp"
 #include "base/text.hpp"
 #include "cluster/fields.hpp"
 #include "config/repmgr_conf.hpp"
 #include "daemon/state/failed_repair.hpp"
 #include "node/rules/voting.hpp"
-#include "ops/host/diverged_wal.hpp"
 
 namespace primgr {
 
@@ -106,6 +107,12 @@ void shorten_rows(std::vector<Node>& rows) {
   }
 }
 
+std::optional<Repair_Record> read_repair_record(const std::string& path) try {
+  return parse_repair_record(read_file(path), std::chrono::system_clock::now().time_since_epoch());
+} catch (const Input_Error&) {
+  return Repair_Record();  // no repair has left anything
+}
+
 }  // namespace
 
 Json make_node_document(const Repmgr_Node& node, const Process& process, std::size_t changes) {
@@ -164,10 +171,10 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   if (config.file != "/etc/primgr.conf") status.config_file = absolute(config.file);
   status.failed_repair =
       read_failed_repair(failed_repair_path(status.row.name, config.listen.port));
-  status.discarded = process.discarded_commits.get(
-      ops::discarded_commits_path(status.row.name, config.listen.port),
-      [](const std::string& path) { return std::optional(ops::read_discarded_commits(path)); }, now,
+  status.repairs = process.repair_records.get(
+      repair_record_path(status.row.name, config.listen.port), read_repair_record, now,
       {.fresh = 3s, .patience = 100ms, .takes_old = false});
+  if (const auto& gap = status.repairs.archive_gap) status.problems.push_back(gap->describe());
   Json document;
   Fields written(document);
   fields(written, status);

@@ -22,7 +22,7 @@ struct Process {
   const Load_Balancers& balancers;
   Time started = boottime();
   mutable Look_Ups<Conf_Notes> repmgr_confs = {};
-  mutable Look_Ups<std::vector<Discarded_Commits>> discarded_commits = {};
+  mutable Look_Ups<Repair_Record> repair_records = {};
   const Conninfo_Values login = conninfo_values(config.node.conninfo);
 };
 

@@ -272,7 +272,10 @@ const Database::Statement Database::statements[] = {
      " (SELECT slot_name, slot_type, active, coalesce(to_jsonb(s) ->> 'failover', 'false'),"
      " greatest(pg_wal_lsn_diff(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()"
      " ELSE pg_current_wal_lsn() END, restart_lsn), 0) FROM pg_replication_slots AS s"
-     " WHERE NOT temporary AND (NOT active OR slot_type = 'logical') ORDER BY 5 DESC LIMIT 16)"
+     // A standby's copy of a failover slot follows the primary's, and cannot be dropped there.
+     " WHERE NOT temporary AND (NOT active OR slot_type = 'logical')"
+     " AND NOT (pg_is_in_recovery() AND to_jsonb(s) ->> 'synced' IS NOT DISTINCT FROM 'true')"
+     " ORDER BY 5 DESC LIMIT 16)"
      " AS s (slot_name, slot_type, active, failover, bytes)),"
      " greatest(current_setting('max_connections')::int - clients -"
      " current_setting('superuser_reserved_connections')::int -"

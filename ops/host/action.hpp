@@ -18,7 +18,9 @@
 #include "ops/host/data_files.hpp"
 #include "ops/host/edits.hpp"
 #include "ops/host/files.hpp"
+#include "ops/host/kept_files.hpp"
 #include "ops/host/sql.hpp"
+#include "ops/host/wal_segments.hpp"
 
 namespace primgr::ops {
 
@@ -139,16 +141,18 @@ struct Stop_Server {
 struct Start_Server {
   Strings command;
   bool by_root;
+  bool was_rewound = false;  // if it does not start, a clone can help
 };
 
 struct Remove_Pid_File {
   std::string path;
 };
 
-// Waits until this standby has caught up. Creates the slot that it asks for, if that is missing.
+// Waits until this standby has caught up, or holds WAL back on purpose. Creates the slot that it
+// asks for, if that is missing.
 struct Wait_For_Streaming {
   std::string upstream;
-  Login login;
+  Login login, replication;
 };
 
 // Runs a command of repmgr that rewrites postgresql.auto.conf, and corrects what that corrupts.
@@ -171,18 +175,26 @@ struct Recover_Server {
   Strings command;
 };
 
-// Runs archive_command for the WAL that waits for the archiver. What it fails on is copied to
-// `keep`.
+// Runs archive_command for the WAL before the fork that waits for the archiver. What it fails on is
+// kept, and recorded as a gap in the archive.
 struct Archive_Wal {
   std::string command;  // empty: there is none
-  std::string keep;
+  Timeline_End fork;
+  std::string keep;  // empty: there is no room
+  Overwritten_Wal overwritten;
+};
+
+// Runs archive_command for what Archive_Wal has kept, and removes it and the record of the gap.
+struct Archive_Kept_Wal {
+  std::string command, directory;
 };
 
 // Counts the commits after the fork, and records their loss for --history.
 struct Record_Diverged_Wal {
   Timeline_End fork;
   std::string kept_in;  // empty: their WAL is deleted
-  bool copies;          // the WAL to that directory; else a later action moves it there
+  // For keeping the WAL in that directory. None: a later action moves it there, or deletes it.
+  std::optional<Overwritten_Wal> overwritten;
   // The plan's count, if the server was stopped already and so could commit no more.
   Diverged_Commits counted;
 };
@@ -191,6 +203,13 @@ struct Record_Diverged_Wal {
 struct Rewind_Data {
   Run_Program run;
   std::string restore_command = {};  // for its --restore-target-wal
+  std::optional<Timeline_End> fork = {};
+  Lsn redo = 0;  // where recovery starts afterwards, or earlier
+
+  // Whether recovery needs that segment of this server, which the source may no longer have.
+  bool needs(const Wal_Segment& segment) const {
+    return fork && segment.end > redo && segment.end <= fork->position;
+  }
 };
 
 // Also creates standby.signal.
@@ -217,13 +236,10 @@ using Operation =
                  Wait_For_Repmgrd, Stop_Server, Start_Server, Remove_Pid_File, Wait_For_Streaming,
                  End_Replay_Conflicts, Recover_Server, Rewind_Data, Restore_Own_Files,
                  Delete_Old_Data, Take_Base_Backup, Install_Copy, Archive_Wal, Rewrite_Auto_Conf,
-                 Edit_Primary_Conninfo, Append_Line, Record_Diverged_Wal>;
+                 Edit_Primary_Conninfo, Append_Line, Record_Diverged_Wal, Archive_Kept_Wal>;
 
 template <class Type, class... Types>
 concept One_Of = (std::is_same_v<Type, Types> || ...);
-
-// The time limit of a program that may copy a whole database.
-constexpr Time no_limit = 24h * 365;
 
 // What a change needs in order to take effect.
 enum class Follow_Up { reload_systemd, reload_postgres, restart_primgr, restart_repmgrd };

@@ -7,12 +7,10 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
-#include <map>
 #include <utility>
 
 #include "base/file.hpp"
 #include "base/text.hpp"
-#include "ops/host/process.hpp"
 
 namespace primgr::ops {
 
@@ -20,30 +18,16 @@ namespace {
 
 namespace fs = std::filesystem;
 
-constexpr const char* old_data_prefix = "primgr-old-";
-
 void create_empty_file(const fs::path& path) {
   const Descriptor fd(open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0600));
   if (!fd) throw fs::filesystem_error("cannot create", path, {errno, std::generic_category()});
   flush_file_system(path.parent_path());
 }
 
-fs::path nearest_existing(fs::path path) {
-  std::error_code error;
-  while (!fs::exists(path, error) && path.has_relative_path()) path = path.parent_path();
-  return path;
-}
-
 dev_t device_of(const fs::path& path) {
   struct stat status {};
   stat(nearest_existing(path).c_str(), &status);
   return status.st_dev;
-}
-
-bool is_within(const fs::path& path, const fs::path& directory) {
-  const fs::path relative =
-      fs::weakly_canonical(path).lexically_relative(fs::weakly_canonical(directory));
-  return !relative.empty() && *relative.begin() != "..";
 }
 
 // The link by which a data directory reaches the area.
@@ -58,24 +42,12 @@ void redirect_link(const fs::path& link, const fs::path& target) {
   fs::create_directory_symlink(target, link);
 }
 
-// The entries that are the server's. A tablespace directory may be shared with the servers of other
-// major versions, so only the subdirectory that the new copy has too is this server's.
-std::vector<fs::path> old_entries_of(const Data_Area& area) {
-  std::vector<fs::path> entries = contents_of(area.directory);
-  if (area.kind == Data_Area::Kind::data) std::erase_if(entries, belongs_to_node);
-  if (area.kind != Data_Area::Kind::tablespace) return entries;
-  std::erase_if(entries, [&](const fs::path& entry) {
-    return !entry.filename().string().starts_with(area.version_prefix);
-  });
-  return entries;
-}
-
 // `global` has the control file, so it leaves first and arrives last.
 void move_entries(std::vector<fs::path> entries, const fs::path& directory, bool control_first) {
   std::stable_partition(entries.begin(), entries.end(), [&](const fs::path& entry) {
     return (entry.filename() == "global") == control_first;
   });
-  for (const fs::path& entry : entries) fs::rename(entry, directory / entry.filename());
+  for (const fs::path& entry : entries) move_entry(entry, directory);
 }
 
 }  // namespace
@@ -91,13 +63,37 @@ std::vector<fs::path> contents_of(const fs::path& directory) {
 }
 
 bool belongs_to_node(const fs::path& entry) {
-  constexpr std::string_view of_postgres[] = {
-      "PG_VERSION",     "base",           "global",          "current_logfiles",
-      "postmaster.pid", "standby.signal", "recovery.signal", "core"};
-  const std::string name = entry.filename();
-  if (std::ranges::count(of_postgres, name) > 0) return false;
-  if (name.starts_with("backup_") || name.starts_with("tablespace_map")) return false;
-  if (name.starts_with("pg_") && name != "pg_log" && fs::is_directory(entry)) return false;
+  // pg_tde is the directory of an extension, with the keys of encrypted tables.
+  constexpr std::string_view of_cluster[] = {"PG_VERSION",
+                                             "backup_label",
+                                             "backup_label.old",
+                                             "backup_manifest",
+                                             "base",
+                                             "core",
+                                             "current_logfiles",
+                                             "global",
+                                             "pg_commit_ts",
+                                             "pg_dynshmem",
+                                             "pg_logical",
+                                             "pg_multixact",
+                                             "pg_notify",
+                                             "pg_replslot",
+                                             "pg_serial",
+                                             "pg_snapshots",
+                                             "pg_stat",
+                                             "pg_stat_tmp",
+                                             "pg_subtrans",
+                                             "pg_tblspc",
+                                             "pg_tde",
+                                             "pg_twophase",
+                                             "pg_wal",
+                                             "pg_xact",
+                                             "postmaster.pid",
+                                             "recovery.signal",
+                                             "standby.signal",
+                                             "tablespace_map",
+                                             "tablespace_map.old"};
+  if (std::ranges::count(of_cluster, entry.filename().string()) > 0) return false;
   const fs::file_status status = fs::symlink_status(entry);
   return fs::is_regular_file(status) || fs::is_directory(status) || fs::is_symlink(status);
 }
@@ -117,12 +113,43 @@ bool is_writable(const fs::path& directory) {
   return access(directory.c_str(), W_OK | X_OK) == 0;
 }
 
+bool is_within(const fs::path& path, const fs::path& directory) {
+  const fs::path relative =
+      fs::weakly_canonical(path).lexically_relative(fs::weakly_canonical(directory));
+  return !relative.empty() && *relative.begin() != "..";
+}
+
+fs::path nearest_existing(fs::path path) {
+  std::error_code error;
+  while (!fs::exists(path, error) && path.has_relative_path()) path = path.parent_path();
+  return path;
+}
+
+void move_entry(const fs::path& entry, const fs::path& directory) {
+  const fs::path target = directory / entry.filename(),
+                 incomplete = directory / "primgr-incomplete";
+  fs::remove_all(target);
+  std::error_code on_another_file_system;
+  fs::rename(entry, target, on_another_file_system);
+  if (!on_another_file_system) return;
+  fs::remove_all(incomplete);
+  fs::copy(entry, incomplete, fs::copy_options::recursive | fs::copy_options::copy_symlinks);
+  flush_file_system(directory);
+  fs::rename(incomplete, target);
+  flush_file_system(directory);
+  const fs::path removed = entry.parent_path() / "primgr-incomplete";
+  fs::remove_all(removed);
+  fs::rename(entry, removed);
+  fs::remove_all(removed);
+}
+
 // A bind mount has the device of what it shows, and yet no file can be moved out of it. rename(2)
 // compares the mounts before it looks for the file.
 bool are_on_one_file_system(const fs::path& path, const fs::path& other) {
   constexpr const char* missing = "primgr-no-such-file";
-  const bool are_two_mounts =
-      std::rename((path / missing).c_str(), (other / missing).c_str()) != 0 && errno == EXDEV;
+  const bool are_two_mounts = std::rename((nearest_existing(path) / missing).c_str(),
+                                          (nearest_existing(other) / missing).c_str()) != 0 &&
+                              errno == EXDEV;
   return device_of(path) == device_of(other) && !are_two_mounts;
 }
 
@@ -163,59 +190,16 @@ std::string find_unusable_area(const Data_Areas& areas) {
   return {};
 }
 
-std::string find_lack_of_space(const Data_Areas& areas, bool keep_old) {
-  struct Balance {
-    fs::path directory;
-    std::uintmax_t needed = 0, available = 0;
-  };
-  std::map<dev_t, Balance> file_systems;
-  for (const Data_Area& area : areas) {
-    const auto [entry, is_new] = file_systems.try_emplace(device_of(area.directory));
-    Balance& balance = entry->second;
-    if (is_new)
-      balance = {area.directory, 0, fs::space(nearest_existing(area.directory)).available};
-    balance.needed += area.needed;
-    balance.available += size_of_tree(area.staging());
-    if (keep_old) continue;
-    for (const fs::path& old : old_entries_of(area)) {
-      if (fs::is_symlink(old)) continue;
-      balance.available += fs::is_directory(old) ? size_of_tree(old) : fs::file_size(old);
-    }
-  }
-  for (const auto& [device, balance] : file_systems) {
-    if (balance.needed <= balance.available) continue;
-    return "the file system of " + balance.directory.string() + " has room for " +
-           describe_size(static_cast<double>(balance.available)) + ", and " +
-           describe_size(static_cast<double>(balance.needed)) + " are needed";
-  }
-  return {};
-}
-
-bool has_old_data(const Data_Area& area) {
-  return !old_entries_of(area).empty();
-}
-
-fs::path place_of_old_data(const Data_Area& area, const std::string& stamp) {
-  const fs::path real = fs::weakly_canonical(area.directory);
-  if (is_writable(real.parent_path()) && are_on_one_file_system(real.parent_path(), real)) {
-    return real.string() + "." + old_data_prefix + stamp;
-  }
-  return real / (old_data_prefix + stamp);
-}
-
-Area_Survey survey_areas(const User& owner, const Data_Areas& areas, const std::string& stamp) {
-  const auto look = [&] {
-    Strings found = {find_unusable_area(areas), "", ""};
-    if (!found[0].empty()) return found;
-    found[1] = find_lack_of_space(areas, true);
-    if (!found[1].empty()) found[2] = find_lack_of_space(areas, false);
-    for (const Data_Area& area : areas) {
-      if (has_old_data(area)) found.push_back(place_of_old_data(area, stamp));
-    }
-    return found;
-  };
-  const Strings found = call_as(owner, look, tree_limit);
-  return {found.at(0), found.at(1), found.at(2), {found.begin() + 3, found.end()}};
+// A tablespace directory may be shared with the servers of other major versions, so only the
+// subdirectory that the new copy has too is this server's.
+std::vector<fs::path> old_entries_of(const Data_Area& area) {
+  std::vector<fs::path> entries = contents_of(area.directory);
+  if (area.kind == Data_Area::Kind::data) std::erase_if(entries, belongs_to_node);
+  if (area.kind != Data_Area::Kind::tablespace) return entries;
+  std::erase_if(entries, [&](const fs::path& entry) {
+    return !entry.filename().string().starts_with(area.version_prefix);
+  });
+  return entries;
 }
 
 void prepare_staging(const Data_Areas& areas) {
@@ -239,18 +223,32 @@ void delete_old_data(const Data_Areas& areas) {
   }
 }
 
-void install_copy(const Data_Areas& areas, const std::string& stamp) {
+void install_copy(const Data_Areas& areas) {
   const Data_Area& data = areas.front();
-  const fs::path old_data = place_of_old_data(data, stamp);
+  const fs::path& old_data = data.old_place;
+  constexpr const char* mark = "primgr-complete";
+  const bool were_moved =
+      !old_data.empty() && fs::exists(old_data / mark) && fs::exists(old_data / "global");
+  if (were_moved) fs::remove(data.directory / "global/pg_control");
   for (const Data_Area& area : areas) {
-    const fs::path old = place_of_old_data(area, stamp);
-    if (const std::vector<fs::path> entries = old_entries_of(area); !entries.empty()) {
-      create_private_directory(old);
-      move_entries(entries, old, true);
+    const std::vector<fs::path> entries = old_entries_of(area);
+    // Of old data that were deleted, the links to the other areas are left.
+    if (were_moved || area.old_place.empty()) {
+      for (const fs::path& entry : entries) fs::remove_all(entry);
+    } else if (!entries.empty()) {
+      create_private_directory(area.old_place);
+      move_entries(entries, area.old_place, true);
     }
+  }
+  if (fs::exists(old_data)) create_empty_file(old_data / mark);
+  for (const Data_Area& area : areas) {
     if (&area == &data) continue;
     // A server that is started on the old data must not reach the new ones.
-    redirect_link(link_to(area, old_data), old);
+    if (!old_data.empty() && area.old_place.empty()) {
+      fs::remove(link_to(area, old_data));
+    } else if (!old_data.empty()) {
+      redirect_link(link_to(area, old_data), area.old_place);
+    }
     redirect_link(link_to(area, data.staging()), area.directory);
     move_entries(contents_of(area.staging()), area.directory, false);
   }
@@ -258,7 +256,8 @@ void install_copy(const Data_Areas& areas, const std::string& stamp) {
     fs::remove_all(data.staging() / own.filename());
     // The old data need the configuration, if they are to be looked at.
     std::error_code not_essential;
-    if (own.extension() == ".conf") fs::copy(own, old_data / own.filename(), not_essential);
+    if (own.extension() == ".conf" && !old_data.empty())
+      fs::copy(own, old_data / own.filename(), not_essential);
   }
   move_entries(contents_of(data.staging()), data.directory, false);
   // PostgreSQL refuses a data directory that others can read, as a new mount point may be.
@@ -267,13 +266,12 @@ void install_copy(const Data_Areas& areas, const std::string& stamp) {
   for (const Data_Area& area : areas) flush_file_system(area.directory);
 }
 
+bool is_wal_name(const std::string& name) {
+  return name.size() >= 16 && name.size() <= 40 &&
+         name.find_first_not_of("0123456789ABCDEF.history.backup.partial") == name.npos;
+}
+
 std::vector<std::string> find_unarchived(const fs::path& data_directory) {
-  // The names get into archive_command, and pg_rewind copies this directory from another host. So
-  // only those count that PostgreSQL's archiver accepts.
-  const auto is_wal_name = [](const std::string& name) {
-    return name.size() >= 16 && name.size() <= 40 &&
-           name.find_first_not_of("0123456789ABCDEF.history.backup.partial") == name.npos;
-  };
   std::vector<std::string> names;
   std::error_code error;
   const fs::path wal = data_directory / "pg_wal";

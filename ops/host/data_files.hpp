@@ -23,17 +23,26 @@ bool belongs_to_node(const std::filesystem::path& entry);
 void flush_file_system(const std::filesystem::path& directory);
 void create_private_directory(const std::filesystem::path& directory);
 bool is_writable(const std::filesystem::path& directory);
+bool is_within(const std::filesystem::path& path, const std::filesystem::path& directory);
+// Whether a file can be renamed or linked from one directory to the other. Neither need exist yet.
 bool are_on_one_file_system(const std::filesystem::path& path, const std::filesystem::path& other);
+// The path itself, or else the first of its parents that exists.
+std::filesystem::path nearest_existing(std::filesystem::path path);
+
+// Renames an entry, which keeps its owner and mode, or copies it to another file system. After an
+// interruption, one of the two places has the whole entry, and that is `directory` if both have it.
+void move_entry(const std::filesystem::path& entry, const std::filesystem::path& directory);
 
 // A directory that holds a part of the server's data. It stays where it is, so that links to it and
 // mounts on it remain valid; only its contents are exchanged.
 struct Data_Area {
   enum class Kind { data, wal, tablespace } kind;
   std::filesystem::path directory;
-  std::string oid = {};             // of a tablespace
-  std::string source = {};          // the location of that tablespace on the primary
-  std::string version_prefix = {};  // "PG_15_": how its subdirectory for this server begins
-  std::uintmax_t needed = 0;        // the size of its new contents, in bytes
+  std::string oid = {};                  // of a tablespace
+  std::string source = {};               // the location of that tablespace on the primary
+  std::string version_prefix = {};       // "PG_15_": how its subdirectory for this server begins
+  std::uintmax_t needed = 0;             // the size of its new contents, in bytes
+  std::filesystem::path old_place = {};  // where a clone moves the old contents; empty: nowhere
 
   // Where pg_basebackup puts the new contents.
   std::filesystem::path staging() const { return directory / "primgr-new"; }
@@ -51,25 +60,8 @@ std::uintmax_t size_of_tree(const std::filesystem::path& directory);
 // Why the areas cannot take a copy, apart from space; empty: they can.
 std::string find_unusable_area(const Data_Areas& areas);
 
-// Why the new contents do not fit; empty: they do. `keep_old`: beside the old contents.
-std::string find_lack_of_space(const Data_Areas& areas, bool keep_old);
-
-// Whether install_copy() would move anything aside.
-bool has_old_data(const Data_Area& area);
-
-// Where install_copy() moves the old contents of an area: beside the area if that is on the same
-// file system and can be written to, else into it. `stamp` distinguishes the runs.
-std::filesystem::path place_of_old_data(const Data_Area& area, const std::string& stamp);
-
-// The answers of the four functions above. If the areas are unusable, the rest is empty.
-struct Area_Survey {
-  std::string unusable = {};
-  std::string lack_beside = {}, lack_in_place = {};  // of space, with and without the old contents
-  std::vector<std::string> old_places = {};
-};
-
-// Unlike all else here, this changes to the owner by itself. Throws std::runtime_error.
-Area_Survey survey_areas(const User& owner, const Data_Areas& areas, const std::string& stamp);
+// The entries that are the server's, and that a clone replaces.
+std::vector<std::filesystem::path> old_entries_of(const Data_Area& area);
 
 // The time limit for walking, deleting or flushing a whole database.
 constexpr std::chrono::hours tree_limit(6);
@@ -82,8 +74,13 @@ void delete_old_data(const Data_Areas& areas);
 
 // Moves the old contents aside, and the staged ones into their place. At every moment the data
 // directory has either a complete cluster or no control file, so that no server starts on a
-// mixture.
-void install_copy(const Data_Areas& areas, const std::string& stamp);
+// mixture. If an earlier run has moved the old contents already, what is left of its copy is
+// deleted.
+void install_copy(const Data_Areas& areas);
+
+// Whether PostgreSQL's archiver accepts that name. Only such names get into archive_command,
+// because pg_rewind copies pg_wal from another host.
+bool is_wal_name(const std::string& name);
 
 // The names of the files in pg_wal that wait for the archiver, the oldest first.
 std::vector<std::string> find_unarchived(const std::filesystem::path& data_directory);

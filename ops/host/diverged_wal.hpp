@@ -3,30 +3,37 @@
 
 #pragma once
 
-#include <filesystem>
+#include <functional>
+#include <optional>
 #include <string>
-#include <vector>
 
-#include "cluster/node_status.hpp"
+#include "cluster/repair_record.hpp"
 #include "ops/host/host.hpp"
 
 namespace primgr::ops {
 
-// Counts the commits after `fork` with pg_waldump. It does no I/O except through Host.
-Diverged_Commits count_diverged_commits(const Host& host, const Control_Data& control,
-                                        const Timeline_End& fork);
+// These three do no I/O except through Host. `segments`: those of Host::own_wal().
 
-// Copies the WAL segments from `position` on, and the timeline histories. Files that `to` has
-// already are replaced. Call it as the server's owner. Throws std::filesystem::filesystem_error.
-void copy_wal_since(const std::filesystem::path& wal, Lsn position,
-                    const std::filesystem::path& to);
+// Counts the commits and prepared transactions after `fork` with pg_waldump.
+Diverged_Commits count_diverged_commits(const Host& host, const Wal_Segments& segments,
+                                        const Control_Data& control, const Timeline_End& fork);
 
-// The file in which root records the losses of one cluster on this host, and which the daemon
-// reads.
-std::string discarded_commits_path(const std::string& node_name, int port);
-// The oldest first. A file that cannot be read has none.
-std::vector<Discarded_Commits> read_discarded_commits(const std::string& path);
-// Replaces an earlier record of the same fork. Throws std::runtime_error.
-void record_discarded_commits(const std::string& path, Discarded_Commits discarded);
+// Where recovery starts after a rewind: at the redo point of the last checkpoint before the fork.
+// None: this server no longer has that checkpoint's record on that timeline.
+std::optional<Lsn> find_common_redo_point(const Host& host, const Wal_Segments& segments,
+                                          const Control_Data& control, const Timeline_End& fork);
+
+// Root's record for this host's cluster.
+Repair_Record read_repair_record(const Host& host);
+
+// Does nothing unless this process is root. Throws std::runtime_error.
+void change_repair_record(const Host& host, const std::function<void(Repair_Record&)>& change);
+
+// Whether a segment has WAL of this server's history after the fork.
+bool is_diverged(const Wal_Segment& segment, const Timeline_End& fork);
+// The names that are not those of such segments.
+Strings without_diverged(Strings names, const Wal_Segments& segments, const Timeline_End& fork);
+// Whether some of that WAL has been recycled.
+bool is_partly_recycled(const Wal_Segments& segments, const Timeline_End& fork);
 
 }  // namespace primgr::ops

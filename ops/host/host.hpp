@@ -18,8 +18,10 @@
 #include "config/repmgr_conf.hpp"
 #include "ops/host/data_files.hpp"
 #include "ops/host/files.hpp"
+#include "ops/host/kept_files.hpp"
 #include "ops/host/pg_hba.hpp"
 #include "ops/host/sql.hpp"
+#include "ops/host/trial_start.hpp"
 #include "ops/host/units.hpp"
 #include "ops/host/wal_segments.hpp"
 
@@ -72,7 +74,8 @@ struct Data_Facts {
   bool has_interrupted_rewind = false;  // pg_rewind was started on it, and did not succeed
   bool has_files_aside = false;         // a rewind was interrupted before or after pg_rewind
   std::string rewind_obstacle = {};     // what pg_rewind would fail on or destroy, as a clause
-  std::size_t unarchived = 0;           // the files in pg_wal that wait for the archiver
+  std::string error = {};               // why it could not be inspected, as when its disk hangs
+  Strings unarchived = {};              // the files in pg_wal that wait for the archiver
   // The server has ended without having been told to: it was killed, or its host lost power.
   bool has_crashed = false;
 };
@@ -165,8 +168,11 @@ struct Host {
   std::function<Program_Result(const User&, const Strings& arguments, const Environment&,
                                Time limit)>
       run = run_program;
-  std::function<Area_Survey(const User&, const Data_Areas&, const std::string& stamp)> survey =
+  std::function<Area_Survey(const User&, const Data_Areas&, const Keep_Request&)> survey =
       survey_areas;
+  std::function<std::vector<Kept_Directory>(const User&, const Data_Areas&)> kept =
+      list_kept_directories;
+  std::function<Trial_Start(const Host&)> trial_start = try_start;
   std::function<Wal_Segments(const User&, const std::string& directory)> segments =
       list_wal_segments;
 

@@ -42,18 +42,8 @@ bool has_crashed(const Host& host) {
   return whole_number(one_line(shown.output)).value_or(0) != 0;
 }
 
-}  // namespace
-
-void inspect_data_directory(Host& host) {
+void read_data_facts(Host& host) {
   Postgres& postgres = host.postgres;
-  const std::string directories = postgres.bindir + ":" + host.repmgr.conf.value("pg_bindir");
-  for (const char* name :
-       {"postgres", "pg_controldata", "pg_rewind", "pg_basebackup", "pg_waldump"}) {
-    const std::string path = find_program(name, false, directories);
-    if (!path.empty()) postgres.programs[name] = path;
-  }
-  if (postgres.data_directory.empty()) return;
-
   Data_Facts& data = postgres.data;
   const Strings foreign = call_as(postgres.owner, [&] {
     return find_foreign_file(postgres.data_directory, postgres.owner.uid);
@@ -67,19 +57,39 @@ void inspect_data_directory(Host& host) {
     const Rewind_Files files(postgres.data_directory);
     Strings areas = postgres.tablespaces;
     areas.emplace_back("pg_wal");
-    return Strings{host.repmgr.conf.stale_pid_file(),
-                   std::to_string(static_cast<int>(files.stage())),
-                   files.find_obstacle(areas, postgres.version),
-                   std::to_string(find_unarchived(postgres.data_directory).size())};
+    Strings facts = find_unarchived(postgres.data_directory);
+    facts.insert(facts.begin(), {host.repmgr.conf.stale_pid_file(),
+                                 std::to_string(static_cast<int>(files.stage())),
+                                 files.find_obstacle(areas, postgres.version)});
+    return facts;
   });
   const auto stage = static_cast<Rewind_Stage>(whole_number(found.at(1)).value_or(0));
   data.has_stale_pid_file = !found.at(0).empty();
   data.has_interrupted_rewind = stage == Rewind_Stage::rewinding;
   data.has_files_aside = stage == Rewind_Stage::files_aside;
   data.rewind_obstacle = found.at(2);
-  data.unarchived = whole_number<std::size_t>(found.at(3)).value_or(0);
+  data.unarchived.assign(found.begin() + 3, found.end());
   if (postgres.programs.contains("pg_controldata")) data.control = read_control_data(host);
   data.has_crashed = has_crashed(host);
+}
+
+}  // namespace
+
+void inspect_data_directory(Host& host) {
+  Postgres& postgres = host.postgres;
+  const std::string directories = postgres.bindir + ":" + host.repmgr.conf.value("pg_bindir");
+  for (const char* name :
+       {"postgres", "pg_controldata", "pg_rewind", "pg_basebackup", "pg_waldump"}) {
+    const std::string path = find_program(name, false, directories);
+    if (!path.empty()) postgres.programs[name] = path;
+  }
+  if (postgres.data_directory.empty()) return;
+  // A server whose disk hangs can still be stopped.
+  try {
+    read_data_facts(host);
+  } catch (const std::runtime_error& error) {
+    postgres.data.error = error.what();
+  }
 }
 
 }  // namespace primgr::ops

@@ -62,6 +62,11 @@ Login replication_login(const Host& host, const std::string& conninfo, const std
   return login;
 }
 
+Query slot_creation(const Login& replication, const std::string& slot) {
+  return {replication, "CREATE_REPLICATION_SLOT \"" + joined(split(slot, '"'), "\"\"") +
+                           "\" PHYSICAL RESERVE_WAL"};
+}
+
 std::string conninfo_argument(const Login& login) {
   Strings settings;
   for (const auto& [keyword, value] : login.conninfo) {

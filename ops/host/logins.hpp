@@ -27,6 +27,10 @@ Login login_at(const Host& host, const Node& address);
 // The WAL receiver's login to a node. repmgr builds it from that node's row.
 Login replication_login(const Host& host, const std::string& conninfo, const std::string& user);
 
+// Creates a physical slot through a replication_login(). Unlike the SQL function, that needs no
+// REPLICATION of repmgr's own role.
+Query slot_creation(const Login& replication, const std::string& slot);
+
 // For a program: the connection string without secrets, and the environment that has the password.
 std::string conninfo_argument(const Login& login);
 Environment environment_of(const Login& login);

@@ -31,9 +31,12 @@ void perform(const Host& host, const End_Replay_Conflicts& end);
 // ---- diverged_wal.cpp
 void perform(const Host& host, const Record_Diverged_Wal& record);
 
+// ---- archiving.cpp
+void perform(const Host& host, const Archive_Wal& archive);
+void perform(const Host& host, const Archive_Kept_Wal& archive);
+
 // ---- replace_data.cpp
 void perform(const Host& host, const Recover_Server& recover);
-void perform(const Host& host, const Archive_Wal& archive);
 void perform(const Host& host, const Rewind_Data& rewind);
 void perform(const Host& host, const Restore_Own_Files& restore);
 void perform(const Host& host, const Delete_Old_Data& deletion);

@@ -12,6 +12,7 @@
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
+#include <filesystem>
 #include <fstream>
 #include <iterator>
 #include <list>
@@ -28,6 +29,20 @@ namespace {
 
 // Older output of a child process is discarded.
 constexpr std::size_t most_output = 16 << 20;
+
+// The bytes that the processes of a session have read and written.
+std::uint64_t measure_work(pid_t session) {
+  std::uint64_t bytes = 0;
+  std::error_code error;
+  for (const auto& entry : std::filesystem::directory_iterator("/proc", error)) {
+    const auto pid = whole_number(entry.path().filename().string());
+    if (!pid || getsid(*pid) != session) continue;
+    std::ifstream counters(entry.path() / "io");
+    std::string name;
+    for (std::uint64_t count = 0; counters >> name >> count;) bytes += count;
+  }
+  return bytes;
+}
 
 // A child process whose standard output and standard error are collected.
 class Child {
@@ -57,15 +72,23 @@ class Child {
   ~Child() { end(); }
 
   // Waits for the child, not for the end of its output: a daemon that it started may keep the pipe.
-  Program_Result wait(Deadline deadline) {
+  // With `patience`, the deadline moves for as long as its processes work.
+  Program_Result wait(Deadline deadline, Time patience = {}) {
     Program_Result result;
     int status = 0;
-    while (waitpid(pid_, &status, WNOHANG) == 0) {
+    std::uint64_t work = 0;
+    for (Time measured = boottime(); waitpid(pid_, &status, WNOHANG) == 0;) {
+      if (patience > 0s && boottime() - measured > patience / 10) {
+        measured = boottime();
+        if (const std::uint64_t now = measure_work(pid_); std::exchange(work, now) != now)
+          deadline = std::chrono::steady_clock::now() + patience;
+      }
       const bool has_read = read_output(result.output);
       // A child that has finished in time may still be writing its result.
       if (std::chrono::steady_clock::now() > deadline + (has_read ? 1s : 0s)) {
         end();
-        result.error = "it did not finish in time";
+        result.error = patience > 0s ? "it made no progress for " + describe_duration(patience)
+                                     : "it did not finish in time";
         result.has_timed_out = true;
         return result;
       }
@@ -122,7 +145,10 @@ class Child {
     if (pid_ <= 0) return;
     kill(-pid_, SIGKILL);
     kill(pid_, SIGKILL);
-    waitpid(std::exchange(pid_, 0), nullptr, 0);
+    // A process that waits for a hanging disk ends only when the disk answers. It runs no more
+    // program code, so it is left behind.
+    const pid_t pid = std::exchange(pid_, 0);
+    holds_within(2s, [&] { return waitpid(pid, nullptr, WNOHANG) != 0; });
   }
 
   pid_t pid_ = 0;
@@ -234,8 +260,10 @@ void do_as(const User& user, const std::function<void()>& function, Time limit) 
   call_as(user, call, limit);
 }
 
-Program_Result run_program(const User& user, const Strings& arguments,
-                           const Environment& environment, Time limit) {
+namespace {
+
+Program_Result run_with_limits(const User& user, const Strings& arguments,
+                               const Environment& environment, Time limit, Time patience) {
   const std::string program = find_program(arguments.at(0), user.is_root());
   if (program.empty()) {
     return {"there is no program " + arguments[0] +
@@ -255,7 +283,19 @@ Program_Result run_program(const User& user, const Strings& arguments,
     write_output(STDERR_FILENO, failure.empty() ? std::strerror(errno) : failure);
     return 127;
   });
-  return child.wait(std::chrono::steady_clock::now() + limit);
+  return child.wait(std::chrono::steady_clock::now() + limit, patience);
+}
+
+}  // namespace
+
+Program_Result run_program(const User& user, const Strings& arguments,
+                           const Environment& environment, Time limit) {
+  return run_with_limits(user, arguments, environment, limit, {});
+}
+
+Program_Result run_while_working(const User& user, const Strings& arguments,
+                                 const Environment& environment, Time patience) {
+  return run_with_limits(user, arguments, environment, patience, patience);
 }
 
 Program_Result ask_system(const Strings& arguments) {

@@ -60,6 +60,11 @@ struct Program_Result {
 Program_Result run_program(const User& user, const Strings& arguments,
                            const Environment& environment = {}, Time limit = inspection_limit);
 
+// The same for a program whose work depends on the size of the database. It is ended when it has
+// read and written nothing for that long.
+Program_Result run_while_working(const User& user, const Strings& arguments,
+                                 const Environment& environment, Time patience);
+
 // run_program() as the user of this process.
 Program_Result ask_system(const Strings& arguments);
 

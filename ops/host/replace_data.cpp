@@ -13,6 +13,9 @@ namespace primgr::ops {
 
 namespace {
 
+// How long a program may read and write nothing. pg_basebackup waits for a checkpoint at first.
+constexpr Time longest_stall = 30min;
+
 // Every operation here goes through this, because somebody may have started the server meanwhile.
 Strings with_stopped_server(const Host& host,
                             const std::function<Strings(const Rewind_Files&)>& work) {
@@ -36,16 +39,15 @@ void end_rewind(const Host& host, const Rewind_Files& files) {
   if (files.stage() == Rewind_Stage::files_aside) files.set_stage(Rewind_Stage::none);
 }
 
-// Replaces the placeholders as PostgreSQL does.
-std::string archive_command_for(const std::string& command, const std::string& name) {
-  std::string filled;
-  for (std::size_t i = 0; i < command.size(); ++i) {
-    const std::string_view pair = std::string_view(command).substr(i, 2);
-    const bool is_placeholder = pair == "%p" || pair == "%f" || pair == "%%";
-    filled += pair == "%p" ? "pg_wal/" + name : pair == "%f" ? name : std::string(1, command[i]);
-    if (is_placeholder) ++i;
+void complete_rewind(const std::filesystem::path& data, const Rewind_Data& rewind) {
+  // pg_rewind changes nothing on a standby that has not replayed past the fork, and so leaves the
+  // WAL that it has only received.
+  if (rewind.fork && !std::filesystem::exists(data / "backup_label"))
+    remove_wal_after(data / "pg_wal", rewind.fork->timeline, rewind.fork->position);
+  // These come from the source, where version 2.4.0 has left them. Own ones prevent a rewind.
+  for (const auto& entry : std::filesystem::directory_iterator(data)) {
+    if (!describe_kept(entry.path().filename()).empty()) std::filesystem::remove_all(entry);
   }
-  return filled;
 }
 
 }  // namespace
@@ -58,7 +60,8 @@ void perform(const Host& host, const Recover_Server& recover) {
   do_with_stopped_server(host, [&](const Rewind_Files& /*files*/) {
     std::filesystem::remove(data + "/standby.signal");
   });
-  const Program_Result result = run_program(host.postgres.owner, recover.command, {}, 24h);
+  const Program_Result result =
+      run_while_working(host.postgres.owner, recover.command, {}, longest_stall);
   do_as(
       host.postgres.owner, [&] { write_standby_signal(data); }, tree_limit);
   if (result.succeeded()) return;
@@ -66,30 +69,16 @@ void perform(const Host& host, const Recover_Server& recover) {
                last_lines(result.output));
 }
 
-void perform(const Host& host, const Archive_Wal& archive) {
-  namespace fs = std::filesystem;
-  const std::string& data = host.postgres.data_directory;
-  bool is_archiving = !archive.command.empty();
-  for (const std::string& name :
-       call_as(host.postgres.owner, [&] { return find_unarchived(data); })) {
-    const Strings command = {"env", "-C", data,
-                             "sh",  "-c", archive_command_for(archive.command, name)};
-    is_archiving = is_archiving && run_program(host.postgres.owner, command, {}, 1min).succeeded();
-    do_with_stopped_server(host, [&](const Rewind_Files& /*files*/) {
-      const std::string status = data + "/pg_wal/archive_status/" + name;
-      if (is_archiving) return fs::rename(status + ".ready", status + ".done");
-      create_private_directory(archive.keep);
-      fs::copy_file(data + "/pg_wal/" + name, archive.keep + "/" + name,
-                    fs::copy_options::overwrite_existing);
-      flush_file_system(archive.keep);
-    });
-  }
-}
-
 void perform(const Host& host, const Rewind_Data& rewind) {
   const std::string& data = host.postgres.data_directory;
   const Strings before = with_stopped_server(host, [&](const Rewind_Files& files) {
     files.set_own_files_aside(host.stamp);
+    // Where the source has such a segment too, pg_rewind writes the same bytes to it.
+    Strings needed;
+    for (const Wal_Segment& segment : read_wal_segments(data + "/pg_wal")) {
+      if (rewind.needs(segment)) needed.push_back(segment.name);
+    }
+    keep_wal(data + "/pg_wal", needed, {}, files.wal_directory());
     // pg_rewind asks `postgres -C` for this one setting.
     if (!rewind.restore_command.empty()) {
       std::ofstream(data + "/postgresql.conf")
@@ -98,9 +87,10 @@ void perform(const Host& host, const Rewind_Data& rewind) {
     files.set_stage(Rewind_Stage::rewinding);
     return Strings{std::to_string(files.fingerprint())};
   });
-  const Program_Result result = run_program(host.postgres.owner, rewind.run.arguments,
-                                            rewind.run.environment, rewind.run.limit);
+  const Program_Result result = run_while_working(host.postgres.owner, rewind.run.arguments,
+                                                  rewind.run.environment, longest_stall);
   do_with_stopped_server(host, [&](const Rewind_Files& files) {
+    if (result.succeeded()) complete_rewind(data, rewind);
     if (result.succeeded() || std::to_string(files.fingerprint()) == before.at(0)) {
       files.set_stage(Rewind_Stage::files_aside);
     }
@@ -127,20 +117,19 @@ void perform(const Host& host, const Take_Base_Backup& backup) {
   const User& owner = host.postgres.owner;
   do_as(
       owner, [&] { prepare_staging(backup.areas); }, tree_limit);
-  try {
-    perform(owner, backup.run);
-  } catch (const Plan_Error&) {
-    do_as(
-        owner, [&] { remove_staging(backup.areas); }, tree_limit);
-    throw;
-  }
+  const Program_Result result =
+      run_while_working(owner, backup.run.arguments, backup.run.environment, longest_stall);
+  if (result.succeeded()) return;
+  do_as(
+      owner, [&] { remove_staging(backup.areas); }, tree_limit);
+  fail_with_log(backup.run.failure + " (" + result.error + ").", last_lines(result.output));
 }
 
 void perform(const Host& host, const Install_Copy& install) {
   do_with_stopped_server(host, [&](const Rewind_Files& files) {
     files.close_work_directory(host.stamp);
     write_standby_signal(install.areas.front().staging());
-    install_copy(install.areas, host.stamp);
+    install_copy(install.areas);
   });
 }
 

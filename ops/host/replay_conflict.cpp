@@ -93,11 +93,15 @@ std::optional<Wal_Change> parse_wal_change(const std::string& line) {
   };
   if (file.size() != 3 || !std::ranges::all_of(file, is_number)) return std::nullopt;
   // The label differs between record types and versions. The value may begin with an epoch.
-  const std::string xid = split(word_after({"snapshotConflictHorizon", "latestRemovedXid", "remxid",
-                                            "xid", "newestredirectxid"}),
-                                ':')
-                              .back();
-  return Wal_Change{file[0], file[1], file[2], is_number(xid) ? xid : ""};
+  const std::string text = split(word_after({"snapshotConflictHorizon", "latestRemovedXid",
+                                             "remxid", "xid", "XID", "newestredirectxid"}),
+                                 ':')
+                               .back();
+  std::optional<unsigned> xid = whole_number<unsigned>(text);
+  // Before version 16, this record has the first transaction that is not frozen. The IDs below 3
+  // are skipped at a wraparound.
+  if (xid && word_after({"FREEZE_PAGE"}) == "cutoff") xid = *xid == 3 ? ~0U : *xid - 1;
+  return Wal_Change{file[0], file[1], file[2], xid ? std::to_string(*xid) : ""};
 }
 
 Strings find_sessions_blocking_replay(const Host& host) {

@@ -5,12 +5,11 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <cstdlib>
 #include <fstream>
 #include <utility>
 
 #include "base/text.hpp"
-#include "ops/host/data_files.hpp"
+#include "ops/host/kept_files.hpp"
 
 namespace primgr::ops {
 
@@ -27,26 +26,6 @@ std::string first_line_of(const fs::path& file) {
   std::string line;
   std::getline(std::ifstream(file), line);
   return line;
-}
-
-// Renaming keeps the owner and the mode. After an interruption, one of the two places has the whole
-// entry, and that is `directory` if both have it.
-void move_entry(const fs::path& entry, const fs::path& directory) {
-  const fs::path target = directory / entry.filename(),
-                 incomplete = directory / "primgr-incomplete";
-  fs::remove_all(target);
-  std::error_code on_another_file_system;
-  fs::rename(entry, target, on_another_file_system);
-  if (!on_another_file_system) return;
-  fs::remove_all(incomplete);
-  fs::copy(entry, incomplete, fs::copy_options::recursive | fs::copy_options::copy_symlinks);
-  flush_file_system(directory);
-  fs::rename(incomplete, target);
-  flush_file_system(directory);
-  const fs::path removed = entry.parent_path() / "primgr-incomplete";
-  fs::remove_all(removed);
-  fs::rename(entry, removed);
-  fs::remove_all(removed);
 }
 
 // pg_rewind and restore_command may need a certificate or a script in the data directory. These
@@ -76,10 +55,10 @@ bool is_own_and_readable(const fs::path& entry) {
 
 Rewind_Files::Rewind_Files(fs::path data_directory) : data_(std::move(data_directory)) {
   const fs::path real = fs::weakly_canonical(data_);
-  const char* const home = getenv("HOME");
-  work_ = is_writable(real.parent_path()) || !home
+  work_ = is_writable(real.parent_path())
               ? fs::path(real.string() + ".primgr-repair")
-              : fs::path(home) / ("primgr-repair" + joined(split(real.string(), '/'), "-"));
+              : home_outside({{Data_Area::Kind::data, data_}}) /
+                    ("primgr-repair" + joined(split(real.string(), '/'), "-"));
 }
 
 Rewind_Stage Rewind_Files::stage() const {
@@ -134,6 +113,12 @@ void Rewind_Files::set_own_files_aside(const std::string& stamp) const {
 void Rewind_Files::put_own_files_back() const {
   if (!are_files_aside() || !fs::exists(work_)) return;
   for (const fs::path& entry : contents_of(work_ / "files")) move_entry(entry, data_);
+  for (const fs::path& segment : contents_of(wal_directory())) {
+    // pg_rewind has emptied a file that its source removed during the copy.
+    const bool is_needed = fs::exists(data_ / "pg_wal") && fs::file_size(segment) > 0 &&
+                           !fs::exists(data_ / "pg_wal" / segment.filename());
+    if (is_needed) move_entry(segment, data_ / "pg_wal");
+  }
   for (const char* logs : {"log", "pg_log"}) {  // of version 2.3.0
     if (fs::exists(fs::symlink_status(work_ / logs))) move_entry(work_ / logs, data_);
   }
@@ -155,7 +140,7 @@ std::string Rewind_Files::find_obstacle(const std::vector<std::string>& other_ar
       const bool is_directory = fs::is_directory(entry.symlink_status());
       const bool is_of_other_version = is_directory && name.starts_with("PG_") &&
                                        !name.starts_with("PG_" + std::to_string(version) + "_");
-      if (name.starts_with("primgr-old-") || is_of_other_version) return "it would delete " + path;
+      if (!describe_kept(name).empty() || is_of_other_version) return "it would delete " + path;
       if (is_directory && !is_writable(entry)) return "the server's owner may not write to " + path;
       if (area == data_ && !can_rename && belongs_to_node(entry) && !is_own_and_readable(entry)) {
         return path + " would get another owner";

@@ -18,7 +18,7 @@ enum class Rewind_Stage {
 
 // pg_rewind replaces or deletes every file that is not a relation, standby.signal too, and fails on
 // one that is read-only or a link. So the node's own files wait in a work directory: beside the
-// data directory if that is possible, else in the owner's home.
+// data directory if that is possible, else in home_outside().
 //
 // The stage is recorded in PG_VERSION, the one file that pg_rewind neither reads nor changes. No
 // server starts with such a file, also not after a power loss. And the record ends with the data:
@@ -34,6 +34,8 @@ class Rewind_Files {
   // renamed, with `stamp` in its name.
   void close_work_directory(const std::string& stamp) const;
   void set_own_files_aside(const std::string& stamp) const;
+  // For WAL that pg_rewind would delete, although recovery needs it. It returns with the files.
+  std::filesystem::path wal_directory() const { return work_ / "wal"; }
   // Replaces those of the other node. Does nothing unless they are aside.
   void put_own_files_back() const;
 

@@ -85,9 +85,9 @@ bool accepts_connections(const Host& host) {
   return status == "ready" || status == "standby";
 }
 
-// Why a server that has just ended may have done so, as far as this host can see it.
-std::string explain_failed_start(const Host& host) {
-  const auto find_full_directory = [&] {
+// The data directory or pg_wal, if its disk has no room for a WAL segment. Empty: both have.
+std::string find_full_directory(const Host& host) {
+  const auto find = [&] {
     constexpr std::uintmax_t wal_segment = 16 << 20;
     const std::string& data = host.postgres.data_directory;
     for (const std::string& directory : {data, data + "/pg_wal"}) {
@@ -95,12 +95,9 @@ std::string explain_failed_start(const Host& host) {
       const std::uintmax_t available = std::filesystem::space(directory, error).available;
       if (!error && available < wal_segment) return Strings{directory};
     }
-    return Strings();
+    return Strings{""};
   };
-  const Strings full = call_as(host.postgres.owner, find_full_directory);
-  if (full.empty()) return "PostgreSQL does not start; the end of its log says why.";
-  return "PostgreSQL does not start, and the file system of " + full.front() +
-         " is full. Enlarge it or free some space, but delete nothing in pg_wal.";
+  return call_as(host.postgres.owner, find).at(0);
 }
 
 }  // namespace
@@ -124,6 +121,7 @@ std::optional<Control_Data> parse_control_data(const std::string& output) {
       std::max(whole_number(fields["Latest checkpoint's TimeLineID"]).value_or(0),
                whole_number(fields["Min recovery ending loc's timeline"]).value_or(0));
   control.checkpoint = parse_lsn(fields["Latest checkpoint location"]).value_or(0);
+  control.redo = parse_lsn(fields["Latest checkpoint's REDO location"]).value_or(0);
   control.can_be_rewound = fields["wal_log_hints setting"] == "on" ||
                            whole_number(fields["Data page checksum version"]).value_or(0) != 0;
   return control;
@@ -207,16 +205,23 @@ void perform(const Host& host, const Start_Server& start) {
     const std::string present = find_awaited_segment(host, pid);
     if (std::exchange(segment, present) != present || present.empty()) reached = boottime();
     if (boottime() - reached < longest_segment) return false;
-    fail_with_log("PostgreSQL has waited a minute for the WAL segment " + segment +
-                      ", without which it accepts no connections. If the primary no longer has it, "
-                      "clone this node.",
-                  server_log(host));
+    fall_back_to(Repair::clone,
+                 "PostgreSQL has waited a minute for the WAL segment " + segment +
+                     ", without which it accepts no connections.",
+                 server_log(host));
   });
   if (has_settled && find_postmaster(host) != 0) return;
-  const std::string log = server_log(host);
-  fail_with_log(
-      has_settled ? explain_failed_start(host) : "PostgreSQL is still starting after an hour.",
-      log.empty() ? last_lines(started.output) : log);
+  std::string log = server_log(host);
+  if (log.empty()) log = last_lines(started.output);
+  if (!has_settled) fail_with_log("PostgreSQL is still starting after an hour.", log);
+  if (const std::string full = find_full_directory(host); !full.empty()) {
+    fail_with_log("PostgreSQL does not start, and the file system of " + full +
+                      " is full. Enlarge it or free some space, but delete nothing in pg_wal.",
+                  log);
+  }
+  constexpr const char* cause = "PostgreSQL does not start; the end of its log says why.";
+  if (start.was_rewound) fall_back_to(Repair::clone, cause, log);
+  fail_with_log(cause, log);
 }
 
 void perform(const Host& host, const Remove_Pid_File& remove) {

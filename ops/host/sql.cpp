@@ -75,7 +75,9 @@ Strings answer_query(const Query& query) {
   Rows rows;
   try {
     if (!query.sql.empty()) {
-      execute(connection.get(), session_settings);
+      // The replication protocol has no SQL.
+      if (!query.login.conninfo.contains("replication"))
+        execute(connection.get(), session_settings);
       rows = query.parameters.empty() ? execute_script(connection.get(), query.sql)
                                       : execute(connection.get(), query.sql, query.parameters);
     }

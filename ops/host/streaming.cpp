@@ -17,6 +17,8 @@ struct Standby_State {
   bool is_delayed = false;
   std::string slot;
   std::string last_received;  // when its newest WAL file was written
+  // A delayed standby starts no WAL receiver until it has replayed the WAL that it has.
+  bool holds_wal_back = false;
 };
 
 Standby_State read_standby_state(const Host& host) {
@@ -24,18 +26,28 @@ Standby_State read_standby_state(const Host& host) {
       "SELECT pg_last_wal_replay_lsn(),"
       " EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'),"
       " current_setting('recovery_min_apply_delay') <> '0' OR pg_is_wal_replay_paused(),"
-      " current_setting('primary_slot_name'), (SELECT max(modification) FROM pg_ls_waldir())";
+      " current_setting('primary_slot_name'), (SELECT max(modification) FROM pg_ls_waldir()),"
+      " EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'RecoveryApplyDelay')";
   const Rows rows = run_queries({{local_login(host), sql}}).front().rows;
   if (rows.empty()) return {};
   const Strings& row = rows.front();
-  return {parse_lsn(row.at(0)), row.at(1) == "t", row.at(2) == "t", row.at(3), row.at(4)};
+  return {parse_lsn(row.at(0)), row.at(1) == "t", row.at(2) == "t", row.at(3), row.at(4),
+          row.at(5) == "t"};
 }
 
-void create_missing_slot(const Login& upstream, const std::string& slot) {
-  run_query({upstream,
-             "SELECT pg_create_physical_replication_slot($1::name, true) WHERE NOT EXISTS"
-             " (SELECT FROM pg_replication_slots WHERE slot_name = $1::name)",
-             {slot}});
+void create_missing_slot(const Wait_For_Streaming& wait, const std::string& slot) {
+  const Query exists{
+      wait.login, "SELECT 1 FROM pg_replication_slots WHERE slot_name = $1::name", {slot}};
+  if (run_query(exists).empty()) run_query(slot_creation(wait.replication, slot));
+}
+
+bool has_removed_wal(const Login& upstream, Lsn position) {
+  return run_queries({{upstream,
+                       "SELECT min(right(name, 16)) > right(pg_walfile_name($1::pg_lsn), 16)"
+                       " FROM pg_ls_waldir() WHERE length(name) = 24",
+                       {print_lsn(position + 1)}}})
+             .front()
+             .rows == Rows{{"t"}};
 }
 
 bool is_attached_to(const Host& host, const Login& upstream) {
@@ -59,7 +71,7 @@ bool is_attached_to(const Host& host, const Login& upstream) {
 
 void perform(const Host& host, const Wait_For_Streaming& wait) {
   // The WAL receiver tries again every wal_retrieve_retry_interval, by default 5 s.
-  constexpr Time longest_stall = 16s;
+  constexpr Time longest_standstill = 16s;
   constexpr Time longest_silence = 5min;  // a standby answers once it is consistent
   const Rows flushed = run_query({wait.login, "SELECT pg_current_wal_flush_lsn()"});
   const Lsn goal = parse_lsn(flushed.at(0).at(0)).value_or(0);
@@ -72,18 +84,19 @@ void perform(const Host& host, const Wait_For_Streaming& wait) {
   if (!holds_within(longest_silence, answers) || !state.replayed) {
     fail_with_log("PostgreSQL does not accept connections as a standby.", server_log(host));
   }
-  if (!state.slot.empty()) create_missing_slot(wait.login, state.slot);
+  if (!state.slot.empty()) create_missing_slot(wait, state.slot);
 
   // A standby that has diverged streams for a moment at each attempt, so one look is not enough.
   int successes = 0;
   const auto has_caught_up = [&] {
-    const bool is_done = state.is_streaming && (state.is_delayed || state.replayed >= goal) &&
-                         is_attached_to(host, wait.login);
+    const bool is_done = state.is_streaming ? (state.is_delayed || state.replayed >= goal) &&
+                                                  is_attached_to(host, wait.login)
+                                            : state.holds_wal_back;
     successes = is_done ? successes + 1 : 0;
     return successes >= 3;
   };
   for (Standby_State before = state; successes < 3; before = state) {
-    const bool has_advanced = holds_within(longest_stall, [&] {
+    const bool has_advanced = holds_within(longest_standstill, [&] {
       state = read_standby_state(host);
       return has_caught_up() || (successes == 0 && state.replayed > before.replayed);
     });
@@ -92,6 +105,11 @@ void perform(const Host& host, const Wait_For_Streaming& wait) {
         state.last_received != before.last_received && !state.is_streaming && !state.is_delayed;
     if (state.replayed && (state.replayed > goal || receives_in_vain)) {
       fail_as_diverged(host, wait.upstream, *state.replayed);
+    }
+    if (state.replayed && has_removed_wal(wait.login, *state.replayed)) {
+      fall_back_to(Repair::clone,
+                   wait.upstream + " no longer has the WAL that " + host.name() + " needs.",
+                   server_log(host));
     }
     fail_with_log(host.name() + " can log in to " + wait.upstream +
                       ", but does not stream from it; the end of its server log says why.",

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <cstring>
 #include <fstream>
-#include <optional>
 
 #include "ops/host/data_files.hpp"
 #include "ops/host/process.hpp"
@@ -11,20 +10,6 @@
 namespace primgr::ops {
 
 namespace {
-
-// None: that is not the name of a segment.
-std::optional<Wal_Segment> segment_named(const std::string& name, Lsn size) {
-  constexpr std::size_t name_length = 24;
-  const std::string_view digits = std::string_view(name).substr(0, name_length);
-  if (digits.size() < name_length || (name != digits && name.substr(name_length) != ".partial"))
-    return std::nullopt;
-  const auto timeline = whole_number(digits.substr(0, 8), 16);
-  const auto high = whole_number<Lsn>(digits.substr(8, 8), 16),
-             number = whole_number<Lsn>(digits.substr(16), 16);
-  if (!timeline || !high || !number || size == 0) return std::nullopt;
-  const Lsn begin = (*high << 32) + *number * size;
-  return Wal_Segment{name, *timeline, begin, begin + size};
-}
 
 // The position that the header of the first page gives. It is 0 in a preallocated segment, and an
 // earlier one in a recycled segment.
@@ -38,6 +23,48 @@ Lsn read_page_address(const std::filesystem::path& file) {
 }
 
 }  // namespace
+
+std::optional<Wal_Segment> segment_named(const std::string& name, Lsn size) {
+  constexpr std::size_t name_length = 24;
+  const std::string_view digits = std::string_view(name).substr(0, name_length);
+  if (digits.size() < name_length || (name != digits && name.substr(name_length) != ".partial"))
+    return std::nullopt;
+  const auto timeline = whole_number(digits.substr(0, 8), 16);
+  const auto high = whole_number<Lsn>(digits.substr(8, 8), 16),
+             number = whole_number<Lsn>(digits.substr(16), 16);
+  if (!timeline || !high || !number || size == 0) return std::nullopt;
+  const Lsn begin = (*high << 32) + *number * size;
+  return Wal_Segment{name, *timeline, begin, begin + size};
+}
+
+bool have_wal(const Wal_Segments& segments, Lsn from, Lsn to) {
+  Wal_Segments by_position = segments;
+  std::ranges::sort(by_position, {}, &Wal_Segment::begin);
+  for (const Wal_Segment& segment : by_position) {
+    if (segment.begin <= from) from = std::max(from, segment.end);
+  }
+  return from >= to;
+}
+
+void remove_wal_after(const std::filesystem::path& directory, int timeline, Lsn position) {
+  namespace fs = std::filesystem;
+  for (const Wal_Segment& segment : read_wal_segments(directory)) {
+    if (segment.timeline < timeline || segment.end <= position) continue;
+    const fs::path file = directory / segment.name, cut = directory / "primgr-incomplete";
+    fs::remove(directory / "archive_status" / (segment.name + ".ready"));
+    if (segment.begin >= position) {
+      fs::remove(file);
+      continue;
+    }
+    // The file may have a link among the kept WAL, so it is not changed in place.
+    fs::copy_file(file, cut, fs::copy_options::overwrite_existing);
+    fs::resize_file(cut, position - segment.begin);
+    fs::resize_file(cut, segment.end - segment.begin);
+    flush_file_system(directory);
+    fs::rename(cut, file);
+  }
+  flush_file_system(directory);
+}
 
 Wal_Segments read_wal_segments(const std::filesystem::path& directory) {
   Wal_Segments segments;
@@ -58,7 +85,7 @@ Wal_Segments list_wal_segments(const User& owner, const std::string& directory) 
       found.insert(found.end(), {segment.name, std::to_string(segment.end - segment.begin)});
     return found;
   };
-  const Strings found = call_as(owner, list, 1min);
+  const Strings found = call_as(owner, list);
   Wal_Segments segments;
   for (std::size_t i = 0; i + 1 < found.size(); i += 2) {
     if (const auto segment = segment_named(found[i], whole_number<Lsn>(found[i + 1]).value_or(0)))

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <filesystem>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -25,7 +26,17 @@ using Wal_Segments = std::vector<Wal_Segment>;
 // later use, are left out. Call it as the server's owner. Throws std::filesystem::filesystem_error.
 Wal_Segments read_wal_segments(const std::filesystem::path& directory);
 
-// The same, after changing to the owner. Throws std::runtime_error.
+// Whether the segments have all WAL from one position to the other, on whichever timeline.
+bool have_wal(const Wal_Segments& segments, Lsn from, Lsn to);
+
+// None: that is not the name of a segment. `size`: that of each segment.
+std::optional<Wal_Segment> segment_named(const std::string& name, Lsn size);
+
+// Removes the WAL after a position from that timeline and the later ones. Call it as the owner of a
+// stopped server. Throws std::filesystem::filesystem_error.
+void remove_wal_after(const std::filesystem::path& directory, int timeline, Lsn position);
+
+// read_wal_segments(), after changing to the owner. Throws std::runtime_error.
 Wal_Segments list_wal_segments(const User& owner, const std::string& directory);
 
 }  // namespace primgr::ops

@@ -11,6 +11,7 @@
 #include "ops/host/shell_words.hpp"
 #include "ops/repair/server_steps.hpp"
 #include "ops/repair/standby_goal.hpp"
+#include "ops/repair/wal_keeping.hpp"
 
 namespace primgr::ops {
 
@@ -73,6 +74,11 @@ void add_sizes(const Host& host, const Upstream& upstream, Data_Areas& areas, Pl
   wal_area_of(areas).needed += wal_for_backup;
 }
 
+Keep_Request for_clone(Keep_Request request) {
+  request.moves_old_data = true;
+  return request;
+}
+
 // Throws Plan_Error unless the copy fits in place of old data that may be deleted.
 void check_deletable(const Host& host, const Upstream& upstream, const Area_Survey& survey) {
   const Postgres& postgres = host.postgres;
@@ -100,30 +106,37 @@ void fit_data_by_clone(const Standby_Goal& goal, Plan& plan) {
   check_version(host, upstream);
   Data_Areas areas = find_data_areas(host, upstream);
   add_sizes(host, upstream, areas, plan);
-  const Area_Survey survey = check_data_areas(host, upstream, areas, plan);
+  if (has_own_configuration(host)) check_configuration(host, plan);
+  const Wal_Keeping wal(context, {});
+  Area_Survey survey = check_data_areas(host, upstream, areas, for_clone(wal.request(true)), plan);
 
-  add_pause_if_replaceable(context, true, plan);
-  add_stop(host, plan);
-  if (host.postgres.data.control) {
-    add_loss_record(context, survey.lack_beside.empty() ? joined(survey.old_places) : "", plan);
-  }
-  add_archiving(context, plan);
   std::string old_places;
-  if (survey.lack_beside.empty()) {
+  const bool keeps_old_data = survey.lack_beside.empty();
+  if (keeps_old_data) {
     plan.checks.emplace_back("there is room for the copy beside the old data");
-    plan.loss = std::max(plan.loss, Loss::last_commits);
+    plan.loss = Loss::last_commits;
+    for (std::size_t i = 0; i < areas.size(); ++i) areas[i].old_place = survey.old_places.at(i);
+    std::erase(survey.old_places, "");
     old_places = joined(survey.old_places);
   } else {
-    check_deletable(host, upstream, survey);
-    plan.checks.emplace_back("there is room for the copy in place of the old data");
     plan.warnings.push_back("The old data of " + host.name() +
                             " are deleted before the copy, because " + survey.lack_beside + ".");
-    plan.loss = std::max(plan.loss, Loss::all_data);
+    survey = host.survey(owner, areas, for_clone(wal.request(false)));
+    if (!survey.lack_in_place.empty()) survey = host.survey(owner, areas, for_clone({}));
+    check_deletable(host, upstream, survey);
+    plan.checks.emplace_back("there is room for the copy in place of the old data");
+    plan.loss = Loss::all_data;
+  }
+  add_pause_if_replaceable(context, true, plan);
+  add_stop_keeping_wal(context, plan);
+  wal.add_actions(survey, old_places, plan);
+  if (!keeps_old_data) {
     plan.add(Action{"Delete the old data, but not this node's own files", owner,
                     Delete_Old_Data{areas}});
   }
   const Run_Program backup{backup_command(host, upstream, areas),
-                           environment_of(upstream.replication), no_limit,
+                           environment_of(upstream.replication),
+                           {},
                            "pg_basebackup could not copy " + upstream.name};
   plan.add(Action{"Copy the data of " + upstream.name, owner, Take_Base_Backup{backup, areas}});
   plan.add(

@@ -156,7 +156,12 @@ void read_own_server(const Host& host, Server_Evidence& self) {
     self.is_stalled = self.role == Server_Evidence::Role::writer &&
                       host.try_query({login, is_stalled_sql}).rows == Rows{{"t"}};
   }
-  if (self.role != Server_Evidence::Role::writer) read_own_files(host, self);
+  // A server that is silent may have to be stopped because its disk hangs.
+  try {
+    if (self.role != Server_Evidence::Role::writer) read_own_files(host, self);
+  } catch (const std::runtime_error&) {
+    if (self.role != Server_Evidence::Role::silent) throw;
+  }
 }
 
 }  // namespace

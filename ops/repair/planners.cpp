@@ -8,6 +8,7 @@
 #include "cluster/objections.hpp"
 #include "cluster/situations.hpp"
 #include "cluster/synchronous.hpp"
+#include "ops/host/diverged_wal.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/host/replay_conflict.hpp"
 #include "ops/repair/election.hpp"
@@ -45,15 +46,17 @@ void plan_start(const Repair_Context& context, Plan& plan) {
 
 void plan_stop(const Repair_Context& context, Plan& plan) {
   // A primary that cannot write WAL is stopped so that repmgrd replaces it.
-  const bool is_stalled = context.evidence.self.is_stalled;
+  // Commits that hang use up all connections in the end, and the server then cannot confirm it.
+  const Server_Evidence& self = context.evidence.self;
+  const bool is_stalled = self.role == Server_Evidence::Role::silent
+                              ? context.advice.on->clients_blocked.cause() == Cause::wal_stalled
+                              : self.is_stalled;
   if (!is_stalled) add_pause_if_replaceable(context, true, plan);
   // The standbys of a server that has lost WAL overwrite their current segment with whatever it
   // sends. With archive_mode, a clean shutdown fills that segment with zeros, which destroys the
   // commits that only they have.
   if (is_stalled || context.advice.on == context.view.lacks_wal) {
-    plan.stops_server = true;
-    plan.add(Action{"Stop PostgreSQL immediately, without a checkpoint",
-                    context.host.postgres.owner, Stop_Server{7s, true}});
+    add_immediate_stop(context.host, plan);
   } else {
     add_stop(context.host, plan);
   }
@@ -88,7 +91,8 @@ void plan_promote(const Repair_Context& context, Plan& plan) {
   plan.checks.push_back("no node that answers accepts writes, and " + host.name() +
                         " is the best standby");
   add_repmgr(host, "Promote " + host.name(), {"standby", "promote"}, repmgr_environment(host),
-             "repmgr could not promote it", plan);
+             "repmgr could not promote it", plan,
+             repmgr_limit + host.repmgr.conf.number("promote_check_timeout", 60) * 1s);
   plan.result = host.name() + " is promoted";
 }
 
@@ -97,7 +101,7 @@ void plan_switchover(const Repair_Context& context, Plan& plan) {
   Strings arguments = {"standby", "switchover", "--siblings-follow"};
   const Environment environment = repmgr_environment(host);
   plan.stops_server = true;
-  add_repmgr(host, "Switch over", arguments, environment, "repmgr could not switch over", plan);
+  add_repmgr(host, "Switch over", arguments, environment, "repmgr could not switch over", plan, 1h);
   arguments.emplace_back("--dry-run");
   const Program_Result tried =
       host.run(host.postgres.owner, host.repmgr_command(arguments), environment, 2min);
@@ -290,8 +294,6 @@ void plan_grant_role(const Repair_Context& context, Plan& plan) {
 
 // ---- a running server's settings, sessions and replication slots
 
-using Settings = std::vector<std::pair<std::string, std::string>>;
-
 void add_sql(const Host& host, const std::string& description, const std::string& sql, Plan& plan) {
   plan.add(Action{description, host.postgres.owner, Run_Sql{{local_login(host), sql}}});
 }
@@ -445,6 +447,28 @@ void plan_drop_slots(const Repair_Context& context, Plan& plan) {
   plan.result = "The slot " + slot + " is dropped, and the next checkpoint removes its WAL";
 }
 
+void plan_archive_wal(const Repair_Context& context, Plan& plan) {
+  const Host& host = context.host;
+  const std::optional<Archive_Gap> gap = read_repair_record(host).archive_gap;
+  if (!gap) throw Plan_Error("No repair on this host has left a gap in the archive.");
+  if (!host.is_root) throw Plan_Error("Only root can change the record of the gap.");
+  const bool is_kept = !gap->kept_in.empty() && host.file(host.postgres.owner, gap->kept_in).exists;
+  const std::string command = is_kept ? read_archive_command(host) : "";
+  if (is_kept && command.empty()) {
+    throw Plan_Error("This server has no archive_command. Copy the files in " + gap->kept_in +
+                     " to the archive by other means, and delete that directory.");
+  }
+  if (!is_kept) {
+    plan.warnings.emplace_back(
+        "The missing WAL is no longer on this host. Unless you have archived it yourself, only a "
+        "base backup from after the failover can be restored to the present.");
+  }
+  plan.add(Action{is_kept ? "Archive the WAL in " + gap->kept_in + ", and delete it there"
+                          : "Remove the record of the gap",
+                  host.postgres.owner, Archive_Kept_Wal{command, is_kept ? gap->kept_in : ""}});
+  plan.result = "No WAL on " + host.name() + " waits for the archive any more";
+}
+
 // ---- all repairs
 
 using Planner = void (*)(const Repair_Context&, Plan&);
@@ -507,6 +531,8 @@ Planner planner_of(Repair repair) {
       return plan_wait_for_any_standby;
     case Repair::drop_slots:
       return plan_drop_slots;
+    case Repair::archive_wal:
+      return plan_archive_wal;
     case Repair::wait:
     case Repair::by_hand:
     case Repair::restart_primgr:

@@ -4,48 +4,79 @@
 // primgr runs pg_rewind itself rather than through `repmgr node rejoin`, which starts the server
 // with the other node's configuration and certificates, and cannot resume after an interruption.
 
-#include <algorithm>
-#include <limits>
+#include <cstdio>
 
 #include "base/text.hpp"
 #include "cluster/objections.hpp"
+#include "ops/host/diverged_wal.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/repair/server_steps.hpp"
 #include "ops/repair/standby_goal.hpp"
+#include "ops/repair/wal_keeping.hpp"
 
 namespace primgr::ops {
 
 namespace {
 
-// pg_rewind copies all of the upstream's pg_wal. The parameter is a position in the first segment
-// that the standby will ask for.
-constexpr const char* source_facts =
-    "SELECT current_setting('full_page_writes'), sum(size),"
-    " min(right(name, 16)) <= right(pg_walfile_name($1::pg_lsn), 16)"
-    " FROM pg_ls_waldir() WHERE length(name) = 24";
-
 // Crash recovery and the rewind need room for a few WAL segments besides.
 constexpr std::uintmax_t room_for_rewind = 32 << 20;
 
 struct Rewind_Source {
-  bool has_full_pages = true, has_wal_since_fork = true;
-  std::uintmax_t wal_size = 0;
+  bool has_full_pages = true;
+  std::optional<Wal_Segments> wal = {};  // pg_rewind copies all of it. None: it is not known
 };
 
-Rewind_Source ask_source(const Repair_Context& context, const Upstream& upstream, Plan& plan) {
-  const std::vector<Timeline_End> ancestors =
-      context.evidence.find(upstream.name)->ancestors.value_or(std::vector<Timeline_End>());
-  const auto fork =
-      std::ranges::find(ancestors, context.evidence.self.timeline, &Timeline_End::timeline);
-  const Lsn first = fork == ancestors.end() ? std::numeric_limits<Lsn>::max() : fork->position + 1;
-  const Query_Result result =
-      context.host.try_query({upstream.login, source_facts, {print_lsn(first)}});
+Rewind_Source ask_source(const Host& host, const Upstream& upstream, Plan& plan) {
+  const Query_Result result = host.try_query(
+      {upstream.login,
+       "SELECT current_setting('full_page_writes'), name, size FROM pg_ls_waldir()"});
   if (result.rows.empty()) {
     plan.add(Unchecked{"the WAL of " + upstream.name + ": " + result.error});
     return {};
   }
-  const Strings& row = result.rows.front();
-  return {row.at(0) == "on", row.at(2) != "f", whole_number<std::uintmax_t>(row.at(1)).value_or(0)};
+  Rewind_Source source{result.rows.front().at(0) == "on", Wal_Segments()};
+  for (const Strings& row : result.rows) {
+    if (const auto segment = segment_named(row.at(1), whole_number<Lsn>(row.at(2)).value_or(0)))
+      source.wal->push_back(*segment);
+  }
+  return source;
+}
+
+// pg_rewind deletes the files that the source lacks, and writes the others in place. A primary
+// creates files only on its own timeline.
+Overwritten_Wal overwritten_by_rewind(const Rewind_Source& source, const Upstream& upstream) {
+  if (!source.wal) return {.from = ""};
+  char timeline[16];
+  std::snprintf(timeline, sizeof timeline, "%08X", static_cast<unsigned>(upstream.timeline));
+  Overwritten_Wal overwritten{.from = timeline};
+  for (const Wal_Segment& segment : *source.wal) overwritten.names.insert(segment.name);
+  return overwritten;
+}
+
+void require_for_rewind(bool holds, const std::string& otherwise) {
+  if (!holds) fall_back_to(Repair::clone, "pg_rewind cannot be used, because " + otherwise + ".");
+}
+
+// Recovery starts at the redo point of the last common checkpoint, which is far before the fork on
+// a busy server. Either node may have the WAL up to the fork, and the source must have the rest.
+// `redo` is 0 if it is not known.
+void check_wal_for_recovery(const Standby_Goal& goal, const Wal_Keeping& own,
+                            const Rewind_Source& source, Lsn redo, Plan& plan) {
+  const std::string &name = goal.context.host.name(), &other = goal.upstream.name;
+  if (!own.fork() || !source.wal) return;
+  const Lsn fork = own.fork()->position;
+  require_for_rewind(have_wal(*source.wal, fork, fork + 1),
+                     other + " no longer has the WAL since its promotion");
+  require_for_rewind(!is_partly_recycled(own.segments(), *own.fork()),
+                     name + " has recycled WAL that it wrote after the promotion of " + other);
+  if (redo == 0)
+    return plan.add(Unchecked{"the WAL since the last common checkpoint, which was not found"});
+  Wal_Segments both = *source.wal;
+  both.insert(both.end(), own.segments().begin(), own.segments().end());
+  require_for_rewind(have_wal(both, redo, fork),
+                     "neither " + name + " nor " + other +
+                         " has the WAL since their last common checkpoint, which began at " +
+                         print_lsn(redo));
 }
 
 // pg_rewind reads the upstream's timeline from its control file, which a checkpoint updates.
@@ -58,10 +89,11 @@ void add_checkpoint_if_needed(const Host& host, const Upstream& upstream, Plan& 
 
 // pg_rewind needs a cleanly stopped server. It would run crash recovery itself, but finds no
 // configuration outside the data directory, and recycles the WAL that it needs afterwards.
-void add_clean_shutdown(const Host& host, const Control_Data& control, Plan& plan) {
+void add_clean_shutdown(const Repair_Context& context, const Control_Data& control, Plan& plan) {
+  const Host& host = context.host;
   const Postgres& postgres = host.postgres;
   const bool is_running = postgres.pid != 0;
-  add_stop(host, plan);
+  add_stop_keeping_wal(context, plan);
   if (!is_running && control.shutdown == Control_Data::Shutdown::clean) return;
   if (control.was_in_recovery) {
     // Crash recovery would write WAL of its own, possibly before the point of divergence.
@@ -80,8 +112,8 @@ void add_clean_shutdown(const Host& host, const Control_Data& control, Plan& pla
                   Recover_Server{command}});
 }
 
-void add_rewind(const Host& host, const Upstream& upstream, const std::string& restore_command,
-                Plan& plan) {
+Run_Program rewind_command(const Host& host, const Upstream& upstream,
+                           const std::string& restore_command) {
   const std::string& data = host.postgres.data_directory;
   Strings command = {host.server_program("pg_rewind"), "--no-ensure-shutdown", "-D", data,
                      "--source-server=" + conninfo_argument(upstream.login)};
@@ -90,9 +122,44 @@ void add_rewind(const Host& host, const Upstream& upstream, const std::string& r
     command.insert(command.begin(), {"env", "-C", data});
     command.emplace_back("--restore-target-wal");
   }
-  plan.add(
-      Action{"Rewind the data directory", host.postgres.owner,
-             Rewind_Data{{command, environment_of(upstream.login), no_limit}, restore_command}});
+  return {command, environment_of(upstream.login)};
+}
+
+void add_rewind(const Standby_Goal& goal, const Control_Data& control, Plan& plan) {
+  const auto& [context, upstream] = goal;
+  const Host& host = context.host;
+  const Data_Facts& data = host.postgres.data;
+  const Rewind_Source source = ask_source(host, upstream, plan);
+  const Wal_Keeping wal(context, overwritten_by_rewind(source, upstream));
+  Lsn redo = 0;
+  if (wal.fork())
+    redo = find_common_redo_point(host, wal.segments(), control, *wal.fork()).value_or(0);
+  const std::string restore_command =
+      data.has_files_aside ? "" : read_server_setting(host, "restore_command");
+  const Rewind_Data rewind{rewind_command(host, upstream, restore_command), restore_command,
+                           wal.fork(), redo};
+
+  Data_Areas areas = find_data_areas(host, upstream);
+  for (Data_Area& area : areas) area.needed = room_for_rewind;
+  for (const Wal_Segment& segment : source.wal.value_or(Wal_Segments()))
+    wal_area_of(areas).needed += segment.end - segment.begin;
+  Keep_Request request = wal.request(false);
+  for (const Wal_Segment& segment : wal.segments()) {
+    if (rewind.needs(segment)) request.wal[""].push_back(segment.name);
+  }
+  const Area_Survey survey = check_data_areas(host, upstream, areas, request, plan);
+
+  require_for_rewind(data.rewind_obstacle.empty(), data.rewind_obstacle);
+  require_for_rewind(source.has_full_pages, "full_page_writes is off on " + upstream.name);
+  if (restore_command.empty()) check_wal_for_recovery(goal, wal, source, redo, plan);
+  require_for_rewind(survey.lack_beside.empty(), survey.lack_beside);
+  plan.checks.emplace_back("pg_rewind can be used");
+  plan.loss = Loss::last_commits;
+  add_checkpoint_if_needed(host, upstream, plan);
+  add_pause_if_replaceable(context, true, plan);
+  add_clean_shutdown(context, control, plan);
+  wal.add_actions(survey, "", plan);
+  plan.add(Action{"Rewind the data directory", host.postgres.owner, rewind});
 }
 
 }  // namespace
@@ -100,42 +167,14 @@ void add_rewind(const Host& host, const Upstream& upstream, const std::string& r
 void fit_data_by_rewind(const Standby_Goal& goal, Plan& plan) {
   const Repair_Context& context = goal.context;
   const Host& host = context.host;
-  const Upstream& upstream = goal.upstream;
   check_data_directory(host, plan);
-  const Data_Facts& data = host.postgres.data;
-  const Rewind_Source source = ask_source(context, upstream, plan);
-  Data_Areas areas = find_data_areas(host, upstream);
-  for (Data_Area& area : areas) area.needed = room_for_rewind;
-  wal_area_of(areas).needed += source.wal_size;
-  const std::string lack = check_data_areas(host, upstream, areas, plan).lack_beside;
-  if (!data.has_files_aside) check_configuration(host, plan);
-  const std::string restore_command =
-      data.has_files_aside ? "" : read_server_setting(host, "restore_command");
-
+  if (has_own_configuration(host)) check_configuration(host, plan);
   const std::optional<Control_Data>& control = context.evidence.control;
-  if (control && needs_rewind(context.evidence, upstream.name)) {
-    const auto require = [](bool holds, const std::string& otherwise) {
-      if (!holds)
-        fall_back_to(Repair::clone, "pg_rewind cannot be used, because " + otherwise + ".");
-    };
-    require(data.rewind_obstacle.empty(), data.rewind_obstacle);
-    require(source.has_full_pages, "full_page_writes is off on " + upstream.name);
-    require(source.has_wal_since_fork || !restore_command.empty(),
-            upstream.name + " no longer has the WAL since its promotion");
-    require(lack.empty(), lack);
-    plan.checks.emplace_back("pg_rewind can be used");
-    plan.loss = Loss::last_commits;
-    add_checkpoint_if_needed(host, upstream, plan);
-    add_pause_if_replaceable(context, true, plan);
-    add_clean_shutdown(host, *control, plan);
-    add_loss_record(context, std::nullopt, plan);
-    add_archiving(context, plan);
-    add_rewind(host, upstream, restore_command, plan);
-  } else {
-    plan.checks.emplace_back("the data directory needs no rewind");
-    plan.warnings.clear();
-    add_stop(host, plan);
-  }
+  if (control && needs_rewind(context.evidence, goal.upstream.name))
+    return add_rewind(goal, *control, plan);
+  plan.checks.emplace_back("the data directory needs no rewind");
+  plan.warnings.clear();
+  add_stop(host, plan);
 }
 
 }  // namespace primgr::ops

@@ -1,8 +1,6 @@
 #include "ops/repair/server_steps.hpp"
 
 #include "base/text.hpp"
-#include "cluster/objections.hpp"
-#include "ops/host/diverged_wal.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/repair/upstream.hpp"
 
@@ -37,6 +35,10 @@ void check_data_directory(const Host& host, Plan& plan) {
   if (postgres.data_directory.empty()) {
     throw Plan_Error(host.repmgr.conf_path + " has no data_directory.");
   }
+  if (!postgres.data.error.empty()) {
+    throw Plan_Error("The data directory " + postgres.data_directory +
+                     " cannot be read: " + postgres.data.error + ". Check whether its disk hangs.");
+  }
   const std::string& owner = postgres.owner.name;
   // The server's owner chooses this path, and may replace any part of it with a link. So root does
   // not change its owner, and no command is suggested that would.
@@ -48,6 +50,12 @@ void check_data_directory(const Host& host, Plan& plan) {
   }
   host.server_program("pg_controldata");  // without it, any directory would seem to be empty
   plan.checks.push_back(postgres.data_directory + " belongs to " + owner);
+}
+
+bool has_own_configuration(const Host& host) {
+  const Postgres& postgres = host.postgres;
+  return postgres.data.control && !postgres.data.has_files_aside &&
+         !postgres.data.has_interrupted_rewind;
 }
 
 void check_configuration(const Host& host, Plan& plan) {
@@ -62,72 +70,36 @@ void check_configuration(const Host& host, Plan& plan) {
                       ", or a file that it includes).",
                   last_lines(parsed.output));
   }
+  const Trial_Start trial = host.trial_start(host);
+  if (trial.verdict == Trial_Start::Verdict::fails)
+    throw Plan_Error("PostgreSQL would not start with its configuration: " + trial.error + ".");
+  if (trial.verdict == Trial_Start::Verdict::unknown)
+    plan.add(Unchecked{"whether PostgreSQL starts with its configuration: " + trial.error});
   plan.checks.push_back("PostgreSQL accepts " + postgres.config_file);
 }
 
 std::string read_server_setting(const Host& host, const std::string& name) {
   const Postgres& postgres = host.postgres;
-  if (postgres.database) return postgres.database->setting(name);
   if (postgres.config_file.empty()) return {};
   const Program_Result shown = show_setting(host, name, {"-c", "log_min_messages=fatal"});
   return shown.succeeded() ? split(shown.output, '\n').front() : "";
 }
 
-void add_archiving(const Repair_Context& context, Plan& plan) {
-  const Host& host = context.host;
-  const Postgres& postgres = host.postgres;
-  if (postgres.data.unarchived == 0) return;
-  std::string command = read_server_setting(host, "archive_command");
-  if (command == "(disabled)" || !read_server_setting(host, "archive_library").empty())
-    command.clear();
-  if (!may_archive(context.view, context.advice, context.evidence)) command.clear();
-  const std::string keep = postgres.owner.home + "/primgr-unarchived-" + host.stamp;
-  plan.add(Action{"Archive the WAL that waits for the archiver", postgres.owner,
-                  Archive_Wal{command, keep}});
-  plan.note("If the directory " + keep +
-            " exists, it has WAL that could not be archived. Copy it to the archive, or take a new "
-            "base backup.");
+std::string read_archive_command(const Host& host) {
+  const std::string command = read_server_setting(host, "archive_command");
+  const bool is_used =
+      command != "(disabled)" && read_server_setting(host, "archive_library").empty();
+  return is_used ? command : "";
 }
 
-void add_loss_record(const Repair_Context& context, const std::optional<std::string>& moved_to,
-                     Plan& plan) {
-  const Host& host = context.host;
-  const std::string& other = context.advice.other->row.name;
-  const std::optional<Timeline_End> fork = find_fork(context.evidence, other);
-  if (!fork || !context.evidence.control || context.evidence.has_interrupted_rewind) {
-    plan.add(Unchecked{"how many commits exist only on " + host.name()});
-    return;
+Settings find_low_limits(const Host& host, const Login& primary) {
+  Settings raised;
+  for (const char* name : standby_limits) {
+    const Rows needed = host.query({primary, "SELECT current_setting($1)", {name}});
+    const std::optional<int> own = whole_number(read_server_setting(host, name));
+    if (own && own < whole_number(needed.at(0).at(0))) raised.emplace_back(name, needed[0][0]);
   }
-  const Diverged_Commits commits = count_diverged_commits(host, *context.evidence.control, *fork);
-  const std::string position = print_lsn(fork->position);
-  const std::string kept_in =
-      moved_to.value_or(host.postgres.owner.home + "/primgr-diverged-" +
-                        std::to_string(fork->timeline) + "-" + joined(split(position, '/'), "-"));
-  const bool is_running = host.postgres.pid != 0;
-  std::erase(plan.warnings, context.advice.risk());
-  if (commits.count == 0U) {
-    plan.checks.push_back("no commit exists only on " + host.name() +
-                          (is_running ? " so far" : ""));
-    if (!is_running) return;
-  } else {
-    plan.warnings.push_back(
-        "This discards what exists only on " + host.name() + ": " + commits.describe() +
-        (is_running ? ", and what it commits until it is stopped." : ".") +
-        (kept_in.empty() ? "" : " The WAL after " + position + " is kept in " + kept_in + "."));
-    const Loss_Limit limit = host.loss_limit();
-    if (limit && holds_protected_wal(context.evidence, other, *limit)) {
-      plan.loss = Loss::beyond_limit;
-      plan.warnings.push_back(
-          "Clients may have been told that these commits are safe: --max-loss is " +
-          print_loss_limit(limit) + ", and " + other + " has no quorum.");
-    }
-  }
-  plan.add(Action{
-      moved_to ? "Record the commits that are discarded"
-               : "Keep the WAL of any commits that are discarded in " + kept_in,
-      host.postgres.owner,
-      Record_Diverged_Wal{*fork, kept_in, !moved_to, is_running ? Diverged_Commits() : commits}});
-  if (!host.is_root) plan.note("--history shows the loss only after a repair by root.");
+  return raised;
 }
 
 void add_stop(const Host& host, Plan& plan) {
@@ -144,13 +116,24 @@ void add_stop(const Host& host, Plan& plan) {
   }
 }
 
-void add_start(const Host& host, Plan& plan) {
+void add_immediate_stop(const Host& host, Plan& plan) {
+  plan.stops_server = true;
+  plan.add(Action{"Stop PostgreSQL immediately, without a checkpoint", host.postgres.owner,
+                  Stop_Server{7s, true}});
+}
+
+void add_stop_keeping_wal(const Repair_Context& context, Plan& plan) {
+  const bool is_writer = context.evidence.self.role == Server_Evidence::Role::writer;
+  (is_writer ? add_immediate_stop : add_stop)(context.host, plan);
+}
+
+void add_start(const Host& host, Plan& plan, bool was_rewound) {
   const bool by_unit = is_controlled_by_unit(host);
   // `start` would do nothing if systemd still takes the unit for active.
   const Strings command = by_unit ? Strings{"systemctl", "restart", host.postgres.unit.name}
                                   : host.repmgr_command({"node", "service", "--action=start"});
   plan.add(Action{"Start PostgreSQL", by_unit ? User() : host.postgres.owner,
-                  Start_Server{command, by_unit}});
+                  Start_Server{command, by_unit, was_rewound}});
 }
 
 void add_reload(const Host& host, Plan& plan) {
@@ -173,9 +156,10 @@ void add_pause_if_replaceable(const Repair_Context& context, bool pauses, Plan& 
 }
 
 void add_repmgr(const Host& host, const std::string& description, const Strings& arguments,
-                const Environment& environment, const std::string& failure, Plan& plan) {
+                const Environment& environment, const std::string& failure, Plan& plan,
+                Time limit) {
   plan.add(Action{description, host.postgres.owner,
-                  Run_Program{host.repmgr_command(arguments), environment, no_limit, failure}});
+                  Run_Program{host.repmgr_command(arguments), environment, limit, failure}});
 }
 
 }  // namespace primgr::ops

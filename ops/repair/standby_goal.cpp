@@ -32,13 +32,41 @@ bool has_slot(const Host& host, const Login& login, const std::string& condition
               .rows.empty();
 }
 
+std::string own_slot(const Host& host) {
+  return "repmgr_slot_" + std::to_string(host.repmgr.conf.node_id);
+}
+
 std::string is_own_slot(const Host& host) {
-  return "slot_name = 'repmgr_slot_" + std::to_string(host.repmgr.conf.node_id) + "'";
+  return "slot_name = '" + own_slot(host) + "'";
+}
+
+bool uses_slots(const Host& host) {
+  return setting_is_on(host.repmgr.conf.settings, "use_replication_slots");
+}
+
+// Drops this node's slot on the server of that login.
+void add_own_slot_drop(const Standby_Goal& goal, const std::string& description, const Login& login,
+                       Plan& plan) {
+  const Host& host = goal.context.host;
+  if (goal.upstream.may_manage_slots)
+    return add_slot_drop(description, login, is_own_slot(host), plan);
+  Login replication = goal.upstream.replication;
+  for (const char* keyword : {"host", "hostaddr", "port"}) {
+    replication.conninfo.erase(keyword);
+    if (login.conninfo.contains(keyword))
+      replication.conninfo[keyword] = login.conninfo.at(keyword);
+  }
+  plan.add(Action{description, login.user,
+                  Run_Sql{{replication, "DROP_REPLICATION_SLOT " + own_slot(host) + " WAIT"}}});
 }
 
 // `follow` leaves the data as they are, and the server running.
 bool keeps_running(const Standby_Goal& goal) {
   return goal.context.advice.repair == Repair::follow;
+}
+
+bool delays_replay(const Repair_Context& context) {
+  return context.advice.on->replication.apply_delay > 0s;
 }
 
 void ensure_data_fit(const Standby_Goal& goal, Plan& plan) {
@@ -68,14 +96,45 @@ void ensure_listed(const Standby_Goal& goal, Plan& plan) {
   if (!goal.upstream.lists_this_node) add_registration(goal, plan);
 }
 
-// repmgr would use an invalidated slot again, which PostgreSQL 18 refuses. It creates a missing
-// one.
+// The slot retains the WAL that the upstream writes during a rewind or a clone. repmgr would use an
+// invalidated slot again, which PostgreSQL 18 refuses, and cannot create one through
+// replication_user here.
 void ensure_valid_slot(const Standby_Goal& goal, Plan& plan) {
   const auto& [context, upstream] = goal;
-  const std::string is_lost = is_own_slot(context.host) + " AND wal_status = 'lost'";
-  if (!has_slot(context.host, upstream.login, is_lost)) return;
-  add_slot_drop("Drop this node's invalidated slot on " + upstream.name, upstream.login, is_lost,
-                plan);
+  const Host& host = context.host;
+  const bool is_lost =
+      has_slot(host, upstream.login, is_own_slot(host) + " AND wal_status = 'lost'");
+  if (is_lost)
+    add_own_slot_drop(goal, "Drop this node's invalidated slot on " + upstream.name, upstream.login,
+                      plan);
+  if (!uses_slots(host) || (!is_lost && has_slot(host, upstream.login, is_own_slot(host)))) return;
+  plan.add(Action{"Create this node's slot on " + upstream.name, upstream.login.user,
+                  Run_Sql{slot_creation(upstream.replication, own_slot(host))}});
+}
+
+// repmgr 5.2 writes no replication settings for a row without the name of the slot.
+void ensure_slot_in_row(const Standby_Goal& goal, Plan& plan) {
+  const Host& host = goal.context.host;
+  const Login& login = goal.upstream.login;
+  const std::string lacks_slot = " WHERE coalesce(slot_name, '') = '' AND node_id = " +
+                                 std::to_string(host.repmgr.conf.node_id);
+  if (!uses_slots(host) || host.query({login, "SELECT 1 FROM repmgr.nodes" + lacks_slot}).empty())
+    return;
+  // Commits may be waiting for this very standby.
+  plan.add(Action{"Name that slot in repmgr.nodes", login.user,
+                  Run_Sql{{login, "SET synchronous_commit = local;\nUPDATE repmgr.nodes SET " +
+                                      is_own_slot(host) + lacks_slot}}});
+}
+
+// A standby does not start with a limit below the primary's.
+void ensure_limits(const Standby_Goal& goal, Plan& plan) {
+  const Host& host = goal.context.host;
+  if (keeps_running(goal) || !has_own_configuration(host)) return;
+  const Settings raised = find_low_limits(host, goal.upstream.login);
+  if (raised.empty()) return;
+  plan.add(Action{
+      "Raise the limits that are lower than on " + goal.upstream.name, host.postgres.owner,
+      Set_Keys{host.postgres.data_directory + "/postgresql.auto.conf", Syntax::repmgr, raised}});
 }
 
 void ensure_replication_settings(const Standby_Goal& goal, Plan& plan) {
@@ -86,7 +145,7 @@ void ensure_replication_settings(const Standby_Goal& goal, Plan& plan) {
   const Run_Program write{host.repmgr_command({"-d", conninfo_argument(upstream.login), "standby",
                                                "clone", "--replication-conf-only", "--force",
                                                "--upstream-node-id=" + upstream.id}),
-                          environment_of(upstream.login), no_limit,
+                          environment_of(upstream.login), repmgr_limit,
                           "repmgr could not write the replication settings"};
   plan.add(Action{"Write primary_conninfo and the other replication settings", host.postgres.owner,
                   Rewrite_Auto_Conf{write}});
@@ -108,10 +167,11 @@ void ensure_streaming(const Standby_Goal& goal, Plan& plan) {
   if (keeps_running(goal)) {
     add_reload(host, plan);
   } else {
-    add_start(host, plan);
+    add_start(host, plan, goal.context.advice.repair == Repair::rejoin);
   }
   plan.add(Action{"Wait until " + host.name() + " has caught up with " + upstream.name,
-                  host.postgres.owner, Wait_For_Streaming{upstream.name, upstream.login}});
+                  host.postgres.owner,
+                  Wait_For_Streaming{upstream.name, upstream.login, upstream.replication}});
 }
 
 // A slot that nobody uses retains WAL, and its xmin keeps VACUUM on the primary from removing rows.
@@ -121,9 +181,9 @@ void ensure_no_stale_slots(const Standby_Goal& goal, Plan& plan) {
     if (other.role != Server_Evidence::Role::standby) continue;
     const Login login = login_at(host, other.node);
     if (!has_slot(host, login, is_own_slot(host))) continue;
-    add_slot_drop("Drop this node's slot on " + other.node.name, login, is_own_slot(host), plan);
+    add_own_slot_drop(goal, "Drop this node's slot on " + other.node.name, login, plan);
   }
-  if (!setting_is_on(host.repmgr.conf.settings, "use_replication_slots")) return;
+  if (!uses_slots(host)) return;
   add_slot_drop("Drop the slots of nodes that no longer follow this one", local_login(host),
                 "slot_name ~ '^repmgr_slot_[0-9]+$'\nAND NOT EXISTS (SELECT FROM repmgr.nodes AS n "
                 "WHERE n.slot_name = s.slot_name\nAND n.type = 'standby' AND upstream_node_id = " +
@@ -135,17 +195,23 @@ void ensure_no_stale_slots(const Standby_Goal& goal, Plan& plan) {
 void ensure_repmgrd(const Standby_Goal& goal, Plan& plan) {
   const Host& host = goal.context.host;
   const bool is_in_use = goal.context.advice.other->notes.repmgrd_runs == true;
-  if (is_in_use && host.repmgrd.unit.enabled && host.is_root) plan.restart_repmgrd(true);
+  if (!is_in_use || !host.repmgrd.unit.enabled || !host.is_root) return;
+  if (!delays_replay(goal.context)) return plan.restart_repmgrd(true);
+  // It takes its upstream from this node's copy of repmgr.nodes, and ends if that one is down.
+  plan.note("repmgrd cannot run here until " + host.name() +
+            " has replayed its new registration. Restart it after the apply delay.");
 }
 
 using Standby_Row = void (*)(const Standby_Goal&, Plan&);
 
 // Each row relies on those before it.
 constexpr Standby_Row standby_rows[] = {
+    ensure_valid_slot,            // its slot on the upstream can be used
     ensure_data_fit,              // its data fit the upstream's history
     ensure_own_files,             // its own configuration and certificates are in place
+    ensure_limits,                // max_connections and the like are not below the upstream's
     ensure_listed,                // repmgr.nodes has a row for it
-    ensure_valid_slot,            // its slot on the upstream can be used
+    ensure_slot_in_row,           // that row names its slot
     ensure_replication_settings,  // they lead to the upstream
     ensure_streaming,             // it runs, and has caught up
     add_registration,             // its row says that it is a standby of the upstream
@@ -158,7 +224,9 @@ constexpr Standby_Row standby_rows[] = {
 void plan_standby(const Repair_Context& context, Plan& plan) {
   const Standby_Goal goal{context, connect_upstream(context, plan)};
   for (const Standby_Row ensure : standby_rows) ensure(goal, plan);
-  plan.result = context.host.name() + " is streaming from " + goal.upstream.name;
+  plan.result = context.host.name() +
+                (delays_replay(context) ? " is a delayed standby of " : " is streaming from ") +
+                goal.upstream.name;
 }
 
 }  // namespace primgr::ops

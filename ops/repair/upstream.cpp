@@ -15,7 +15,8 @@ constexpr const char* upstream_facts =
     "SELECT node_id, conninfo, repluser, (SELECT system_identifier FROM pg_control_system()),"
     " current_setting('server_version_num')::int / 10000,"
     " left(pg_walfile_name(pg_current_wal_lsn()), 8),"
-    " EXISTS (SELECT FROM repmgr.nodes WHERE node_id = $2::int AND node_name = $3)"
+    " EXISTS (SELECT FROM repmgr.nodes WHERE node_id = $2::int AND node_name = $3),"
+    " (SELECT rolsuper OR rolreplication FROM pg_roles WHERE rolname = current_user)"
     " FROM repmgr.nodes WHERE node_name = $1 AND type = 'primary' AND active";
 
 // Where this host keeps a tablespace that has that location on the primary.
@@ -94,6 +95,7 @@ Upstream connect_upstream(const Repair_Context& context, Plan& plan) {
   upstream.version = whole_number(row.at(4)).value_or(0);
   upstream.timeline = whole_number(row.at(5), 16).value_or(0);
   upstream.lists_this_node = row.at(6) == "t";
+  upstream.may_manage_slots = row.at(7) == "t";
 
   const Query_Result replication = host.try_query({upstream.replication});
   if (!replication.logged_in) {
@@ -123,11 +125,25 @@ Data_Areas find_data_areas(const Host& host, const Upstream& upstream) {
 }
 
 Area_Survey check_data_areas(const Host& host, const Upstream& upstream, const Data_Areas& areas,
-                             Plan& plan) {
-  Area_Survey survey = host.survey(host.postgres.owner, areas, host.stamp);
+                             const Keep_Request& request, Plan& plan) {
+  const User& owner = host.postgres.owner;
+  Area_Survey survey = host.survey(owner, areas, request);
   if (!survey.unusable.empty()) {
     throw Plan_Error("This host cannot take the data of " + upstream.name + ": " + survey.unusable +
                      ".");
+  }
+  if (survey.needs_spare_home) {
+    const std::string spare = spare_home(owner.uid);
+    if (!host.is_root) {
+      throw Plan_Error(owner.name +
+                       " has no directory outside the server's data in which the repair "
+                       "can keep files. Run it as root, which creates " +
+                       spare + ".");
+    }
+    plan.add(Action{
+        "Create a directory for the files that the repair keeps",
+        {},
+        Run_Program{{"install", "-d", "-m", "700", "-o", std::to_string(owner.uid), spare}}});
   }
   Strings names;
   for (const Data_Area& area : areas) names.push_back(area.directory);

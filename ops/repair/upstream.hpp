@@ -17,7 +17,8 @@ struct Upstream {
   std::string system_identifier = {};
   int version = 0;  // the major version
   int timeline = 0;
-  bool lists_this_node = false;  // in repmgr.nodes, under its present name
+  bool lists_this_node = false;   // in repmgr.nodes, under its present name
+  bool may_manage_slots = false;  // repmgr's role may do so with SQL
 };
 
 // The role as which that login is made.
@@ -33,8 +34,9 @@ Upstream connect_upstream(const Repair_Context& context, Plan& plan);
 // The directories on this host that take the upstream's data, without the sizes that they need.
 Data_Areas find_data_areas(const Host& host, const Upstream& upstream);
 
-// Throws Plan_Error if one of the areas cannot be used.
+// Throws Plan_Error if one of the areas cannot be used. Adds the action that creates spare_home(),
+// if that is needed.
 Area_Survey check_data_areas(const Host& host, const Upstream& upstream, const Data_Areas& areas,
-                             Plan& plan);
+                             const Keep_Request& request, Plan& plan);
 
 }  // namespace primgr::ops

@@ -55,6 +55,19 @@ void compare_rewindable(const Inputs& inputs, Plan& plan) {
   }
 }
 
+void compare_kept_files(const Inputs& inputs, Plan& plan) {
+  const Postgres& postgres = inputs.host.postgres;
+  const std::filesystem::path data = postgres.data_directory;
+  Data_Areas areas = {{Data_Area::Kind::data, data}, {Data_Area::Kind::wal, data / "pg_wal"}};
+  for (const std::string& tablespace : postgres.tablespaces)
+    areas.push_back({Data_Area::Kind::tablespace, tablespace});
+  for (const auto& [path, size] : inputs.host.kept(postgres.owner, areas)) {
+    plan.note("A repair has kept " + describe_kept(std::filesystem::path(path).filename()) +
+              " in " + path + " (" + describe_size(static_cast<double>(size)) +
+              "). Delete that directory when it is no longer needed.");
+  }
+}
+
 void compare_wal_keep_size(const Inputs& inputs, Plan& plan) {
   constexpr const char *name = "wal_keep_size", *value = "1GB";
   const Postgres& postgres = inputs.host.postgres;
@@ -168,6 +181,8 @@ Requirements postgres_requirements() {
        Severity::warning, compare_rewind_config},
       {"rewindable", "nothing prevents a rewind", "an old primary would have to be cloned",
        Severity::warning, compare_rewindable},
+      {"kept-files", "no repair has left files that take up disk space",
+       "old data or WAL take up disk space", Severity::warning, compare_kept_files},
       {"wal-keep-size", "wal_keep_size is set",
        "wal_keep_size is not set, so the WAL that pg_rewind needs may be removed at the next "
        "checkpoint",

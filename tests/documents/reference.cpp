@@ -353,14 +353,15 @@ TEST_CASE("documents: doc/http.md has each field, with its type, and when it is 
     told.history.back().from = told.history.back().to = State::standby;
     told.primary_position = {"n2", 0x100, 1s, Commit_Wait{target}};
     told.conf.unit = "postgresql@15-main";
-    told.discarded = {
+    told.repairs.archive_gap = {"000000010000000000000003", target};
+    told.repairs.discarded = {
         {{3, "2026-01-31 12:00:00", "2026-01-31 12:00:01"}, 1, 0x100, "/kept", "then"},
         {{}, 1, 0x100, "", "then"}};
     Json written;
     Fields writer(written);
     fields(writer, told);
-    for (const char* key :
-         {"repair", "replication", "repmgr", "discarded", "history", "primaryPosition"})
+    for (const char* key : {"repair", "replication", "repmgr", "discarded", "archiveGap", "history",
+                            "primaryPosition"})
       after_failure[key] = written[key];
     reference.check("/node", after_failure);
   }

@@ -85,8 +85,12 @@ class Robot {
       run(command);
     }
     outcome_.lost_rows = cluster_.count_lost_rows();
-    if (outcome_.failure.empty() && scene_.is_round_of_campaign)
-      outcome_.failure = cluster_.try_next_failover();
+    if (outcome_.failure.empty() && scene_.is_round_of_campaign) {
+      outcome_.failure =
+          cluster_.audit(std::ranges::any_of(outcome_.commands, [](const std::string& command) {
+            return command.ends_with(" --yes");
+          }));
+    }
     if (!outcome_.failure.empty()) std::cout << indented(cluster_.status());
     if (cluster_.had_two_write_servers()) outcome_.failure = "HAProxy had two servers for writes";
     return outcome_;
@@ -164,7 +168,7 @@ Scene_Result judge(const Scene& scene, const Outcome& outcome) {
     row.result = why + "; " + row.result;
     row.is_as_expected = false;
   };
-  if (outcome.lost_rows > scene.rows) fail("too many rows are lost");
+  if (!scene.is_round_of_campaign && outcome.lost_rows > scene.rows) fail("too many rows are lost");
   const std::string first = outcome.commands.empty() ? "" : outcome.commands.front();
   if (!std::regex_search(first, std::regex(scene.begins))) {
     fail("the first command lacks \"" + scene.begins + "\"");
@@ -249,7 +253,7 @@ TEST_CASE("who types what --status prints has a healthy cluster, after a manual 
 }
 
 TEST_CASE("an interrupted repair on drawn hosts is completed, and the next failover works") {
-  play_all({draw_repair_scene(2)}, "");
+  play_all({draw_repair_scene(2, false)}, "");
 }
 
 TEST_CASE("robot: the scenes of a directory" * doctest::skip(std::getenv("ROBOT") == nullptr)) {
@@ -258,7 +262,10 @@ TEST_CASE("robot: the scenes of a directory" * doctest::skip(std::getenv("ROBOT"
 }
 
 TEST_CASE("repairs: a round of the campaign" * doctest::skip(std::getenv("ROUND") == nullptr)) {
-  play_on_copies({draw_repair_scene(static_cast<unsigned>(from_environment("ROUND", 0)))});
+  // conda-forge's servers cannot notify systemd, as Red Hat's unit expects.
+  const bool is_debian_only = std::getenv("LAB_PGBIN") != nullptr;
+  play_all({draw_repair_scene(static_cast<unsigned>(from_environment("ROUND", 0)), is_debian_only)},
+           "--ssh");
 }
 
 TEST_CASE("robot: what the model draws" * doctest::skip(std::getenv("SEED") == nullptr)) {

@@ -3,20 +3,119 @@
 #include <random>
 
 #include "base/text.hpp"
+#include "tests/lab/robot_audit.hpp"
 
 namespace robot {
 
 namespace {
 
-// In all lines, @1, @2 and @3 stand for the names of the nodes, and a line with @* is repeated for
-// each node that has the cluster's data. @1 is the primary at first.
+// In all lines, @1 to @5 stand for the names of the nodes. A line with @* is repeated for each node
+// that has the cluster's data, and one with @+ for the witness too. @1 is the primary at first.
 struct Ingredient {
   const char* name;
   const char* up = "";
   std::vector<std::string> actions = {};
   std::vector<std::string> checks = {};  // in the end
-  bool needs_two_standbys = false;
 };
+
+struct Layout : Ingredient {
+  std::size_t data_nodes = 3;
+  bool has_witness = false;
+  bool allows_zero_loss = true;
+  bool has_ordinary_third = true;  // repmgrd may promote @3
+};
+
+constexpr const char* restart_repmgrd =
+    "# systemctl restart repmgrd || systemctl restart 'repmgr-*'";
+
+// Registers a node anew with these lines in its repmgr.conf.
+std::vector<std::string> reconfigure(const std::string& node, const std::string& lines,
+                                     const std::string& options = "") {
+  return {"postgres@" + node + "$ printf '%s\\n' " + lines +
+              " >>/etc/repmgr.conf && repmgr standby register --force" + options,
+          "root@" + node + restart_repmgrd};
+}
+
+std::vector<std::string> operator+(std::vector<std::string> first,
+                                   const std::vector<std::string>& more) {
+  first.insert(first.end(), more.begin(), more.end());
+  return first;
+}
+
+std::vector<Layout> layouts() {
+  const std::string elsewhere = R"("location = 'west'" 'priority = 0')";
+  const std::vector<std::string> delay = {
+      "postgres@@4$ psql -Xc \"ALTER SYSTEM SET recovery_min_apply_delay = '12s'\" -c 'SELECT "
+      "pg_reload_conf()'"};
+  const std::vector<std::string> cascade = {
+      "postgres@@4$ repmgr standby follow --upstream-node-id=3"};
+  return {
+      {{"three nodes"}},
+      {{"three nodes"}},
+      {{"two nodes and a witness"}, 2, true, false, false},
+      {{"three nodes and a witness"}, 3, true},
+      {{"five nodes"}, 5},
+      {{"a cascade",
+        "",
+        {"postgres@@3$ repmgr standby follow --upstream-node-id=2",
+         std::string("root@@3") + restart_repmgrd}},
+       3,
+       false,
+       false,
+       false},
+      {{"a voter with priority 0", "", reconfigure("@3", "'priority = 0'")}, 3, false, true, false},
+      {{"a delayed standby", "", reconfigure("@4", elsewhere) + delay}, 4},
+      {{"a cascade in a second site", "",
+        cascade + reconfigure("@4", elsewhere, " --upstream-node-id=3")},
+       4}};
+}
+
+Ingredient loss_limit(const char* name) {
+  return {name, "", {std::string("root@@*# primgr --setup ") + name}};
+}
+
+Ingredient own_synchronous_replication() {
+  return {"synchronous replication",
+          "",
+          {"postgres@@*$ psql -Xc \"ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'\" -c "
+           "'SELECT pg_reload_conf()'"}};
+}
+
+// Checkpoints are spread over most of the time, and recycle WAL within a round.
+Ingredient busy_database(const char* name, const char* kept_wal) {
+  return {name,
+          "--wal-segsize 1 --postgres-set 'max_prepared_transactions = 50' --postgres-set "
+          "'shared_buffers = 16MB' "
+          "--postgres-set 'checkpoint_timeout = 30s' --postgres-set 'max_wal_size = 16MB' "
+          "--postgres-set 'min_wal_size = 4MB'",
+          {std::string("postgres@@*$ psql -Xc \"ALTER SYSTEM SET wal_keep_size = '") + kept_wal +
+           "'\" -c 'SELECT pg_reload_conf()'"}};
+}
+
+// `before`: the beginning of archive_command.
+Ingredient archive(const char* name, const std::string& before, bool restores) {
+  const std::string directory = archive_directory;
+  const std::string restore = restores ? "cp " + directory + "/%f %p" : "";
+  return {name,
+          "",
+          {"root@@1# install -d -o postgres " + directory,
+           "postgres@@*$ psql -Xc \"ALTER SYSTEM SET archive_command = '" + before + "cp %p " +
+               directory + "/new.%f && mv " + directory + "/new.%f " + directory +
+               "/%f'\" -c \"ALTER SYSTEM SET restore_command = '" + restore +
+               "'\" -c 'SELECT pg_reload_conf()'"}};
+}
+
+Ingredient workload_and_backup() {
+  return {
+      "",
+      "",
+      {"workload",
+       std::string("root@lb# install -d -o postgres -m 700 /var/lib/space ") + backup_directory,
+       std::string("postgres@lb$ PGPASSWORD='a:b c' $(ls /usr/lib/postgresql/*/bin/pg_basebackup | "
+                   "tail -n 1) -h @1 -U repmgr -c fast -D ") +
+           backup_directory,
+       "healthy"}};
+}
 
 constexpr const char* list_own_files =
     "cd $files/data && stat -c '%N %U %a' server.* log/own && cat server.key log/own";
@@ -28,12 +127,6 @@ std::vector<Ingredient> host_traits() {
   return {
       {"slots",
        "--repmgr-set use_replication_slots=true --postgres-set 'hot_standby_feedback = on'"},
-      {"synchronous replication",
-       "",
-       {"postgres@@*$ psql -Xc \"ALTER SYSTEM SET synchronous_standby_names = 'ANY 1 (*)'\" -c "
-        "'SELECT pg_reload_conf()'"},
-       {},
-       true},
       {"a replication user",
        "",
        {"postgres@@1$ psql -Xc 'CREATE ROLE streamer LOGIN REPLICATION' -d repmgr -c \"UPDATE "
@@ -46,16 +139,9 @@ std::vector<Ingredient> host_traits() {
        "",
        {("postgres@@1$ psql -XAtc \"SELECT format('ALTER ROLE %I PASSWORD %L;', rolname, 'a:b c') "
          "FROM pg_roles WHERE rolname IN ('repmgr', 'streamer')\" | psql -X"),
-        std::string("postgres@@1$ ") + save_password, std::string("postgres@@2$ ") + save_password,
-        std::string("postgres@@3$ ") + save_password,
+        std::string("postgres@@+$ ") + save_password,
         ("postgres@@*$ sed -i -E '/^host.*(repmgr|streamer)/s/trust/scram-sha-256/' $(psql -XAtc "
          "'SHOW hba_file') && psql -Xc 'SELECT pg_reload_conf()'")}},
-      {"a cascade",
-       "",
-       {"postgres@@3$ repmgr standby follow --upstream-node-id=2",
-        "root@@3# systemctl restart repmgrd || systemctl restart 'repmgr-*'"},
-       {},
-       true},
       {"a linked pg_wal",
        "",
        {"root@@1# cd $files/data && pkill -STOP -x postgres && mv pg_wal /var/lib/wal && "
@@ -77,49 +163,63 @@ std::vector<Ingredient> host_traits() {
         std::string("root@@1# cd $files/data && install -m 644 /dev/null server.ca && { ") +
             list_own_files + "; } >/root/own-files"},
        {std::string("root@@1# { ") + list_own_files + "; } | cmp - /root/own-files"}},
-      {"an archive that was unavailable",
+      {"a limit below the primary's at the next start",
        "",
-       {"postgres@@1$ mkdir ~/archive && touch ~/archive/closed && psql -Xc \"ALTER SYSTEM SET "
-        "archive_command = 'test ! -e ~postgres/archive/closed && cp %p ~postgres/archive/%f'\" -c "
-        "'SELECT "
-        "pg_reload_conf()'",
-        "rows 1",
-        "postgres@@1$ until psql -XAtc 'SHOW archive_command' | grep -q closed; do sleep 0.1; "
-        "done; psql -XAtc 'SELECT pg_walfile_name(pg_switch_wal())' >~/switched"},
-       {"postgres@@1$ test -s ~/archive/$(cat ~/switched) || test -s "
-        "~/primgr-unarchived-*/$(cat ~/switched)"}},
-      // A clone then fits only in place of the old data.
-      {"little disk space",
-       "",
-       {"root@@1# mount -o remount,size=$(($(df -m --output=used /run | tail -n 1) + 72))m /run"}}};
+       {"postgres@@1$ psql -Xc 'ALTER SYSTEM SET max_connections = 50'"}}};
 }
 
-constexpr const char* await_successor =
-    "root@@2# for i in $(seq 900); do primgr --status | grep -q -e '^Primary: @2 ' -e '^Primary: "
-    "@3 ' && exit; sleep 0.1; done; exit 1";
-
-std::vector<Ingredient> primary_faults() {
+// A clone then fits only in place of the old data.
+Ingredient little_disk_space() {
   return {
-      {"a crash", "", {"kill @1", await_successor}},
-      {"a lost host that returns", "", {"poweroff @1", await_successor, "boot @1"}},
+      "little disk space",
+      "",
+      {"root@@1# mount -o remount,size=$(($(df -m --output=used /run | tail -n 1) + 90))m /run"}};
+}
+
+constexpr const char* find_primary =
+    "$(primgr --status | sed -n 's/^Primary: \\([^ ]*\\).*/\\1/p')";
+
+std::string hold_wal_senders(const std::string& condition) {
+  return "postgres@@1$ kill -STOP $(psql -XAtc \"SELECT pid FROM pg_stat_replication WHERE " +
+         condition + "\")";
+}
+
+// Writes WAL that no standby gets, and waits until the primary has reported it.
+std::vector<std::string> write_unsent_wal(int megabytes) {
+  return {hold_wal_senders("true"),
+          "postgres@@1$ psql -Xc 'SET synchronous_commit = local' -c 'UPDATE robot SET n = n' -c "
+          "\"SELECT count(pg_logical_emit_message(true, 'x', repeat('x', 1000000))) FROM "
+          "generate_series(1, " +
+              std::to_string(megabytes) + ")\"",
+          "sleep 3"};
+}
+
+std::vector<Ingredient> primary_faults(const Layout& layout) {
+  using Lines = std::vector<std::string>;
+  std::vector<Ingredient> faults = {
+      {"a crash", "", {"failover kill"}},
+      {"a lost host that returns", "", {"failover poweroff", "boot @1"}},
       {"sessions that stall, and then a lost host",
        "",
        {("postgres@@1$ kill -STOP $(psql -XAtc \"SELECT pid FROM pg_stat_activity WHERE usename "
          "= 'repmgr' AND backend_type = 'client backend'\")"),
-        "sleep 3", "poweroff @1", await_successor, "boot @1"}},
-      {"a clean stop", "", {"stop @1", await_successor}},
-      {"a crash while the standbys lag",
-       "",
-       {"postgres@@1$ kill -STOP $(psql -XAtc 'SELECT pid FROM pg_stat_replication')",
-        "postgres@@1$ psql -Xc 'SET synchronous_commit = local' -c 'UPDATE robot SET n = n' -c "
-        "'CREATE TABLE unsent AS SELECT generate_series(1, 50000)'",
-        "kill @1", await_successor}},
+        "sleep 3", "failover poweroff", "boot @1"}},
+      {"a clean stop", "", {"failover stop"}},
+      {"a crash while the standbys lack 2 MB", "", write_unsent_wal(2) + Lines{"failover kill"}},
+      {"a crash while the standbys lack 12 MB", "", write_unsent_wal(12) + Lines{"failover kill"}},
       {"a crash, after which the WAL is recycled",
-       "--postgres-set 'wal_keep_size = 1MB'",
-       {"kill @1", await_successor,
-        "postgres@@2$ h=$(primgr --status | sed -n 's/^Primary: \\([^ ]*\\).*/\\1/p'); for i "
-        "in $(seq 8); do psql -XqAt -h $h -U repmgr repmgr -c 'SELECT txid_current(), "
-        "pg_switch_wal()' -c CHECKPOINT; done"}}};
+       "",
+       {"failover kill",
+        std::string("then postgres@@2$ h=") + find_primary +
+            "; for i in $(seq 40); do psql -XqAt -h $h -U repmgr repmgr -c 'SELECT txid_current(), "
+            "pg_switch_wal()' -c CHECKPOINT; done"}}};
+  if (layout.has_ordinary_third) {
+    faults.push_back(
+        {"a crash while all standbys but one lag",
+         "",
+         {hold_wal_senders("application_name <> '@3'"), "sleep 4", "failover kill @3"}});
+  }
+  return faults;
 }
 
 // The primary does not simply disappear, so it is open whether a standby takes over.
@@ -163,19 +263,32 @@ std::vector<Ingredient> interruptions() {
                       "repair; do sleep 0.1; done'; lab/lab boot $source"}}};
 }
 
+std::string repair_command(const std::string& repair) {
+  return "primgr --repair " + repair + " " + find_primary;
+}
+
+std::string await_repairable(const std::string& repair) {
+  return "root@@1# for i in $(seq 90); do " + repair_command(repair) +
+         " --dry-run && exit; sleep 0.5; done; exit 1";
+}
+
 // Starts the repair in the background, and returns when it has reached that step or has ended.
 std::vector<std::string> begin_repair(const std::string& repair, std::size_t step) {
-  const std::string command = "primgr --repair " + repair +
-                              " $(primgr --status | sed -n 's/^Primary: \\([^ ]*\\).*/\\1/p')";
-  return {
-      "root@@1# for i in $(seq 90); do " + command + " --dry-run && exit; sleep 0.5; done; exit 1",
-      "root@@1# systemd-run -q --unit=repair -p KillMode=process -p "
-      "StandardOutput=truncate:/root/repair.log " +
-          command +
-          " --yes; "
-          "until grep -qs '^\\[" +
-          std::to_string(step) +
-          "/' /root/repair.log || ! systemctl is-active -q repair; do sleep 0.01; done"};
+  return {await_repairable(repair),
+          "root@@1# systemd-run -q --unit=repair -p KillMode=process -p "
+          "StandardOutput=truncate:/root/repair.log " +
+              repair_command(repair) + " --yes; until grep -qs '^\\[" + std::to_string(step) +
+              "/' /root/repair.log || ! systemctl is-active -q repair; do sleep 0.01; done"};
+}
+
+std::vector<std::string> complete_rejoin() {
+  return {await_repairable("rejoin"), "root@@1# " + repair_command("rejoin") + " --yes"};
+}
+
+// For what needs a new primary.
+Ingredient unless_vetoed(Ingredient ingredient) {
+  for (std::string& action : ingredient.actions) action = "then " + action;
+  return ingredient;
 }
 
 Ingredient invariants() {
@@ -183,8 +296,12 @@ Ingredient invariants() {
       "",
       "",
       {"postgres@@1$ psql -Xc 'CREATE EXTENSION amcheck' -c 'CREATE INDEX ON robot (n)'"},
-      {"postgres@@*$ $(dirname $(cut -d ' ' -f 1 $files/data/postmaster.opts))/pg_amcheck -d "
-       "postgres -t robot",
+      // PostgreSQL 13 has no pg_amcheck.
+      {"postgres@@*$ check=$(dirname $(cut -d ' ' -f 1 $files/data/postmaster.opts))/pg_amcheck; "
+       "if [ -e $check ]; "
+       "then $check -d postgres --heapallindexed -t robot -t ledger -t 'pgbench*'; "
+       "else psql -Xc \"SELECT bt_index_check('ledger_pkey', true), "
+       "bt_index_check('pgbench_accounts_pkey', true)\"; fi",
        "postgres@@*$ test $(psql -XAtc 'SELECT count(*) FROM pg_replication_slots WHERE NOT "
        "active') = 0",
        "root@@1# ! pgrep -x 'pg_basebackup|pg_rewind'",
@@ -193,11 +310,13 @@ Ingredient invariants() {
 
 class Scene_Builder {
  public:
-  Scene_Builder(std::vector<std::string> names, bool has_witness)
-      : names_(std::move(names)), data_nodes_(has_witness ? 2 : 3) {
-    scene.up =
-        "--names " + primgr::joined(names_, ",") + (has_witness ? " --nodes 2 --witness" : "");
-    scene.description = primgr::joined(names_) + (has_witness ? " (a witness)" : "");
+  // `prefix`: of the nodes' names.
+  Scene_Builder(const std::string& prefix, const Layout& layout) : data_nodes_(layout.data_nodes) {
+    for (std::size_t i = 1; i <= data_nodes_ + (layout.has_witness ? 1 : 0); ++i)
+      names_.push_back(prefix + std::to_string(i));
+    scene.up = "--names " + primgr::joined(names_, ",") + " --nodes " +
+               std::to_string(data_nodes_) + (layout.has_witness ? " --witness" : "");
+    scene.description = names_.front() + " to " + names_.back();
   }
 
   void add(const Ingredient& ingredient) {
@@ -218,10 +337,12 @@ class Scene_Builder {
     };
     std::vector<std::string> expanded;
     for (const std::string& line : lines) {
-      const std::size_t copies = line.find("@*") == std::string::npos ? 1 : data_nodes_;
+      const std::size_t copies = line.find("@+") != std::string::npos   ? names_.size()
+                                 : line.find("@*") != std::string::npos ? data_nodes_
+                                                                        : 1;
       for (std::size_t copy = 0; copy < copies; ++copy) {
         std::string& text = expanded.emplace_back(line);
-        replace(text, "@*", names_[copy]);
+        for (const char* mark : {"@*", "@+"}) replace(text, mark, names_[copy]);
         for (std::size_t i = 0; i < names_.size(); ++i)
           replace(text, "@" + std::to_string(i + 1), names_[i]);
       }
@@ -235,37 +356,50 @@ class Scene_Builder {
 
 }  // namespace
 
-Scene draw_repair_scene(unsigned seed) {
+Scene draw_repair_scene(unsigned seed, bool is_debian_only) {
   std::mt19937 random(seed);
   const auto one_in = [&](unsigned count) { return random() % count == 0; };
-  const auto one_of = [&](const std::vector<Ingredient>& choices) {
-    return choices[random() % choices.size()];
-  };
-  const bool has_witness = one_in(5);
-  const std::vector<std::string> names[] = {
-      {"n1", "n2", "n3"}, {"n1", "n2", "n3"}, {"pg-1", "pg-2", "pg-3"}, {"db.a", "db.b", "db.c"}};
-  Scene_Builder builder(names[random() % std::size(names)], has_witness);
-  builder.add(seed % 2 == 0 ? Ingredient{"Debian", "--hosts debian"}
-                            : Ingredient{"Red Hat's layout", "--hosts redhat"});
+  const auto one_of = [&](const auto& choices) { return choices[random() % choices.size()]; };
+  const Layout layout = one_of(layouts());
+  Scene_Builder builder(one_of(std::vector{"n", "n", "pg-", "db.a"}), layout);
+  builder.add(seed % 2 == 0 || is_debian_only ? Ingredient{"Debian", "--hosts debian"}
+                                              : Ingredient{"Red Hat's layout", "--hosts redhat"});
   builder.add(invariants());
+  builder.add(one_of(std::vector{busy_database("8 MB of WAL are kept", "8MB"),
+                                 busy_database("24 MB of WAL are kept", "24MB")}));
+  builder.add(layout);
   for (const Ingredient& trait : host_traits()) {
-    if (one_in(3) && !(has_witness && trait.needs_two_standbys)) builder.add(trait);
+    if (one_in(4)) builder.add(trait);
   }
-  // Without synchronous replication, a crash may lose what the standbys have not received yet.
-  builder.add({"",
-               "",
-               {"rows 5",
-                "postgres@@1$ until [ $(psql -XAtc 'SELECT bool_and(replay_lsn = "
-                "pg_current_wal_lsn()) FROM pg_stat_replication') = t ]; do sleep 0.1; done"}});
-  const bool is_unclear = one_in(4);
-  builder.add(one_of(is_unclear ? unclear_faults() : primary_faults()));
-  if (!is_unclear && !one_in(6)) {
+  const auto limit = random() % 6;
+  if (limit < 3 && layout.allows_zero_loss) builder.add(loss_limit("--max-loss 0"));
+  if (limit == 3) builder.add(loss_limit("--max-loss 8MB"));
+  if (limit == 4 && layout.allows_zero_loss) builder.add(own_synchronous_replication());
+  const bool archive_fails = one_in(3), restores = one_in(3);
+  builder.add(archive_fails
+                  ? archive("an archive that fails", "test ! -e /etc/archive-is-down && ", restores)
+              : one_in(2) ? archive("an archive that lags", "sleep 0.5; ", restores)
+                          : archive("", "", restores));
+  if (restores) builder.add({"a restore_command"});
+  builder.add(workload_and_backup());
+  if (one_in(4)) builder.add(little_disk_space());
+  if (archive_fails) builder.add({"", "", {"root@@1# touch /etc/archive-is-down"}});
+  builder.add({"", "", {"rows 5", "sleep " + std::to_string(3 + random() % 10)}});
+
+  const bool is_unclear = one_in(5);
+  builder.add(one_of(is_unclear ? unclear_faults() : primary_faults(layout)));
+  const auto sequel = is_unclear ? 0 : random() % 6;
+  if (sequel >= 3) {
     const std::string repair = one_in(3) ? "clone" : "rejoin";
     const std::size_t step = 1 + random() % 7;
     const std::string name = repair + " is interrupted in step " + std::to_string(step);
-    builder.add({name.c_str(), "", begin_repair(repair, step)});
-    builder.add(one_of(interruptions()));
+    builder.add(unless_vetoed({name.c_str(), "", begin_repair(repair, step)}));
+    builder.add(unless_vetoed(one_of(interruptions())));
+  } else if (sequel > 0) {
+    builder.add(unless_vetoed({"a rejoin", "", complete_rejoin()}));
+    builder.add(unless_vetoed({"a second failover at once", "", {"ready", "failover kill"}}));
   }
+  if (archive_fails) builder.add({"", "", {"root@@1# rm /etc/archive-is-down"}});
   Scene scene = builder.scene;
   scene.name = "seed " + std::to_string(seed);
   scene.is_round_of_campaign = true;

@@ -1,5 +1,6 @@
-// The scenes of `make repairs`. Each draws the traits of the hosts, a fault of the primary, and an
-// interruption of its repair.
+// The scenes of `make repairs`. Each draws a layout, a limit on data loss, the traits of the hosts,
+// an archive, a fault of the primary, and an interruption of its repair or a second failover. The
+// workload never pauses.
 
 #pragma once
 
@@ -8,6 +9,6 @@
 namespace robot {
 
 // The same seed gives the same scene.
-Scene draw_repair_scene(unsigned seed);
+Scene draw_repair_scene(unsigned seed, bool is_debian_only);
 
 }  // namespace robot

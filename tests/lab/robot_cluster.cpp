@@ -1,14 +1,16 @@
 #include "tests/lab/robot_cluster.hpp"
 
 #include <algorithm>
+#include <cstring>
 #include <iostream>
+#include <iterator>
 #include <nlohmann/json.hpp>
 #include <regex>
 #include <sstream>
 #include <stdexcept>
 
 #include "base/text.hpp"
-#include "cluster/cluster_status.hpp"
+#include "tests/lab/robot_audit.hpp"
 
 namespace robot {
 
@@ -45,6 +47,12 @@ void require_success(const std::string& action, const Ran& ran) {
                            ran.output);
 }
 
+// Of the site that has the primary in the campaign.
+primgr::Site_Failover failover_in(const primgr::Cluster_Status& cluster) {
+  const auto site = std::ranges::find(cluster.sites, "default", &primgr::Site_Status::name);
+  return site == cluster.sites.end() ? primgr::Site_Failover() : site->failover;
+}
+
 }  // namespace
 
 Scene_Cluster::Scene_Cluster(const Scene& scene, const std::string& options)
@@ -71,7 +79,13 @@ Scene_Cluster::Scene_Cluster(const Scene& scene, const std::string& options)
 }
 
 void Scene_Cluster::apply_fault() {
-  for (const std::string& action : scene_.fault) require_success(action, act(action));
+  for (const std::string& action : scene_.fault) {
+    const bool needs_successor = action.starts_with("then ");
+    if (needs_successor && has_no_successor_) continue;
+    const Ran ran = act(needs_successor ? action.substr(std::strlen("then ")) : action);
+    if (ran.status != 0) std::cout << status() << '\n';
+    require_success(action, ran);
+  }
   std::erase_if(remaining_, [&](const std::string& node) { return scene_.lost.contains(node); });
 }
 
@@ -84,6 +98,20 @@ Ran Scene_Cluster::act(const std::string& action) {
   std::string verb;
   words >> verb;
   if (verb == "sh") return lab_.attempt("sh " + shell_word(action.substr(verb.size())));
+  if (verb == "healthy") return {"the verdict is not HEALTHY", await_healthy_verdict() ? 0 : 1};
+  if (verb == "ready") {
+    // Another node may need a repair first, and then the failover is left out.
+    has_no_successor_ = !eventually(20, [&] { return failover_in(read_status()).losses > 0U; });
+    return {"", 0};
+  }
+  if (verb == "workload") {
+    workload_.emplace(lab_, hosts_);
+    return {"", 0};
+  }
+  if (std::string how, successor; verb == "failover") {
+    words >> how >> successor;
+    return fail_over(how, successor);
+  }
   if (verb != "rows" && verb != "sleep" && verb != "later") return lab_.attempt(action);
 
   double number = 0;
@@ -169,7 +197,12 @@ std::string Scene_Cluster::find_illness_of(const std::string& node,
     const bool names_primary = primgr::text_at(lab_.node_document(node), "primary") == primary;
     return names_primary ? "" : node + " does not name " + primary + " as the primary";
   }
-  if (lab_.ask(node, "/replica?lag=16MB&delay=10s&name=robot").status != 200) {
+  const primgr::Json document = lab_.node_document(node);
+  const double delay =
+      primgr::number_at(primgr::at(document, "replication"), "applyDelaySeconds").value_or(0);
+  const bool is_delayed_on_purpose = delay > 0 && primgr::text_at(document, "site") != "default";
+  if (!is_delayed_on_purpose &&
+      lab_.ask(node, "/replica?lag=16MB&delay=10s&name=robot").status != 200) {
     return node + " serves no reads";
   }
   const auto has_row = [&](const std::string& where, const std::string& query) {
@@ -180,7 +213,9 @@ std::string Scene_Cluster::find_illness_of(const std::string& node,
     return node + " does not stream";
   }
   const std::string last = "SELECT 1 FROM robot WHERE n = " + std::to_string(last_row_);
-  return eventually(2, [&] { return has_row(node, last); }) ? "" : node + " lacks the last row";
+  return eventually(is_delayed_on_purpose ? delay + 5 : 2, [&] { return has_row(node, last); })
+             ? ""
+             : node + " lacks the last row";
 }
 
 std::string Scene_Cluster::find_remaining_problems() const {
@@ -205,30 +240,92 @@ std::string Scene_Cluster::find_remaining_problems() const {
   return primgr::joined(problems, "; ");
 }
 
-std::string Scene_Cluster::try_next_failover() {
-  primgr::Cluster_Status cluster;
-  const bool is_healthy = eventually(30, [&] {
-    cluster = primgr::parse_cluster_status(status("--json")).value_or(primgr::Cluster_Status());
+primgr::Cluster_Status Scene_Cluster::read_status() const {
+  return primgr::parse_cluster_status(status("--json")).value_or(primgr::Cluster_Status());
+}
+
+bool Scene_Cluster::await_healthy_verdict() const {
+  return eventually(60, [&] {
+    const primgr::Cluster_Status cluster = read_status();
     return cluster.verdict && cluster.verdict->health == primgr::Health::healthy;
   });
-  if (!is_healthy) return "the verdict is not HEALTHY";
+}
+
+Ran Scene_Cluster::fail_over(const std::string& verb, const std::string& successor) {
+  const primgr::Cluster_Status before = read_status();
+  const primgr::Site_Failover estimate = failover_in(before);
+  const auto wrong = [&](const std::string& event) {
+    return Ran{event + ", although the estimate was: " + estimate.summary + " " + estimate.loss, 1};
+  };
+  if (!successor.empty() && estimate.promotes != successor) return wrong(successor + " leads");
   // Several clusters share the processors, and a failed write takes some seconds.
   constexpr double allowance = 15;
-  const double estimate = cluster.sites.at(0).failover.promotion_seconds.value_or(0);
-  require_success("kill", lab_.attempt("kill " + cluster.real_primary));
-  if (eventually(estimate + allowance, [&] { return write_rows(1, "").status == 0; })) return "";
-  return "the next failover does not work within its estimate";
+  const double expected =
+      (verb == "poweroff" ? estimate.lost_host_seconds : estimate.promotion_seconds).value_or(30);
+  require_success(verb, lab_.attempt(verb + " " + before.real_primary));
+
+  std::string winner;
+  const bool may_be_vetoed = !estimate.works || estimate.loss.find("vetoes") != std::string::npos;
+  eventually(expected + allowance, [&] {
+    std::this_thread::sleep_for(300ms);
+    for (const std::string& node : find_primaries()) {
+      if (node != before.real_primary) winner = node;
+    }
+    return !winner.empty();
+  });
+  has_no_successor_ = winner.empty() && !failover_in(read_status()).veto.empty();
+  if (has_no_successor_) return may_be_vetoed ? Ran{"", 0} : wrong("the failover is vetoed");
+  if (winner.empty()) return wrong("no node has taken over in time");
+  const bool is_expected =
+      successor.empty() ? std::ranges::count(estimate.candidates, winner) > 0 : winner == successor;
+  if (!estimate.works || !is_expected) return wrong(winner + " has taken over");
+  return eventually(allowance, [&] { return write_rows(1, "").status == 0; })
+             ? Ran{"", 0}
+             : wrong("writes do not resume");
+}
+
+std::string Scene_Cluster::audit(bool has_accepted_loss) {
+  const auto check_losses = [&] {
+    const std::optional<std::size_t> lost = count_lost_rows();
+    return lost ? audit_losses(hosts_, read_status(), *lost, has_accepted_loss)
+                : "no rows can be read";
+  };
+  if (!await_healthy_verdict()) return "the verdict is not HEALTHY";
+  for (const std::string& found : {check_losses(), audit_disks(lab_, hosts_),
+                                   audit_backup(lab_, hosts_, read_status().real_primary)}) {
+    if (!found.empty()) return found;
+  }
+  if (!await_healthy_verdict()) return "the verdict is no longer HEALTHY";
+  const bool promises_no_loss =
+      failover_in(read_status()).loss.starts_with("A failover would lose no");
+  const std::optional<std::size_t> lost_before = count_lost_rows();
+  if (const Ran ran = fail_over("kill", ""); ran.status != 0)
+    return "in the next failover, " + ran.output;
+  const bool has_lost = promises_no_loss && !has_no_successor_ && count_lost_rows() != lost_before;
+  return has_lost ? "the next failover has lost commits" : "";
+}
+
+std::set<int> Scene_Cluster::read_numbers(const std::string& node, const std::string& sql) const {
+  const Ran ran = lab_.attempt("psql " + node + " -d postgres -qAtc " + shell_word(sql));
+  std::istringstream rows(ran.status == 0 ? ran.output : "");
+  return {std::istream_iterator<int>(rows), {}};
 }
 
 std::optional<std::size_t> Scene_Cluster::count_lost_rows() const {
   const std::vector<std::string> primaries = find_primaries();
   if (primaries.size() != 1) return std::nullopt;
-  const Ran ran = lab_.attempt("psql " + primaries[0] + " -d postgres -qAtc 'TABLE robot'");
-  if (ran.status != 0) return std::nullopt;
-  std::set<int> lost = acknowledged_;
-  std::istringstream rows(ran.output);
-  for (int row = 0; rows >> row;) lost.erase(row);
-  return lost.size();
+  const auto count_missing = [](const std::set<int>& numbers, const std::set<int>& present) {
+    return static_cast<std::size_t>(
+        std::ranges::count_if(numbers, [&](int number) { return !present.contains(number); }));
+  };
+  const std::set<int> rows = read_numbers(primaries[0], "TABLE robot");
+  if (rows.empty()) return std::nullopt;
+  if (!workload_) return count_missing(acknowledged_, rows);
+  // The newest entry may be between its two phases, and so be missed by both parts of the query.
+  std::set<int> entries = workload_->acknowledged();
+  if (!entries.empty()) entries.erase(*entries.rbegin());
+  return count_missing(acknowledged_, rows) +
+         count_missing(entries, read_numbers(primaries[0], Workload::entries_sql));
 }
 
 }  // namespace robot

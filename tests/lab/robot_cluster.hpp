@@ -9,9 +9,11 @@
 #include <string>
 #include <vector>
 
+#include "cluster/cluster_status.hpp"
 #include "tests/lab/haproxy_watch.hpp"
 #include "tests/lab/hosts.hpp"
 #include "tests/lab/robot_scene.hpp"
+#include "tests/lab/workload.hpp"
 
 namespace robot {
 
@@ -37,9 +39,10 @@ class Scene_Cluster {
   std::string find_remaining_problems() const;
   // How many acknowledged rows the primary lacks. None: there is no primary to ask.
   std::optional<std::size_t> count_lost_rows() const;
-  // Kills the primary of a cluster that --status calls healthy. Returns why the verdict is another
-  // one, or the failover took longer than estimated; empty: all is well.
-  std::string try_next_failover();
+  // For a round of the campaign, after its repairs: checks what robot_audit.hpp lists, and that
+  // every estimate has come true, also for one more failover. Returns what does not hold; empty:
+  // all does. `has_accepted_loss`: a repair was run with --yes.
+  std::string audit(bool has_accepted_loss);
   // Whether HAProxy ever had two servers for writes.
   bool had_two_write_servers() const { return !haproxy_.overlaps().empty(); }
   // Waits for the actions that the scene delays with `later`. Returns whether there were any.
@@ -47,6 +50,12 @@ class Scene_Cluster {
 
  private:
   Ran act(const std::string& action);
+  primgr::Cluster_Status read_status() const;
+  bool await_healthy_verdict() const;
+  // Makes the primary fail by that verb of the lab, and compares what follows with the estimate.
+  // `successor`: the only standby that can be expected to win; empty: any candidate can.
+  Ran fail_over(const std::string& verb, const std::string& successor);
+  std::set<int> read_numbers(const std::string& node, const std::string& sql) const;
   // `node`: empty for HAProxy.
   Ran write_rows(int count, const std::string& node);
   std::vector<std::string> find_primaries() const;
@@ -61,6 +70,8 @@ class Scene_Cluster {
   std::set<int> acknowledged_;
   int last_row_ = 0;
   std::vector<std::future<Ran>> delayed_;
+  std::optional<Workload> workload_;
+  bool has_no_successor_ = false;  // see the action `then`
 };
 
 }  // namespace robot

@@ -21,6 +21,12 @@
 //   rows COUNT [NODE]    writes rows through HAProxy, or directly on that node
 //   sleep SECONDS
 //   later SECONDS VERB   a verb of lab/lab that runs while the repairs are under way
+//   workload             starts the clients of workload.hpp
+//   healthy              waits for the verdict HEALTHY
+//   failover VERB [NODE] applies that verb of lab/lab to the primary, and fails unless the estimate
+//                        of --status comes true. NODE must be the estimated and the real successor
+//   ready                waits until --status says that the loss of a node is tolerated
+//   then ACTION          is left out if the last failover was vetoed, or `ready` has waited in vain
 //   VERB                 any other verb of lab/lab
 
 #pragma once
@@ -56,7 +62,7 @@ struct Scene {
   std::string ends;
   std::vector<std::string> fault;
   std::vector<Typed_Command> also;
-  // The fault may include a repair that completes. In the end, another failover must work.
+  // The fault may include a repair that completes. In the end, Scene_Cluster::audit() must pass.
   bool is_round_of_campaign = false;
 };
 

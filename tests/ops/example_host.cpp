@@ -49,6 +49,8 @@ Example_Host::Example_Host(int node_id) {
   host.file = [this](const ops::User& /*user*/, const std::string& path) {
     return files.contains(path) ? files.at(path) : ops::File_State();
   };
+  host.kept = [this](const auto& /*user*/, const auto& /*areas*/) { return kept_directories; };
+  host.trial_start = [this](const ops::Host& /*host*/) { return trial_start; };
   host.queries = [this](const std::vector<ops::Query>& queries, Time /*limit*/) {
     std::vector<ops::Query_Result> results;
     for (const ops::Query& query : queries) {

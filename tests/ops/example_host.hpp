@@ -54,6 +54,8 @@ class Example_Host {
   primgr::ops::Host& host = inputs.host;
   primgr::ops::Probes& probes = inputs.probes;
   std::map<std::string, primgr::ops::File_State> files;
+  std::vector<primgr::ops::Kept_Directory> kept_directories;
+  primgr::ops::Trial_Start trial_start;
   Example_Database own_database, primary_database;
 
  private:

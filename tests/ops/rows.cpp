@@ -535,6 +535,14 @@ Row_Cases max_loss_cases() {
          e.database().settings["synchronous_standby_names"] = {"ANY 2 (n1, n2, n3)"};
        }),
        {"ANY 1 (n1, n2, n3)"}},
+      {"kept-files",
+       "a clone has kept the old data",
+       on_standby,
+       [](auto& e) {
+         e.kept_directories = {{"/data.primgr-old-1", 48 << 20}};
+       },
+       {.remark = "the data from before a clone in /data.primgr-old-1 (48 MB)"}},
+      {"kept-files", "nothing was kept", on_standby, [](auto& /*e*/) {}, {}},
       {synchronous,
        "a database does not wait",
        on_primary,

@@ -4,10 +4,12 @@
 
 #include <doctest/doctest.h>
 
+#include <cstring>
 #include <filesystem>
 #include <fstream>
 
 #include "base/file.hpp"
+#include "ops/host/kept_files.hpp"
 #include "ops/host/rewind_files.hpp"
 #include "ops/host/server.hpp"
 #include "tests/state_folder.hpp"
@@ -51,6 +53,18 @@ struct Server_Files {
     primgr::ops::prepare_staging(areas);
     fill(areas[0].staging(), areas[1].staging(), areas[2].staging(), "new");
   }
+  // Chooses the places as a clone does, and installs the copy.
+  void install_copy(const std::string& stamp = "1") {
+    const auto survey = primgr::ops::survey_files(areas, {true, stamp});
+    for (std::size_t i = 0; i < areas.size(); ++i) areas[i].old_place = survey.old_places[i];
+    primgr::ops::install_copy(areas);
+  }
+  // A file of 64 bytes, whose header has that position.
+  void put_segment(const std::string& name, primgr::Lsn address) const {
+    std::string bytes(64, 'w');
+    std::memcpy(&bytes[8], &address, sizeof address);
+    put(wal / name, bytes);
+  }
   // The contents that a server would find in that data directory, in each of the three areas.
   static std::string contents(const fs::path& directory) {
     return read_file(directory / "base/1") + " " + read_file(directory / "pg_wal/segment") + " " +
@@ -72,10 +86,10 @@ TEST_SUITE_BEGIN("repair");
 TEST_CASE_FIXTURE(Server_Files, "a copy takes the place of the old data, which are kept whole") {
   stage_copy();
   CHECK(contents(data) == "old old old");
-  primgr::ops::install_copy(areas, "1");
+  install_copy();
 
   CHECK(contents(data) == "new new new");
-  CHECK(contents(primgr::ops::place_of_old_data(areas[0], "1")) == "old old old");
+  CHECK(contents(root / "volume.primgr-old-1") == "old old old");
   CHECK(fs::read_symlink(data) == root / "volume");
   CHECK(fs::read_symlink(data / "pg_wal") == wal);
   CHECK(fs::read_symlink(data / "pg_tblspc/7") == space);
@@ -103,7 +117,7 @@ TEST_CASE_FIXTURE(Server_Files, "deleting the old data keeps the links and other
   CHECK(read_file(space / "PG_14_1/1") == "another server");
 
   stage_copy();
-  primgr::ops::install_copy(areas, "1");
+  install_copy();
   CHECK(contents(data) == "new new new");
   CHECK(read_file(data / "server.key") == "own key");
 }
@@ -191,17 +205,118 @@ TEST_CASE_FIXTURE(Server_Files, "a directory that cannot take the copy is named"
 }
 
 TEST_CASE_FIXTURE(Server_Files, "areas on one file system share its free space") {
-  using primgr::ops::find_lack_of_space;
+  const auto survey = [&] { return primgr::ops::survey_files(areas, {true, "1"}); };
   const std::uintmax_t available = fs::space(root).available;
   areas[0].needed = available / 10 * 6;
-  CHECK(find_lack_of_space(areas, true).empty());
+  CHECK(survey().lack_beside.empty());
   areas[2].needed = available / 10 * 6;
-  CHECK(find_lack_of_space(areas, true).starts_with("the file system of " + data.string()));
+  CHECK(survey().lack_beside.starts_with("the file system of " + data.string()));
 
   // A sparse file counts with its length.
   fs::resize_file(data / "base/1", available / 2);
-  CHECK_FALSE(find_lack_of_space(areas, true).empty());
-  CHECK(find_lack_of_space(areas, false).empty());
+  CHECK_FALSE(survey().lack_beside.empty());
+  CHECK(survey().lack_in_place.empty());
+}
+
+TEST_CASE_FIXTURE(Server_Files,
+                  "WAL takes room only if it has to be copied, or outlives the old data") {
+  fs::resize_file(wal / "segment", fs::space(root).available * 2);
+  primgr::ops::Keep_Request request{.wal = {{"primgr-diverged-1", {"segment"}}}};
+  const auto survey = [&] { return primgr::ops::survey_files(areas, request); };
+  // A repair continues where an earlier one has begun.
+  fs::create_directory(root / "primgr-diverged-1");
+  CHECK(survey().wal_places.at("primgr-diverged-1") == root / "primgr-diverged-1");
+  CHECK(survey().lack_beside == "");
+  request.overwritten.names = {"segment"};
+  CHECK(survey().lack_beside != "");
+
+  request = {true, "1", request.wal};
+  areas[0].needed = fs::space(root).available / 10 * 15;
+  CHECK(survey().lack_in_place != "");
+  request.wal.clear();
+  CHECK(survey().lack_in_place == "");
+}
+
+TEST_CASE_FIXTURE(Server_Files, "kept WAL is a link unless the next step would write to it") {
+  put(wal / "other", "old");
+  for (int run = 0; run < 2; ++run)
+    primgr::ops::keep_wal(wal, {"segment", "other"}, {{"other"}}, root / "primgr-diverged-1");
+  CHECK(fs::equivalent(wal / "segment", root / "primgr-diverged-1/segment"));
+  put(wal / "other", "overwritten");
+  CHECK(read_file(root / "primgr-diverged-1/other") == "old");
+
+  put(data / "primgr-old-1/base", "of version 2.4.0");
+  std::vector<std::string> inventory;
+  for (const auto& [path, size] : primgr::ops::find_kept_directories(areas)) {
+    if (path.starts_with(root.string()))
+      inventory.push_back(fs::relative(path, root).string() + " " + std::to_string(size));
+  }
+  CHECK(primgr::joined(inventory) == "primgr-diverged-1 6, volume/primgr-old-1 16");
+}
+
+TEST_CASE_FIXTURE(Server_Files, "a clone that is repeated keeps the old data once, and whole") {
+  put(data / "postmaster.opts", "postgres");
+  for (const char* stamp : {"1", "2"}) {
+    stage_copy();
+    put(areas[0].staging() / "backup_label", "of the copy");
+    install_copy(stamp);
+  }
+  CHECK(contents(data) == "new new new");
+  CHECK(contents(areas[0].old_place) == "old old old");
+  CHECK_FALSE(fs::exists(areas[0].old_place / "backup_label"));
+}
+
+TEST_CASE_FIXTURE(Server_Files, "nothing is kept in a home that is the data directory") {
+  const std::string home = getenv("HOME") != nullptr ? getenv("HOME") : "";
+  setenv("HOME", data.c_str(), 1);
+  const auto survey = primgr::ops::survey_files(areas, {.wal = {{"primgr-diverged-1", {}}}});
+  setenv("HOME", home.c_str(), 1);
+  CHECK(survey.wal_places.at("primgr-diverged-1") == root / "primgr-diverged-1");
+}
+
+TEST_CASE_FIXTURE(Server_Files, "only PostgreSQL's own entries belong to the cluster") {
+  for (const char* name : {"pg_logs", "backup_dumps", "tablespace_maps", "pg_xact"})
+    put(data / name / "1", "");
+  for (const char* name : {"pg_logs", "backup_dumps", "tablespace_maps"})
+    CHECK(primgr::ops::belongs_to_node(data / name));
+  CHECK_FALSE(primgr::ops::belongs_to_node(data / "pg_xact"));
+}
+
+TEST_CASE_FIXTURE(Server_Files, "WAL after a fork is removed, and its kept copy is not changed") {
+  using primgr::ops::read_wal_segments;
+  const std::string first = "000000010000000000000001", second = "000000010000000000000002";
+  put_segment(first, 64);
+  put_segment(second, 128);
+  put_segment("000000010000000000000003", 0);   // preallocated
+  put_segment("000000010000000000000004", 64);  // recycled
+  REQUIRE(read_wal_segments(wal).size() == 2);
+  CHECK(primgr::ops::have_wal(read_wal_segments(wal), 100, 192));
+  CHECK_FALSE(primgr::ops::have_wal(read_wal_segments(wal), 63, 100));
+
+  const auto last_byte = [](const fs::path& file) { return std::ifstream(file).seekg(63).get(); };
+  primgr::ops::keep_wal(wal, {first, second}, {}, root / "kept");
+  primgr::ops::remove_wal_after(wal, 1, 100);
+  CHECK(read_wal_segments(wal).size() == 1);
+  CHECK(last_byte(wal / first) == 0);
+  CHECK(last_byte(root / "kept" / first) == 'w');
+}
+
+TEST_CASE_FIXTURE(Server_Files, "WAL that recovery needs returns after pg_rewind has deleted it") {
+  const primgr::ops::Rewind_Files files(data);
+  files.set_own_files_aside("1");
+  primgr::ops::keep_wal(wal, {"segment"}, {}, files.wal_directory());
+  fs::remove(wal / "segment");
+  files.put_own_files_back();
+  CHECK(read_file(wal / "segment") == "old");
+}
+
+TEST_CASE("a program may run for as long as it works, and no longer") {
+  const auto run = [](const char* script) {
+    return primgr::ops::run_while_working(primgr::ops::user_with_id(geteuid()),
+                                          {"sh", "-c", script}, {}, std::chrono::seconds(2));
+  };
+  CHECK(run("for i in $(seq 15); do echo; sleep 0.2; done").error == "");
+  CHECK(run("sleep 600").error == "it made no progress for 2.0 s");
 }
 
 TEST_CASE_FIXTURE(Server_Files, "only the names of WAL files are passed to archive_command") {

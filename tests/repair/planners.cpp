@@ -29,7 +29,7 @@ struct Repair_Scene {
     postgres.owner.home = "/var/lib/postgresql";
     postgres.pid = 100;
     postgres.has_standby_signal = id == 3;
-    postgres.data.control = {Control_Data::Shutdown::unclean, id == 3, "7", 1, true};
+    postgres.data.control = {Control_Data::Shutdown::unclean, id == 3, "7", 1, true, 0x28, 0x28};
     for (const std::string name :
          {"postgres", "pg_controldata", "pg_rewind", "pg_basebackup", "pg_waldump"}) {
       postgres.programs[name] = "/usr/lib/postgresql/15/bin/" + name;
@@ -42,8 +42,13 @@ struct Repair_Scene {
       const bool asks_setting = arguments.at(1) == "-C" && arguments.at(2) != "port";
       return asks_setting ? ops::Program_Result{"", settings[arguments.at(2)] + "\n"} : program;
     };
-    host.survey = [this](const auto& /*user*/, const auto& /*areas*/, const auto& /*stamp*/) {
-      return survey;
+    host.survey = [this](const auto& /*user*/, const ops::Data_Areas& areas,
+                         const ops::Keep_Request& request) {
+      ops::Area_Survey found = survey;
+      found.old_places.resize(areas.size());
+      for (const auto& [name, files] : request.wal)
+        found.wal_places[name] = postgres.owner.home + "/" + name;
+      return found;
     };
     host.segments = [this](const auto& /*user*/, const auto& /*directory*/) { return segments; };
     survey.old_places = {postgres.data_directory + ".primgr-old-" + host.stamp};
@@ -131,8 +136,9 @@ struct Repair_Scene {
   // By a part of the statement.
   std::map<std::string, ops::Rows> answers = {
       {"SELECT pg_is_in_recovery()", {{"f"}}},
-      {"repluser", {{"2", conninfo_of("n2"), "repmgr", "7", "15", "00000002", "t"}}},
-      {"pg_ls_waldir", {{"on", "0", "t"}}},
+      {"repluser", {{"2", conninfo_of("n2"), "repmgr", "7", "15", "00000002", "t", "t"}}},
+      {"current_setting($1)", {{"100"}}},
+      {"pg_ls_waldir", {{"on", "000000020000000000000000", "16777216"}}},
       {"pg_control_checkpoint", {{"2"}}}};
   ops::Program_Result program = {"", "postgres (PostgreSQL) 15.8"};
   std::map<std::string, std::string> settings;  // of the stopped server
@@ -157,6 +163,26 @@ auto answering(const char* part, ops::Rows rows) {
 
 void lose_wal_of_n1(Repair_Scene& scene) {
   scene.nodes.at(3)["lostWal"] = "n1";
+}
+
+// The last checkpoint of n1 began in segment 0, and the fork is in segment 2, where the WAL of n2
+// begins. n1 has the segments from `oldest` to 3.
+auto busy_primary(Lsn oldest) {
+  return [oldest](Repair_Scene& scene) {
+    constexpr Lsn size = 0x1000000;
+    scene.servers["n2"].ancestors = {{1, 2 * size + 0x5000}};
+    scene.postgres.data.control->redo = 0x28;
+    scene.answers["pg_ls_waldir"] = {{"on", "000000020000000000000002", std::to_string(size)}};
+    scene.segments.clear();
+    for (Lsn i = oldest; i <= 3; ++i)
+      scene.segments.push_back(
+          {"00000001000000000000000" + std::to_string(i), 1, i * size, (i + 1) * size});
+  };
+}
+
+void record_archive_gap(Repair_Scene& scene) {
+  scene.example.files[repair_record_path("n3", 5999)] = {
+      true, print_repair_record({.archive_gap = Archive_Gap{"00000001.history", "/kept"}}, {})};
 }
 
 void fill_disk(Repair_Scene& scene) {
@@ -199,6 +225,15 @@ std::vector<Plan_Case> server_cases() {
       {Repair::stop, 2, "", unchanged, "Stop PostgreSQL, by force"},
       {Repair::stop, 3, "", unchanged, "refused: The PostgreSQL servers do not confirm"},
       {Repair::stop, 1, "", lose_wal_of_n1, "Stop PostgreSQL immediately"},
+      {Repair::stop, 2, "",
+       [](S& s) {
+         s.servers["n2"].role = Server_Evidence::Role::silent;
+         s.nodes.at(2).update(
+             {{"clientsBlocked", "commits hang"}, {"clientsBlockedCause", "walStalled"}});
+         s.nodes.follows(3, "n2");
+         s.nodes.at(3)["repmgr"]["running"] = true;
+       },
+       "Stop PostgreSQL immediately", "Pause"},
       {Repair::restart, 3, "", [](S& s) { s.servers["n3"].is_promoting = true; },
        "Start PostgreSQL"},
       {Repair::restart, 3, "", unchanged, "neither hangs nor is being promoted"},
@@ -263,19 +298,53 @@ std::vector<Plan_Case> standby_cases() {
       {Repair::rejoin, 1, "n2", [](S& s) { s.postgres.programs.erase("pg_rewind"); },
        "refused: The program pg_rewind was not found"},
 
-      {Repair::rejoin, 1, "n2", answering("pg_ls_waldir", {{"off", "0", "t"}}),
+      {Repair::rejoin, 1, "n2", answering("pg_ls_waldir", {{"off", "", "0"}}),
        "clone: pg_rewind cannot be used, because full_page_writes"},
-      {Repair::rejoin, 1, "n2", answering("pg_ls_waldir", {{"on", "0", "f"}}),
+      {Repair::rejoin, 1, "n2",
+       answering("pg_ls_waldir", {{"on", "000000020000000000000001", "16777216"}}),
        "clone: pg_rewind cannot be used, because n2 no longer has the WAL"},
       {Repair::rejoin, 1, "n2",
        [](S& s) {
-         s.answers["pg_ls_waldir"] = {{"on", "0", "f"}};
+         s.answers["pg_ls_waldir"] = {{"on", "000000020000000000000001", "16777216"}};
          s.settings["restore_command"] = "fetch %f %p";
        },
        "--restore-target-wal"},
+      {Repair::rejoin, 1, "n2", busy_primary(0), "pg_rewind can be used", "recycled"},
+      {Repair::rejoin, 1, "n2", busy_primary(1),
+       "clone: pg_rewind cannot be used, because neither n1 nor n2 has the WAL since"},
+      {Repair::rejoin, 1, "n2", busy_primary(3),
+       "clone: pg_rewind cannot be used, because n1 has recycled"},
+      {Repair::clone, 1, "n2", busy_primary(3),
+       "Part of the WAL after 0/2005000 has been recycled"},
+      {Repair::rejoin, 1, "n2", [](S& s) { s.settings["max_connections"] = "50"; },
+       "max_connections = 100"},
+      {Repair::clone, 1, "n2",
+       [](S& s) {
+         s.example.trial_start = {ops::Trial_Start::Verdict::fails, "no key"};
+       },
+       "refused: PostgreSQL would not start with its configuration: no key"},
+      {Repair::rejoin, 1, "n2", [](S& s) { s.postgres.data.error = "it did not finish in time"; },
+       "whether its disk hangs"},
+      {Repair::rejoin, 1, "n2", [](S& s) { s.survey.needs_spare_home = true; },
+       "/var/lib/primgr-kept-"},
+      {Repair::rejoin, 1, "n2",
+       [](S& s) { s.example.set_repmgr_key("use_replication_slots", "true"); },
+       "CREATE_REPLICATION_SLOT \"repmgr_slot_1\""},
+      {Repair::rejoin, 1, "n2",
+       [](S& s) {
+         s.example.set_repmgr_key("use_replication_slots", "true");
+         s.answers["coalesce(slot_name"] = {{"1"}};
+       },
+       "SET slot_name = 'repmgr_slot_1'"},
+      {Repair::rejoin, 1, "n2",
+       [](S& s) {
+         s.answers["repluser"][0][7] = "f";
+         s.answers["WHERE slot_name"] = {{"1"}};
+       },
+       "DROP_REPLICATION_SLOT repmgr_slot_1"},
       {Repair::rejoin, 1, "n2", [](S& s) { s.postgres.data.rewind_obstacle = "it would delete X"; },
        "clone: pg_rewind cannot be used, because it would delete X"},
-      {Repair::rejoin, 1, "n2", [](S& s) { s.postgres.data.unarchived = 3; },
+      {Repair::rejoin, 1, "n2", [](S& s) { s.postgres.data.unarchived = {"00000001.history"}; },
        "waits for the archiver.\n1. Rewind"},
       {Repair::rejoin, 1, "n2", [](S& s) { s.answers["repluser"][0][2] = "streamer"; },
        "Let the standby log in as streamer.\n1. Start"},
@@ -437,6 +506,15 @@ std::vector<Plan_Case> database_cases() {
        "pg_drop_replication_slot('old')"},
       {Repair::drop_slots, 2, "", [](S& s) { s.value = "barman"; },
        "refused: barman is no inactive slot"},
+      {Repair::archive_wal, 3, "", unchanged, "refused: No repair on this host has left a gap"},
+      {Repair::archive_wal, 3, "", record_archive_gap, "no longer on this host"},
+      {Repair::archive_wal, 3, "",
+       [](S& s) {
+         record_archive_gap(s);
+         s.example.files["/kept"].exists = true;
+         s.settings["archive_command"] = "save %p";
+       },
+       "Archive the WAL in /kept"},
   };
 }
 
@@ -489,7 +567,7 @@ TEST_CASE("with --max-loss 0, a voter's commits are discarded freely only for a 
 TEST_CASE("only the primary of an earlier timeline sends its WAL to the archive") {
   const auto command = [](Repair_Scene& scene) {
     scene.stop_server();
-    scene.postgres.data.unarchived = 1;
+    scene.postgres.data.unarchived = {"00000001.history"};
     scene.settings["archive_command"] = "save %p";
     const ops::Plan plan = scene.plan(Repair::clone, "n2");
     for (const ops::Action& action : plan.actions()) {
@@ -500,9 +578,9 @@ TEST_CASE("only the primary of an earlier timeline sends its WAL to the archive"
   };
   Repair_Scene old_primary(1), second_writer(3);
   CHECK(command(old_primary) == "save %p");
-  CHECK(command(second_writer).empty());
+  CHECK(command(second_writer) == "no such action");
   old_primary.servers["n1"].timeline = 2;
-  CHECK(command(old_primary).empty());
+  CHECK(command(old_primary) == "no such action");
 }
 
 TEST_CASE("the plans have the actions that were recorded on hosts") {
@@ -540,20 +618,25 @@ TEST_CASE("commits are counted only if the WAL is complete from the last one to 
   std::string counter_output, readable_from;
   scene.host.run = [&, other = scene.host.run](const auto& user, const ops::Strings& arguments,
                                                const auto& environment, Time limit) {
-    if (arguments.back() == "Transaction") return ops::Program_Result{"", counter_output + "\n"};
-    if (arguments.back() != "XLOG") return other(user, arguments, environment, limit);
-    const bool is_readable = arguments.at(arguments.size() - 3) == readable_from;
+    const auto has = [&](const std::string& word) {
+      return std::ranges::count(arguments, word) > 0;
+    };
+    if (has("Transaction")) return ops::Program_Result{"", counter_output + "\n"};
+    if (!has("XLOG")) return other(user, arguments, environment, limit);
+    const bool is_readable = has(readable_from);
     return ops::Program_Result{is_readable ? "" : "exit status 1", ""};
   };
   const auto says = [&](const std::string& text) {
     return one_line(scene.outcome(Repair::rejoin, "n2")).find(text) != std::string::npos;
   };
-  counter_output = "3,2026-01-31 12:03:04,2026-01-31 12:03:09,0/00007000";
+  counter_output = "3,0,2026-01-31 12:03:04,2026-01-31 12:03:09,0/00007000";
   readable_from = "0/7000";
   CHECK(says("only on n1: 3 commits"));
   readable_from = "0/9000";
   CHECK_FALSE(says("3 commits"));
-  counter_output = "0,,,";
+  counter_output = "0,1,2026-01-31 12:03:04,2026-01-31 12:03:04,0/00009100";
+  CHECK(says("only on n1: 1 prepared transaction, at 2026-01-31 12:03:04 UTC. The WAL after"));
+  counter_output = "0,0,,,";
   CHECK_FALSE(says("no commit exists only on n1"));
   readable_from = "0/5000";
   CHECK(says("no commit exists only on n1"));

@@ -22,6 +22,11 @@ TEST_CASE("the database and the removed transaction of a WAL record are found in
   CHECK(read("REUSE_PAGE rel: 1663/5/7, snapshotConflictHorizon: 2:735, isCatalogRel: F") ==
         "5 7 735");
   CHECK(read("VACUUM nunused 3, blkref #0: rel 1663/5/16384 blk 0") == "5 16384 ");
+  CHECK(read("FREEZE_PAGE cutoff xid 736 ntuples 2, blkref #0: rel 1663/5/7 blk 0") == "5 7 735");
+  CHECK(
+      read("FREEZE_PAGE snapshotConflictHorizon: 735, nplans: 1, blkref #0: rel 1663/5/7 blk 0") ==
+      "5 7 735");
+  CHECK(read("VACUUM_REDIRECT newest XID 735, blkref #0: rel 1663/5/7 blk 1") == "5 7 735");
   CHECK(read("DROP 16385") == "none");
 }
 

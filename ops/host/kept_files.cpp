@@ -1,0 +1,263 @@
+#include "ops/host/kept_files.hpp"
+
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdlib>
+#include <ctime>
+
+#include "base/text.hpp"
+#include "ops/host/process.hpp"
+#include "ops/host/rewind_files.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+namespace fs = std::filesystem;
+
+// ---- places
+
+fs::path parent_of(const fs::path& directory) {
+  return fs::weakly_canonical(directory).parent_path();
+}
+
+bool is_usable(const fs::path& directory, const Data_Areas& areas) {
+  return is_writable(directory) && std::ranges::none_of(areas, [&](const Data_Area& area) {
+           return is_within(directory, area.directory);
+         });
+}
+
+bool needs_spare_home(const Data_Areas& areas) {
+  return home_outside(areas) == spare_home(geteuid()) &&
+         !is_usable(parent_of(areas.front().directory), areas);
+}
+
+// The place where an earlier run has begun, else the first one to which `source` can be linked.
+fs::path choose_place(std::vector<fs::path> places, const fs::path& source,
+                      const Data_Areas& areas) {
+  std::erase_if(places, [&](const fs::path& place) {
+    const fs::path parent = place.parent_path();
+    return !is_usable(parent, areas) &&
+           !(parent == spare_home(geteuid()) && needs_spare_home(areas));
+  });
+  return std::ranges::max(places, {}, [&](const fs::path& place) {
+    return std::pair(fs::exists(place), are_on_one_file_system(place, source));
+  });
+}
+
+// Each start of the server rewrites postmaster.opts, and a clone leaves that file where it is.
+std::string name_old_data(const fs::path& data_directory, const std::string& stamp) {
+  struct stat status {};
+  if (stat((data_directory / "postmaster.opts").c_str(), &status) != 0)
+    return old_data_prefix + stamp;
+  std::tm started{};
+  char text[32] = {};
+  std::strftime(text, sizeof text, "%Y%m%dT%H%M%S", gmtime_r(&status.st_mtime, &started));
+  return old_data_prefix + std::string(text);
+}
+
+fs::path place_old_data(const Data_Area& area, const std::string& name, const Data_Areas& areas) {
+  const std::string suffix = area.kind == Data_Area::Kind::data  ? ""
+                             : area.kind == Data_Area::Kind::wal ? "-wal"
+                                                                 : "-" + area.oid;
+  return choose_place(
+      {fs::weakly_canonical(area.directory).string() + "." + name,
+       home_outside(areas) / (name + suffix), parent_of(areas.front().directory) / (name + suffix)},
+      area.directory, areas);
+}
+
+fs::path place_wal(const std::string& name, const Data_Areas& areas) {
+  const fs::path& data = areas.front().directory;
+  if (name.empty()) return Rewind_Files(data).wal_directory();
+  return choose_place(
+      {home_outside(areas) / name, parent_of(data / "pg_wal") / name, parent_of(data) / name},
+      data / "pg_wal", areas);
+}
+
+// ---- room
+
+// The space that is needed on each file system.
+class Room {
+ public:
+  void take(const fs::path& directory, std::uintmax_t bytes) { of(directory).needed += bytes; }
+  void free(const fs::path& directory, std::uintmax_t bytes) { of(directory).available += bytes; }
+  // For a copy, which must not fill a disk that has other work to do.
+  void take_with_reserve(const fs::path& directory, std::uintmax_t bytes) {
+    constexpr std::uintmax_t reserve = 32 << 20;
+    Balance& balance = of(directory);
+    balance.needed = std::max(balance.needed, reserve) + bytes;
+  }
+
+  // Empty: all fits.
+  std::string find_lack() const {
+    for (const auto& [device, balance] : balances_) {
+      if (balance.needed <= balance.available) continue;
+      return "the file system of " + balance.directory.string() + " has room for " +
+             describe_size(static_cast<double>(balance.available)) + ", and " +
+             describe_size(static_cast<double>(balance.needed)) + " are needed";
+    }
+    return {};
+  }
+
+ private:
+  struct Balance {
+    fs::path directory;
+    std::uintmax_t needed = 0, available = 0;
+  };
+
+  Balance& of(const fs::path& directory) {
+    const fs::path existing = nearest_existing(directory);
+    struct stat status {};
+    stat(existing.c_str(), &status);
+    const auto [entry, is_new] = balances_.try_emplace(status.st_dev);
+    if (is_new) entry->second = {directory, 0, fs::space(existing).available};
+    return entry->second;
+  }
+
+  std::map<dev_t, Balance> balances_;
+};
+
+std::uintmax_t size_of_old_data(const Data_Area& area) {
+  std::uintmax_t size = 0;
+  for (const fs::path& old : old_entries_of(area)) {
+    if (!fs::is_symlink(old))
+      size += fs::is_directory(old) ? size_of_tree(old) : fs::file_size(old);
+  }
+  return size;
+}
+
+std::string find_lack_of_space(const Data_Areas& areas, const Keep_Request& request,
+                               const Area_Survey& survey, bool deletes_old) {
+  Room room;
+  for (const Data_Area& area : areas) {
+    room.take(area.directory, area.needed);
+    room.free(area.directory, size_of_tree(area.staging()));
+  }
+  for (std::size_t i = 0; i < areas.size(); ++i) {
+    const std::string& place = survey.old_places[i];
+    if (deletes_old) {
+      room.free(areas[i].directory, size_of_old_data(areas[i]));
+    } else if (!place.empty() && !are_on_one_file_system(place, areas[i].directory)) {
+      room.take_with_reserve(place, size_of_old_data(areas[i]));
+    }
+  }
+  const fs::path wal = areas.front().directory / "pg_wal";
+  for (const auto& [directory, names] : request.wal) {
+    const fs::path place = survey.wal_places.at(directory);
+    const bool can_link = are_on_one_file_system(place, wal);
+    for (const std::string& name : names) {
+      std::error_code is_gone;
+      const std::uintmax_t size = fs::file_size(wal / name, is_gone);
+      const bool is_linked = can_link && (directory.empty() || !request.overwritten.has(name));
+      // Deleting a file that has another link frees nothing.
+      const bool takes_room = is_linked ? deletes_old : !fs::exists(place / name);
+      if (!is_gone && takes_room) room.take_with_reserve(place, size);
+    }
+  }
+  return room.find_lack();
+}
+
+}  // namespace
+
+std::string describe_kept(const std::string& name) {
+  if (name.starts_with(diverged_prefix)) return "the WAL of discarded commits";
+  if (name.starts_with(unarchived_prefix)) return "WAL that could not be archived";
+  if (name.find(old_data_prefix) != name.npos) return "the data from before a clone";
+  const bool is_work_directory =
+      name.find("primgr-repair") != name.npos && name.find("-old-") != name.npos;
+  return is_work_directory ? "files from a rewind that did not finish" : "";
+}
+
+fs::path spare_home(uid_t owner) {
+  return "/var/lib/primgr-kept-" + std::to_string(owner);
+}
+
+fs::path home_outside(const Data_Areas& areas) {
+  const char* const home = getenv("HOME");
+  return home && is_usable(home, areas) ? home : spare_home(geteuid());
+}
+
+void keep_wal(const fs::path& wal, const std::vector<std::string>& names,
+              const Overwritten_Wal& overwritten, const fs::path& directory) {
+  create_private_directory(directory);
+  const fs::path incomplete = directory / "primgr-incomplete";
+  for (const std::string& name : names) {
+    fs::remove(incomplete);
+    std::error_code cannot_link = std::make_error_code(std::errc::operation_not_permitted);
+    if (!overwritten.has(name)) fs::create_hard_link(wal / name, incomplete, cannot_link);
+    if (cannot_link) fs::copy_file(wal / name, incomplete);
+    fs::rename(incomplete, directory / name);
+  }
+  fs::remove(incomplete);  // rename(2) does nothing if both are links to one file
+  flush_file_system(directory);
+}
+
+Area_Survey survey_files(const Data_Areas& areas, const Keep_Request& request) {
+  Area_Survey survey{find_unusable_area(areas)};
+  if (!survey.unusable.empty()) return survey;
+  survey.needs_spare_home = needs_spare_home(areas) && !fs::exists(spare_home(geteuid()));
+  const std::string name = name_old_data(areas.front().directory, request.stamp);
+  for (const Data_Area& area : areas) {
+    const fs::path place = request.moves_old_data ? place_old_data(area, name, areas) : "";
+    survey.old_places.push_back(fs::exists(place) || !old_entries_of(area).empty() ? place : "");
+  }
+  for (const auto& [directory, names] : request.wal)
+    survey.wal_places[directory] = place_wal(directory, areas);
+  survey.lack_beside = find_lack_of_space(areas, request, survey, false);
+  if (request.moves_old_data && !survey.lack_beside.empty())
+    survey.lack_in_place = find_lack_of_space(areas, request, survey, true);
+  return survey;
+}
+
+std::vector<Kept_Directory> find_kept_directories(const Data_Areas& areas) {
+  std::set<fs::path> parents = {fs::weakly_canonical(home_outside(areas))};
+  for (const Data_Area& area : areas)
+    parents.insert({fs::weakly_canonical(area.directory), parent_of(area.directory)});
+  std::vector<Kept_Directory> found;
+  for (const fs::path& parent : parents) {
+    std::error_code unreadable;
+    for (const auto& entry : fs::directory_iterator(parent, unreadable)) {
+      if (describe_kept(entry.path().filename()).empty() || !entry.is_directory()) continue;
+      found.push_back({entry.path(), size_of_tree(entry)});
+    }
+  }
+  std::ranges::sort(found, {}, &Kept_Directory::path);
+  return found;
+}
+
+Area_Survey survey_areas(const User& owner, const Data_Areas& areas, const Keep_Request& request) {
+  const auto look = [&] {
+    const Area_Survey survey = survey_files(areas, request);
+    Strings found = {survey.unusable, survey.lack_beside, survey.lack_in_place,
+                     survey.needs_spare_home ? "yes" : ""};
+    found.insert(found.end(), survey.old_places.begin(), survey.old_places.end());
+    for (const auto& [name, place] : survey.wal_places) found.push_back(place);
+    return found;
+  };
+  const Strings found = call_as(owner, look, tree_limit);
+  Area_Survey survey{found.at(0), found.at(1), found.at(2)};
+  if (!survey.unusable.empty()) return survey;
+  survey.needs_spare_home = !found.at(3).empty();
+  std::size_t next = 4;
+  while (survey.old_places.size() < areas.size()) survey.old_places.push_back(found.at(next++));
+  for (const auto& [name, files] : request.wal) survey.wal_places[name] = found.at(next++);
+  return survey;
+}
+
+std::vector<Kept_Directory> list_kept_directories(const User& owner, const Data_Areas& areas) {
+  const auto list = [&] {
+    Strings found;
+    for (const auto& [path, size] : find_kept_directories(areas))
+      found.insert(found.end(), {path, std::to_string(size)});
+    return found;
+  };
+  const Strings found = call_as(owner, list, 1min);
+  std::vector<Kept_Directory> directories;
+  for (std::size_t i = 0; i + 1 < found.size(); i += 2)
+    directories.push_back({found[i], whole_number<std::uintmax_t>(found[i + 1]).value_or(0)});
+  return directories;
+}
+
+}  // namespace primgr::ops

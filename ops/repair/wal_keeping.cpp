@@ -1,0 +1,114 @@
+#include "ops/repair/wal_keeping.hpp"
+
+#include <utility>
+
+#include "base/text.hpp"
+#include "cluster/objections.hpp"
+#include "ops/host/diverged_wal.hpp"
+#include "ops/repair/server_steps.hpp"
+
+namespace primgr::ops {
+
+Wal_Keeping::Wal_Keeping(const Repair_Context& context, Overwritten_Wal overwritten)
+    : context_(context), overwritten_(std::move(overwritten)) {
+  const Evidence& evidence = context.evidence;
+  // After a rewind, whether or not it has finished, pg_wal has the files of the source.
+  if (!evidence.control || evidence.has_interrupted_rewind) return;
+  segments_ = context.host.own_wal();
+  fork_ = find_fork(evidence, context.advice.other->row.name);
+  if (!fork_) return;
+  commits_ = count_diverged_commits(context.host, segments_, *evidence.control, *fork_);
+  may_archive_ = may_archive(context.view, context.advice, evidence);
+}
+
+std::string Wal_Keeping::diverged_name() const {
+  return diverged_prefix + std::to_string(fork_->timeline) + "-" +
+         joined(split(print_lsn(fork_->position), '/'), "-");
+}
+
+std::string Wal_Keeping::unarchived_name() const {
+  return unarchived_prefix + context_.evidence.control->system_identifier;
+}
+
+Keep_Request Wal_Keeping::request(bool has_old_data) const {
+  Keep_Request request{.stamp = context_.host.stamp, .overwritten = overwritten_};
+  if (may_archive_) {
+    request.wal[unarchived_name()] =
+        without_diverged(context_.host.postgres.data.unarchived, segments_, *fork_);
+  }
+  if (!fork_ || has_old_data) return request;
+  Strings& diverged = request.wal[diverged_name()];
+  for (const Wal_Segment& segment : segments_) {
+    if (is_diverged(segment, *fork_)) diverged.push_back(segment.name);
+  }
+  return request;
+}
+
+void Wal_Keeping::add_loss_record(const std::string& kept_in, bool is_moved, Plan& plan) const {
+  const Host& host = context_.host;
+  const std::string& other = context_.advice.other->row.name;
+  const bool is_running = host.postgres.pid != 0;
+  std::erase(plan.warnings, context_.advice.risk());
+  if (commits_.are_none()) {
+    plan.checks.push_back("no commit exists only on " + host.name() +
+                          (is_running ? " so far" : ""));
+    if (!is_running) return;
+  } else {
+    const std::string wal = "WAL after " + print_lsn(fork_->position);
+    const std::string fate =
+        kept_in.empty() ? " The " + wal + " is deleted."
+        : is_partly_recycled(segments_, *fork_)
+            ? " Part of the " + wal + " has been recycled, and the rest is kept in " + kept_in + "."
+            : " The " + wal + " is kept in " + kept_in + ".";
+    const bool is_writer = context_.evidence.self.role == Server_Evidence::Role::writer;
+    plan.warnings.push_back(
+        "This discards what exists only on " + host.name() + ": " + commits_.describe() +
+        (is_writer ? ", and what it commits until it is stopped." : ".") + fate);
+    const Loss_Limit limit = host.loss_limit();
+    if (limit && holds_protected_wal(context_.evidence, other, *limit)) {
+      plan.loss = Loss::beyond_limit;
+      plan.warnings.push_back(
+          "Clients may have been told that these commits are safe: --max-loss is " +
+          print_loss_limit(limit) + ", and " + other + " has no quorum.");
+    }
+  }
+  const bool keeps = !is_moved && !kept_in.empty();
+  plan.add(Action{
+      keeps ? "Keep the WAL of any commits that are discarded in " + kept_in
+            : "Record the commits that are discarded",
+      host.postgres.owner,
+      Record_Diverged_Wal{*fork_, kept_in, keeps ? std::optional(overwritten_) : std::nullopt,
+                          is_running ? Diverged_Commits() : commits_}});
+  if (!host.is_root) plan.note("--history shows the loss only after a repair by root.");
+}
+
+void Wal_Keeping::add_actions(const Area_Survey& survey, const std::string& old_places,
+                              Plan& plan) const {
+  const Host& host = context_.host;
+  if (!context_.evidence.control) return;
+  if (!fork_) return plan.add(Unchecked{"how many commits exist only on " + host.name()});
+  const auto place_of = [&](const std::string& name) {
+    const auto found = survey.wal_places.find(name);
+    return found == survey.wal_places.end() ? "" : found->second;
+  };
+  add_loss_record(old_places.empty() ? place_of(diverged_name()) : old_places, !old_places.empty(),
+                  plan);
+
+  // The new primary has not archived the WAL that waits here, and point-in-time recovery needs it.
+  // Crash recovery may add to it.
+  const std::string command = may_archive_ ? read_archive_command(host) : "";
+  if (!may_archive_ || (command.empty() && host.postgres.data.unarchived.empty())) return;
+  const std::string keep = place_of(unarchived_name());
+  plan.add(Action{"Archive the WAL from before the failover that waits for the archiver",
+                  host.postgres.owner, Archive_Wal{command, *fork_, keep, overwritten_}});
+  if (keep.empty()) {
+    plan.warnings.emplace_back(
+        "WAL that cannot be archived is deleted, which leaves a gap in the archive.");
+  } else if (!host.is_root) {
+    plan.note("If the directory " + keep +
+              " exists, it has WAL that could not be archived. Copy it "
+              "to the archive, or take a new base backup.");
+  }
+}
+
+}  // namespace primgr::ops

@@ -1,0 +1,42 @@
+// What becomes of this node's WAL when a rewind or a clone replaces its data.
+
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "ops/repair/planners.hpp"
+
+namespace primgr::ops {
+
+class Wal_Keeping {
+ public:
+  // Reads pg_wal. `overwritten`: by the step that changes the data.
+  Wal_Keeping(const Repair_Context& context, Overwritten_Wal overwritten);
+
+  const Wal_Segments& segments() const { return segments_; }
+  // None: it is not known where the histories part.
+  const std::optional<Timeline_End>& fork() const { return fork_; }
+
+  // The WAL that needs room. `has_old_data`: the diverged WAL stays within the old data.
+  Keep_Request request(bool has_old_data) const;
+
+  // Says which commits exist only on this node, and adds the actions that record their loss, and
+  // that archive the WAL before them. WAL without a place in the survey is deleted, unless the old
+  // data are moved to `old_places`. The server must be stopped by then.
+  void add_actions(const Area_Survey& survey, const std::string& old_places, Plan& plan) const;
+
+ private:
+  void add_loss_record(const std::string& kept_in, bool is_moved, Plan& plan) const;
+  std::string diverged_name() const;
+  std::string unarchived_name() const;
+
+  const Repair_Context& context_;
+  Overwritten_Wal overwritten_;
+  Wal_Segments segments_;
+  std::optional<Timeline_End> fork_;
+  Diverged_Commits commits_;
+  bool may_archive_ = false;
+};
+
+}  // namespace primgr::ops
