@@ -15,6 +15,7 @@
 
 #include "base/error.hpp"
 #include "base/text.hpp"
+#include "base/unslewed_clock.hpp"
 
 namespace primgr {
 
@@ -37,6 +38,12 @@ Time read_clock(clockid_t clock) {
 }  // namespace
 
 Time boottime() {
+  static Unslewed_Clock clock([] { return read_clock(CLOCK_MONOTONIC_RAW); },
+                              [] { return read_clock(CLOCK_MONOTONIC); }, kernel_boottime);
+  return clock.read();
+}
+
+Time kernel_boottime() {
   return read_clock(CLOCK_BOOTTIME);
 }
 

@@ -14,7 +14,7 @@ namespace primgr {
 
 using namespace std::chrono_literals;
 
-// A time by CLOCK_BOOTTIME, or a duration. This clock does not jump, and it counts the time while
+// A time by boottime(), or a duration. This clock does not jump, and it counts the time while
 // the machine is suspended. Times of different hosts are never compared.
 using Time = std::chrono::nanoseconds;
 using Clock = std::function<Time()>;
@@ -22,8 +22,12 @@ using Clock = std::function<Time()>;
 // A time limit for something that runs in real time (not simulated).
 using Deadline = std::chrono::steady_clock::time_point;
 
-// Reads CLOCK_BOOTTIME.
+// CLOCK_BOOTTIME without the corrections that a time service has made since this process first read
+// it. These can change the rate of that clock by several percent, and leases allow for 1 %.
 Time boottime();
+
+// CLOCK_BOOTTIME itself, for times that another process reads.
+Time kernel_boottime();
 
 // A clock that reads `counter`, whose rate is measured against `reference` to within 5 %. That
 // takes a millisecond, and is repeated if the thread was stalled at a moment that matters. Empty if

@@ -10,6 +10,7 @@
 #include "base/text.hpp"
 #include "cli/client.hpp"
 #include "cli/cluster_checks.hpp"
+#include "cli/rehearse.hpp"
 
 namespace primgr::checks {
 
@@ -43,27 +44,20 @@ class Progress {
 struct Host_Inspection {
   std::optional<ops::Inputs> inputs = {};
   std::string error = {};
+  Time began = {};
 };
 
 Host_Inspection inspect_own_host(const Options& options) try {
-  return {ops::gather_inputs(ops::inspect_host(options.config_file))};
+  const Time began = boottime();
+  return {ops::gather_inputs(ops::inspect_host(options.config_file)), "", began};
 } catch (const std::exception& error) {
   const char* const hint = geteuid() == 0 ? "" : ". Run this command as root";
   return {std::nullopt, error.what() + std::string(hint)};
 }
 
-void add_reports_of_daemons(ops::Inputs& inputs, const Cluster_Status& cluster) {
-  for (const Cluster_Node* node : cluster.nodes()) {
-    for (const Load_Balancer& balancer : node->balancers)
-      inputs.balancer_addresses.insert(balancer.address);
-    if (node->role == ops::primgr_name && !node->uses_tcp)
-      inputs.socket_logins.insert(node->row.name);
-  }
-}
-
 Findings check_own_host(Host_Inspection& own, const Cluster_Status& cluster) {
   if (own.inputs) {
-    add_reports_of_daemons(*own.inputs, cluster);
+    add_reports_of_daemons(*own.inputs, cluster, boottime() - own.began);
     return check_requirements(*own.inputs);
   }
   if (own.error.empty()) return {};
@@ -82,7 +76,19 @@ void note_other_hosts(const Cluster_Status& cluster, bool is_own_host, Findings&
            " can only be checked on each node. Run `primgr --check-cluster` there as root."});
 }
 
-// The daemons predict a failover without knowing what the checks of this host have found.
+// Removes what the findings of this host will say again. Returns whether it is rehearsed.
+bool leave_out_own_rehearsal(Cluster_Status& cluster) {
+  for (Site_Status& site : cluster.sites) {
+    for (Cluster_Node& node : site.nodes) {
+      if (node.row.name != cluster.from || !node.rehearsal) continue;
+      for (const std::string& text : node.rehearsal->describe()) std::erase(node.problems, text);
+      return true;
+    }
+  }
+  return false;
+}
+
+// Without a rehearsal, the daemons do not know what the checks of this host have found.
 void withdraw_forecast(Findings& findings) {
   for (Finding& finding : findings) {
     if (finding.check != "failover" || finding.level != Level::ok) continue;
@@ -112,22 +118,10 @@ void add_findings(const ops::Requirement& requirement, const ops::Inputs& inputs
   const auto add = [&](Level of_finding, const std::string& where, const std::string& text) {
     findings.push_back({of_finding, requirement.name, where + ": " + text});
   };
-  // Each requirement has a plan of its own, so that no planned change hides another's finding.
-  ops::Plan plan(inputs.host);
-  try {
-    requirement.compare(inputs, plan);
-  } catch (const std::exception& error) {
-    plan.add(ops::Unchecked{error.what()});
-  }
-  if (!plan.actions().empty()) {
-    add(level, self,
-        requirement.why + (". Run `" + ops::setup_command(inputs.host).text + "` there."));
-  }
-  for (const ops::Task& task : plan.tasks()) {
-    const std::string command =
-        task.commands.size() == 1 ? " Run `" + task.commands[0].text + "` there." : "";
-    add(level, task.nodes.empty() ? self : joined(task.nodes), task.description + command);
-  }
+  const ops::Plan plan = ops::compare_alone(requirement, inputs);
+  if (!plan.actions().empty()) add(level, self, ops::describe_unmet(requirement, inputs));
+  for (const ops::Task& task : plan.tasks())
+    add(level, task.nodes.empty() ? self : joined(task.nodes), ops::describe_task(task));
   for (const std::string& warning : plan.warnings) add(Level::warning, self, warning);
   for (const std::string& note : plan.notes()) add(Level::warning, self, note);
   for (const ops::Unchecked& unchecked : plan.unchecked()) {
@@ -161,15 +155,17 @@ int run_check_cluster(const Config& config, const Options& options) {
     const Progress progress;
     progress.show("Trying logins and commands");
     if (is_own_host) own = inspect_own_host(options);
+    if (is_own_host) refresh_rehearsal(options.config_file);
     progress.wait_until(end);
   }
-  const Cluster_Status after = ask();
+  Cluster_Status after = ask();
+  const bool is_rehearsed = own.inputs && leave_out_own_rehearsal(after);
 
   std::optional<bool> is_automatic;
   if (own.inputs) is_automatic = own.inputs->host.repmgr.conf.value("failover") == "automatic";
   Findings findings = check_answers(before, after, is_automatic);
   const Findings of_host = check_own_host(own, after);
-  if (count_level(of_host, Level::problem) > 0) withdraw_forecast(findings);
+  if (!is_rehearsed && count_level(of_host, Level::problem) > 0) withdraw_forecast(findings);
   findings.insert(findings.end(), of_host.begin(), of_host.end());
   note_other_hosts(after, is_own_host, findings);
   return print_result(options, findings, after, find_terminal(STDOUT_FILENO));

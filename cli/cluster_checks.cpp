@@ -7,6 +7,7 @@
 
 #include "base/text.hpp"
 #include "cluster/diagnosis.hpp"
+#include "cluster/doubts.hpp"
 
 namespace primgr::checks {
 
@@ -116,8 +117,9 @@ void check_failover(const Site_Status& site, bool several, std::optional<bool> i
            "for the group primgr."});
 }
 
-// Load balancers whose file lacks a node: they check other nodes of its site.
-std::set<std::string> find_left_out(const Cluster_Status& cluster) {
+// Load balancers whose file lacks a node: they check other nodes of its site. The daemons report
+// that only for a node that may be the primary, and after a while.
+std::set<std::string> find_unchecked_nodes(const Cluster_Status& cluster) {
   std::set<std::string> problems;
   for (const Site_Status& site : cluster.sites) {
     std::set<std::string> nodes;
@@ -131,10 +133,9 @@ std::set<std::string> find_left_out(const Cluster_Status& cluster) {
     }
     for (const auto& [balancer, known] : checked) {
       for (const std::string& node : nodes) {
-        if (known.contains(node)) continue;
-        problems.insert(balancer + " checks other nodes, and not " + node +
-                        ". Download its configuration again from http://NODE:5999/haproxy.cfg, and "
-                        "reload HAProxy.");
+        const std::string problem = describe_left_out(balancer, node);
+        if (!known.contains(node) && std::ranges::count(site.failover.problems, problem) == 0)
+          problems.insert(problem);
       }
     }
   }
@@ -156,8 +157,8 @@ void check_balancers(const Cluster_Status& before, const Cluster_Status& cluster
         "send-state`, as in the configuration at http://NODE:5999/haproxy.cfg.");
   }
   // A node that has just started does not know its load balancers yet.
-  const std::set<std::string> earlier = find_left_out(before);
-  for (const std::string& problem : find_left_out(cluster)) {
+  const std::set<std::string> earlier = find_unchecked_nodes(before);
+  for (const std::string& problem : find_unchecked_nodes(cluster)) {
     if (earlier.contains(problem)) problems.push_back(problem);
   }
   add_check(findings, "load-balancers", "a load balancer checks the nodes, and reports its results",

@@ -12,6 +12,7 @@
 #include "cli/notes.hpp"
 #include "cli/once.hpp"
 #include "cli/output.hpp"
+#include "cli/rehearse.hpp"
 #include "cli/repair.hpp"
 #include "cli/setup.hpp"
 #include "cli/status_command.hpp"
@@ -49,6 +50,7 @@ int run_command(const Options& options, const char* httplib_version) {
   if (mode == Mode::look) return run_look(options);
   if (mode == Mode::repair) return run_repair(options);
   if (mode == Mode::validate_failover) return run_validate_failover(options);
+  if (mode == Mode::rehearse) return run_rehearse(options);
   if (mode == Mode::example_config) return print_result(example_file);
   if (mode == Mode::version) {
     return print_result("primgr " PRIMGR_VERSION " (cpp-httplib " + std::string(httplib_version) +

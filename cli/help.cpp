@@ -36,7 +36,8 @@ Commands that control this host's daemon:
   -X, --found             withdraw --lost
   -T, --forget-timeline   allow votes for a primary restored from a backup
 
-Commands that repmgr runs:
+Commands that repmgr or a timer runs:
+  -e, --rehearse          try what a failover needs of this node, for --status
   -n, --look              make the daemon probe the database now
   -v, --validate-failover LIMIT
                           veto a promotion that would lose more than LIMIT
@@ -181,6 +182,16 @@ otherwise prints why it is vetoed. --setup --max-loss puts it into repmgr's
 failover_validation_command.
 )";
 
+constexpr const char* rehearse_help = R"(usage: primgr --rehearse
+
+Tries what a failover or a restart will need of this node, without changing
+anything: logins to the other nodes, repmgr's commands, the disk, and the
+configuration. --status shows the result. --setup installs a timer that runs
+this command once a minute as the server's owner.
+
+Exit status: 0 the rehearsal has passed, 2 it has not.
+)";
+
 constexpr const char* check_config_help = R"(usage: primgr --check-config [--config FILE]
 
 Validates the configuration and the files that it names, and prints the settings
@@ -230,6 +241,8 @@ std::string help_for(Options::Mode mode) {
       return forget_timeline_help;
     case Mode::look:
       return look_help;
+    case Mode::rehearse:
+      return rehearse_help;
     case Mode::validate_failover:
       return validate_failover_help;
     case Mode::check_config:

@@ -87,6 +87,7 @@ constexpr Option option_table[] = {
     {'M', "max-loss", &Options::max_loss, [](const std::string& value) { parse_loss_limit(value); },
      7},
     {'v', "validate-failover", Mode::validate_failover, nullptr, 7},
+    {'e', "rehearse", Mode::rehearse, nullptr, 8},
     {'h', "help", &Options::help}};
 
 // Whether this beginning of the option's name stands for it. It does if it did when the option was

@@ -29,6 +29,7 @@ struct Options {
     setup,
     repair,
     validate_failover,
+    rehearse,
     version
   } mode = Mode::daemon;
   bool help = false;  // only explains the command

@@ -9,6 +9,7 @@
 #include "cli/audit.hpp"
 #include "cli/cluster_source.hpp"
 #include "cli/question.hpp"
+#include "cli/rehearse.hpp"
 #include "cli/repair_report.hpp"
 #include "cluster/diagnosis.hpp"
 #include "cluster/guards.hpp"
@@ -168,6 +169,7 @@ class Repair_Command : Reporter {
     // promotion: the old primary must then be cloned, not rewound.
     if (advice.repair != Repair::promote) record_failed_repair(record_path(), std::nullopt);
     await_effect(advice);
+    refresh_rehearsal(options_.config_file);
     for (const std::string& note : plan.notes()) report_.show_note(note);
     return report_.finish(Outcome::done, plan.result + " (" + describe_duration(duration) + ").");
   }

@@ -10,6 +10,7 @@
 #include "base/json.hpp"
 #include "base/text.hpp"
 #include "cli/client.hpp"
+#include "cli/rehearse.hpp"
 #include "cli/runner.hpp"
 #include "config/repmgrd_times.hpp"
 #include "ops/host/apply.hpp"
@@ -79,6 +80,7 @@ class Setup_Run : Reporter {
       std::cerr << ops::print_log(error.log);
       throw std::runtime_error(error.what() + std::string(" Correct that, and run --setup again"));
     }
+    if (!options_.remove) refresh_rehearsal(options_.config_file);
   }
 
   void print_ending() const {

@@ -178,7 +178,9 @@ std::string print_notes(const Cluster_Status& cluster, const Terminal& terminal)
   for (const Site_Status& site : cluster.sites) {
     const std::string summary = site.failover.summary;
     if (!summary.empty()) text += print_sentence(site_prefix(cluster, site) + summary, terminal);
-    if (!site.failover.loss.empty()) text += print_sentence(site.failover.loss, terminal);
+    for (const std::string& sentence : {site.failover.loss, site.failover.unrehearsed}) {
+      if (!sentence.empty()) text += print_sentence(sentence, terminal);
+    }
   }
   const std::string authentication = cluster.authentication.summary;
   return authentication.empty() ? text : text + print_sentence(authentication, terminal);

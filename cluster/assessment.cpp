@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "cluster/diagnosis.hpp"
+#include "cluster/doubts.hpp"
 #include "cluster/failover_loss.hpp"
 #include "cluster/situations.hpp"
 
@@ -50,6 +51,8 @@ Site_Status assess_site(const Assessment& assessment, const std::string& name,
                          has_estimate ? promotion.after_lost_host : std::nullopt,
                          promotion.unknowns};
   add_loss(assessment.view, name, failover);
+  if (assessment.view.primary && !failover.candidates.empty())
+    failover.unrehearsed = describe_unrehearsed({members.begin(), members.end()});
   return {name, outages.find(), std::move(failover), std::move(members)};
 }
 

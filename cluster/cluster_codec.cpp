@@ -47,6 +47,7 @@ void fields(Fields& f, Site_Failover& failover) {
   f("promotionSeconds", failover.promotion_seconds)("lostHostSeconds", failover.lost_host_seconds);
   f("dependsOn", failover.depends_on)("problems", failover.problems);
   f("loss", failover.loss)("lossBytes", failover.loss_bytes)("veto", failover.veto);
+  f("unrehearsed", failover.unrehearsed);
 }
 
 namespace {

@@ -33,6 +33,7 @@ struct Site_Failover : Outlook {
   std::string veto = {};  // a sentence; empty: primgr vetoes no promotion now
   std::string loss = {};  // a sentence; empty: there is no primary, or no standby
   std::optional<Lsn> loss_bytes = {};
+  std::string unrehearsed = {};  // as describe_unrehearsed()
 };
 
 struct Site_Status {

@@ -25,6 +25,7 @@ constexpr Situation by_urgency[] = {
     situations::no_quorum,                // the others must follow, or are lost
     situations::no_writer,                // start the last primary, or promote a standby
     situations::clients_cannot_write,     // from here on, there is a primary
+    situations::primary_is_unreachable,   // no standby could follow it
     situations::detached_node,            // stop, start, follow, rejoin, clone
     situations::lost_node_is_registered,  // its row would count again
     situations::no_reads,                 // replay is paused, or the node is drained
@@ -36,6 +37,7 @@ constexpr Situation by_urgency[] = {
     situations::standby_is_starting,      // it serves nothing yet
     situations::node_is_gone,             // its vote is missing
     situations::loss_limit_is_not_kept,   // a failover could lose more than was promised
+    situations::rehearsal_has_failed,     // a failover or a restart may fail
     situations::archive_has_gap,          // no backup can be restored to the present
     situations::slot_retains_wal,         // the disk will fill up
     situations::read_only_database,       // it may be intended

@@ -63,6 +63,7 @@ struct Load_Balancer {
   std::optional<Time> down_since;  // since when it has not used the node; none: it does
   // When it was listed, or told: the time since `last_check` and `stopped_at`.
   std::optional<Time> age, stopped;
+  Time checked_for{};  // from `first_check` to `last_check`, likewise
 
   bool is_recent() const { return age && *age <= 5s; }
 };

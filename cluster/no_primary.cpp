@@ -113,7 +113,8 @@ Advices start_or_promote(const Cluster_View& view, const Advices& start, const N
   // After this time, a start has been tried already or nobody is in a hurry.
   constexpr Time long_stopped = 30s;
   const bool has_all = !start.empty() && start.front().on == &last && has_all_wal_of(best, last);
-  if (has_all && last.server != Server::stopping &&
+  const bool would_have_quorum = !best.failover || best.failover->enough();
+  if (has_all && would_have_quorum && last.server != Server::stopping &&
       (last.conf.no_space || last.time_in_state > long_stopped)) {
     return or_else({Advice(Repair::promote, best, last,
                            "Promote {node}: {other} is down, and {node} has all WAL that {other} "

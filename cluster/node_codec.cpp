@@ -124,6 +124,7 @@ void fields(Fields& f, Load_Balancer& balancer) {
   if (reports) balancer.state = state;
   f("address", balancer.address)("request", balancer.request)("status", balancer.status);
   f("forWrites", balancer.for_writes)("ageSeconds", balancer.age);
+  f("checkedSeconds", balancer.checked_for);
   f("intervalSeconds", balancer.interval)("longestIntervalSeconds", balancer.longest_interval);
   f("usedForSeconds", balancer.used_for)("stoppedAgoSeconds", balancer.stopped);
 }
@@ -216,7 +217,7 @@ void fields(Fields& f, Node_Status& status) {
   f("discarded", status.repairs.discarded)("archiveGap", status.repairs.archive_gap);
   f.reason("clientsBlocked", "clientsBlockedCause", status.clients_blocked);
   f("archiverFails", notes.faults.archiver_fails)("quotedSetting", notes.faults.quoted_setting);
-  f("slotSyncLacksDbname", notes.faults.lacks_dbname);
+  f("slotSyncLacksDbname", notes.faults.lacks_dbname)("rehearsal", status.rehearsal);
 
   for (const auto& [value, word] : servers) {
     if (word == server) status.server = value;

@@ -9,6 +9,7 @@
 
 #include "base/json.hpp"
 #include "cluster/load_balancers.hpp"
+#include "cluster/rehearsal.hpp"
 #include "cluster/repair_record.hpp"
 #include "config/loss_limit.hpp"
 #include "config/repmgrd_times.hpp"
@@ -79,6 +80,7 @@ struct Node_Status : Report {
   std::string config_file;  // of its primgr; empty: the default one
   std::optional<Failed_Repair> failed_repair;
   Repair_Record repairs;
+  std::optional<Rehearsal> rehearsal;  // none: that node is not rehearsed
 
   // A repair has found that this standby has WAL which its primary has lost.
   bool has_diverged() const { return failed_repair && failed_repair->wal_diverged; }

@@ -9,6 +9,7 @@
 
 #include "base/text.hpp"
 #include "cluster/diagnosis.hpp"
+#include "cluster/doubts.hpp"
 #include "cluster/failover_loss.hpp"
 #include "cluster/synchronous.hpp"
 #include "node/rules/voting.hpp"
@@ -118,6 +119,8 @@ void compare(const std::vector<Node_Status>& nodes, std::vector<std::string>& pr
 void find_mistakes(const std::vector<Node_Status>& nodes, std::vector<std::string>& problems) {
   compare(nodes, problems, &Node_Status::consensus, "consensus");
   compare(nodes, problems, &Node_Status::version, "the version of primgr");
+  for (const auto& [node, balancer] : find_left_out(nodes))
+    problems.push_back(describe_left_out(balancer, node->row.name));
   for (const Node_Status& member : nodes) {
     if (member.is_primary() && commits_wait(member)) {
       problems.push_back("commits on " + member.row.name + " wait for a standby that is not " +
@@ -357,12 +360,17 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
   }
   const std::string name = primary ? primary->row.name : "";
   const auto& candidates = outlook.candidates;
-  const bool fails =
+  const bool is_ruled_out =
       by_repmgrd && !candidates.empty() &&
       (!promotion.why_not.empty() || std::ranges::count(candidates, promotion.by) == 0);
+  const std::string doubt = primary ? find_failover_doubt(nodes, *primary) : "";
+  outlook.is_in_doubt = !is_ruled_out && !candidates.empty() && !doubt.empty();
+  const bool fails = is_ruled_out || outlook.is_in_doubt;
   outlook.summary = name.empty() ? "If repmgr promotes a standby: " : "If " + name + " fails: ";
   outlook.works = !fails;
-  if (fails) {
+  if (outlook.is_in_doubt) {
+    outlook.summary += "the failover may not work, because " + doubt + ".";
+  } else if (fails) {
     const std::string why = promotion.why_not.empty() ? "repmgrd promotes " + promotion.by +
                                                             ", which would have no quorum"
                                                       : promotion.why_not;

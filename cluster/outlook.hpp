@@ -44,6 +44,7 @@ struct Outlook {
   // site has no Primary now.
   std::optional<std::size_t> losses;
   bool works = true;                  // false: repmgrd would promote none of the candidates
+  bool is_in_doubt = false;           // `works` is false only because of find_failover_doubt()
   std::string summary;                // all this, in words
   std::vector<std::string> problems;  // what keeps standbys from taking over, and other mistakes
 };

@@ -17,6 +17,8 @@ struct Prerequisite {
   bool only_for_repmgrd = true;  // a manual failover does not need it
 };
 
+// A new cause belongs into the rehearsal, not here. These rows have a repair of their own, or judge
+// a node that is not rehearsed.
 constexpr Prerequisite prerequisites[] = {
     {[](const Node_Status& n) { return !n.row.active && !n.nodes.empty() && n.is_up(); },
      Repair::register_node, "repmgr.nodes has {node} as inactive, so repmgrd does not count it.",
@@ -24,7 +26,7 @@ constexpr Prerequisite prerequisites[] = {
     {[](const Node_Status& n) { return n.repmgrd_runs() == false || n.repmgrd_hangs(); },
      Repair::restart_repmgrd, "repmgrd is not running on {node}."},
     {[](const Node_Status& n) {
-       return n.is_standby() && n.notes.started && !n.notes.repmgrd_runs;
+       return !n.rehearsal && n.is_standby() && n.notes.started && !n.notes.repmgrd_runs;
      },
      Repair::set_up,
      "repmgrd cannot run, because shared_preload_libraries lacks repmgr on {node}."},
@@ -48,7 +50,9 @@ constexpr Prerequisite prerequisites[] = {
      Repair::set_up,
      "repmgrd may wait two hours for a host that stalls and is then lost, because conninfo has no "
      "keepalives_idle on {node}."},
-    {[](const Node_Status& n) { return !n.notes.faults.quoted_setting.empty() && !n.is_witness(); },
+    {[](const Node_Status& n) {
+       return !n.rehearsal && !n.notes.faults.quoted_setting.empty() && !n.is_witness();
+     },
      Repair::by_hand,
      "repmgr would corrupt postgresql.auto.conf in a failover, because a value has a quote or a "
      "backslash on {node}. primgr --check-cluster there says what to do.",

@@ -79,6 +79,7 @@ std::string find_lack_of_redundancy(const Cluster_View& view, const Outlook& out
   if (outlook.losses != 0U) return {};
   if (!std::ranges::all_of(view.all, &Node_Status::is_up))
     return "one more failure could stop them";
+  if (outlook.is_in_doubt) return "a failover may not work";
   if (!outlook.works || outlook.candidates.empty())
     return "no standby would take over if it failed";
   return "a single failure could stop them";
@@ -136,6 +137,8 @@ Cluster_Verdict judge_with_primary(const Assessment& assessment) {
   if (!situations::clients_cannot_write(view).empty()) {
     return degraded("is the primary, but clients cannot write to it");
   }
+  if (!situations::primary_is_unreachable(view).empty())
+    return degraded("is the primary, but its standbys cannot connect to it, nor perhaps clients");
   if (const std::string weakness = find_weakness(assessment); !weakness.empty()) {
     return degraded("accepts writes, but " + weakness);
   }

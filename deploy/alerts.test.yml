@@ -443,6 +443,19 @@ tests:
           - {labels: 'ALERTS{alertname="PrimgrArchiverFails", alertstate="firing", severity="warning", job="primgr", instance="n1"}', value: 1}
       - {eval_time: 9m, expr: 'ALERTS{alertstate="firing", alertname=~"PrimgrClientsBlocked|PrimgrArchiverFails"}'}
 
+  - name: a rehearsal that fails once
+    interval: 15s
+    input_series:
+      - {series: 'up{job="primgr", instance="n1"}', values: 1x20}
+      - {series: 'primgr_rehearsal_failed{job="primgr", instance="n2"}', values: 0x3 1x3 0x8}
+    promql_expr_test:
+      - {eval_time: 45s, expr: 'ALERTS{alertstate="firing", alertname="PrimgrRehearsalFails"}'}
+      - eval_time: 1m
+        expr: ALERTS{alertstate="firing", alertname="PrimgrRehearsalFails"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PrimgrRehearsalFails", alertstate="firing", severity="warning", job="primgr", instance="n2"}', value: 1}
+      - {eval_time: 2m, expr: 'ALERTS{alertstate="firing", alertname="PrimgrRehearsalFails"}'}
+
   - name: a veto, which ends when the primary is back
     interval: 15s
     input_series:

@@ -257,6 +257,16 @@ groups:
             The node still passes its health checks, so the load balancer sends clients to it. `primgr --status` shows
             the cause and the repair.
 
+      - alert: PrimgrRehearsalFails
+        expr: primgr_rehearsal_failed == 1
+        labels: {severity: warning}
+        annotations:
+          runbook: /usr/share/doc/primgr/doc/runbook.md#a-rehearsal-fails
+          summary: The rehearsal of a failover fails on {{ $labels.instance }}
+          description: >-
+            The next failover or restart may fail in the same way. `primgr --status` shows the error that the rehearsal
+            has met.
+
       - alert: PrimgrArchiverFails
         expr: primgr_archiver_failing == 1
         for: 5m

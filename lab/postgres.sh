@@ -138,7 +138,9 @@ verb_resume() {
 # The command that asks NODE, in PSQL.
 psql_of() {
   if is_hosts; then
-    PSQL=(nsenter --target "$(first_pid "$1")" --mount --net "${AS_POSTGRES[@]}" "$PGBIN/psql" -X -v ON_ERROR_STOP=1 -h /run/postgresql -d repmgr)
+    # Without /proc/self, a program does not find the libraries beside it.
+    PSQL=(nsenter --target "$(first_pid "$1")" --mount --net "${AS_POSTGRES[@]}" ${LAB_PGBIN:+env "LD_LIBRARY_PATH=$LAB_PGBIN/../lib"}
+      "$PGBIN/psql" -X -v ON_ERROR_STOP=1 -h /run/postgresql -d repmgr)
     return
   fi
   PSQL=("${AS_POSTGRES[@]}" "$PGBIN/psql" -X -v ON_ERROR_STOP=1 -h "$DIR/$1" -p "${PG_PORT[$1]}" -U postgres -d repmgr)

@@ -124,6 +124,7 @@ std::vector<Load_Balancer> Load_Balancers::list(Time now) const {
     if (!counts(entry, now)) continue;
     Load_Balancer& balancer = known.emplace_back(entry);
     balancer.age = now - balancer.last_check;
+    balancer.checked_for = balancer.last_check - balancer.first_check;
     if (balancer.stopped_at) balancer.stopped = now - *balancer.stopped_at;
   }
   std::ranges::stable_sort(known, {}, &Load_Balancer::first_check);

@@ -88,6 +88,11 @@ void write_votes(Metrics& m, const Report& report, const Process& process) {
     m.gauge("repmgrd_ready", "1 if repmgrd is running on this host and is not paused.",
             *report.notes.repmgrd_runs && report.notes.repmgrd_paused != true);
   }
+  const std::string& name = report.self ? report.self->name : report.name;
+  const auto rehearsal = read_rehearsal(rehearsal_path(name, process.config.listen.port));
+  m.gauge("rehearsed", "1 if this node has the result of a rehearsal.", rehearsal.has_value());
+  m.gauge("rehearsal_failed", "1 if the last rehearsal has failed, or is too old.",
+          rehearsal && !rehearsal->has_passed());
   if (!report.failover) return;
   m.gauge("failover_votes",
           "Votes that this standby would get if the primary failed and repmgr promoted it.",

@@ -175,6 +175,9 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
       repair_record_path(status.row.name, config.listen.port), read_repair_record, now,
       {.fresh = 3s, .patience = 100ms, .takes_old = false});
   if (const auto& gap = status.repairs.archive_gap) status.problems.push_back(gap->describe());
+  status.rehearsal = read_rehearsal(rehearsal_path(status.row.name, config.listen.port));
+  if (status.rehearsal && status.is_up())
+    std::ranges::move(status.rehearsal->describe(), std::back_inserter(status.problems));
   Json document;
   Fields written(document);
   fields(written, status);

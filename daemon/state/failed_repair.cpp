@@ -27,7 +27,7 @@ std::optional<Failed_Repair> read_failed_repair(const std::string& path) {
   // /run is emptied at boot, so the time since boot is a valid clock for it.
   const auto failed_at = number_at(record, "boottime");
   if (!failed_at) return std::nullopt;
-  const Time ago = boottime() - from_seconds(*failed_at);
+  const Time ago = kernel_boottime() - from_seconds(*failed_at);
   if (ago > failed_repair_lifetime) return std::nullopt;
   return Failed_Repair{text_at(record, "name"),     text_at(record, "target"),
                        text_at(record, "cause"),    at(record, "walDiverged") == true,
@@ -52,7 +52,7 @@ void record_failed_repair(const std::string& path, const std::optional<Failed_Re
                                     {"cause", failure->cause.substr(0, longest_cause)},
                                     {"walDiverged", failure->wal_diverged},
                                     {"needsYes", failure->needs_yes},
-                                    {"boottime", in_seconds(boottime() - failure->ago)}});
+                                    {"boottime", in_seconds(kernel_boottime() - failure->ago)}});
   fs::permissions(temporary, fs::perms{0644}, ignored);
   fs::rename(temporary, path, ignored);
 }

@@ -55,6 +55,14 @@ std::optional<Grant> parse_version_1(std::string_view text, std::string_view boo
 
 }  // namespace
 
+Grant on_kernel_clock(Grant grant, Time now, Time kernel_now) {
+  for (Time* end : {&grant.until, &grant.kept_until}) {
+    const Time left = *end - now;
+    if (*end > 0s) *end = std::max<Time>(kernel_now + left + std::max<Time>(left, 0s) / 16, 0s);
+  }
+  return grant;
+}
+
 Grant_File::Grant_File(std::string path, std::string node, std::string name)
     : path_(std::move(path)), node_(std::move(node)), name_(std::move(name)) {
   std::getline(std::ifstream("/proc/sys/kernel/random/boot_id"), boot_id_);

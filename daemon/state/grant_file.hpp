@@ -25,6 +25,10 @@ struct State_File_In_Use : std::runtime_error {
   using std::runtime_error::runtime_error;
 };
 
+// The grant for the next process, whose boottime() starts at the kernel's. A time service may make
+// that clock run 5 % fast in between, so what is left of the promise is lengthened.
+Grant on_kernel_clock(Grant grant, Time now, Time kernel_now);
+
 // Stores a voter's grant as one record of fixed size: boot id, voter, and the members of Grant.
 // Times are on CLOCK_BOOTTIME, so they have no meaning after a reboot. The kernel's boot id detects
 // a reboot. A record is ignored if it is of an earlier boot, of another voter, or damaged. The

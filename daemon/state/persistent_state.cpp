@@ -31,7 +31,10 @@ int Persistent_State::open_state_file(const Config& config) {
   if (config.state_file.empty()) return 0;
   const auto file = std::make_shared<Grant_File>(config.state_file, owner_, other_name_);
   keeper_.emplace(Grant_Keeper::Store{[file](std::string& why) { return file->load(why); },
-                                      [file](const Grant& grant) { return file->save(grant); }},
+                                      [file](const Grant& grant) {
+                                        return file->save(
+                                            on_kernel_clock(grant, boottime(), kernel_boottime()));
+                                      }},
                   log_);
   try {
     // The wait has a time limit, because SIGTERM has no effect before it ends.

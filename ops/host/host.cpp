@@ -13,8 +13,8 @@ std::string Database_Facts::setting(const std::string& name) const {
   return found == settings.end() ? "" : found->second.value;
 }
 
-bool Database_Facts::preloads_repmgr() const {
-  return std::ranges::any_of(split(setting("shared_preload_libraries"), ','), [](std::string name) {
+bool lists_repmgr(const std::string& libraries) {
+  return std::ranges::any_of(split(libraries, ','), [](std::string name) {
     std::erase(name, '"');
     return std::filesystem::path(trimmed(name)).stem() == "repmgr";
   });

@@ -50,6 +50,9 @@ struct Server_Setting {
   bool is_default = true;  // no file and no command sets it
 };
 
+// Whether a value of shared_preload_libraries has repmgr.
+bool lists_repmgr(const std::string& libraries);
+
 // What the running server reports.
 struct Database_Facts {
   Login superuser = {};  // to repmgr's database, over the Unix socket
@@ -60,7 +63,7 @@ struct Database_Facts {
 
   // Empty if this version of PostgreSQL has no such setting.
   std::string setting(const std::string& name) const;
-  bool preloads_repmgr() const;
+  bool preloads_repmgr() const { return lists_repmgr(setting("shared_preload_libraries")); }
   // From PostgreSQL 17 on, the administrator can reserve the configuration for another tool.
   bool allows_alter_system() const { return setting("allow_alter_system") != "off"; }
 };
@@ -145,6 +148,7 @@ struct Agent {
   bool runs_old_program = false;         // the daemon was started from another one
   std::optional<User> daemon_user = {};
   Unit rejoin_timer = {};  // of --auto-rejoin
+  Unit rehearsal_timer = {};
 };
 
 struct Host {

@@ -67,9 +67,9 @@ Strings find_other_units(const std::string& own) {
   return names;
 }
 
-// Few hosts have the timer, so systemd is asked only if its file exists.
-Unit inspect_rejoin_timer(const std::string& instance) {
-  const std::string name = "primgr-rejoin" + (instance.empty() ? "" : "-" + instance) + ".timer";
+// systemd is asked only if the file exists.
+Unit inspect_timer(const std::string& stem, const std::string& instance) {
+  const std::string name = stem + (instance.empty() ? "" : "-" + instance) + ".timer";
   const bool has_file = access(("/etc/systemd/system/" + name).c_str(), F_OK) == 0;
   return has_file ? inspect_unit(name) : Unit{name};
 }
@@ -128,7 +128,8 @@ void inspect_agent(Host& host) {
   const std::string unit = agent.instance.empty() ? primgr_name : "primgr@" + agent.instance;
   agent.unit = inspect_unit(unit);
   agent.other_units = find_other_units(unit);
-  agent.rejoin_timer = inspect_rejoin_timer(agent.instance);
+  agent.rejoin_timer = inspect_timer("primgr-rejoin", agent.instance);
+  agent.rehearsal_timer = inspect_timer("primgr-rehearsal", agent.instance);
   agent.has_system_user = find_user(primgr_name).has_value();
   agent.daemon_user = find_daemon_user(agent);
   for (const std::string directory : {"/usr/lib", "/lib", "/usr/local/lib"}) {

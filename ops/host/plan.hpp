@@ -27,12 +27,14 @@ struct Task {
   Strings lines = {};
   std::vector<Typed_Command> commands = {};
   std::string requirement = {};
+  std::string unreachable = {};  // the node to whose address no connection could be made
 };
 
 // Why something could not be checked.
 struct Unchecked {
   std::string reason;
   std::string requirement = {};
+  bool is_expected = false;  // in a rehearsal, which has no root and leaves stopped nodes alone
 };
 
 class Plan {

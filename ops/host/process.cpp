@@ -357,7 +357,7 @@ std::optional<Process_Info> inspect_process(int pid) {
   const auto ticks = whole_number<long long>(fields[start_time]);
   if (!uid || !ticks) return std::nullopt;
   const Time started = *ticks * (Time(1s) / sysconf(_SC_CLK_TCK));
-  return Process_Info{*uid, line.substr(open + 1, close - open - 1), boottime() - started,
+  return Process_Info{*uid, line.substr(open + 1, close - open - 1), kernel_boottime() - started,
                       whole_number(fields[1]).value_or(0)};
 }
 

@@ -19,7 +19,9 @@ constexpr const char* session_settings =
     "SET search_path = pg_catalog, pg_temp; SET default_transaction_read_only = off; "
     "SET standard_conforming_strings = on; SET jit = off";
 
-Connection open_connection(Conninfo_Values values) {
+// Calls PQconnectdbParams() or PQpingParams().
+template <class Function>
+auto call_with(Conninfo_Values values, Function function) {
   values.insert({{"connect_timeout", "3"}, {"fallback_application_name", "primgr command"}});
   std::vector<const char*> keywords, settings;
   for (const auto& [keyword, value] : values) {
@@ -28,7 +30,7 @@ Connection open_connection(Conninfo_Values values) {
   }
   keywords.push_back(nullptr);
   settings.push_back(nullptr);
-  return {PQconnectdbParams(keywords.data(), settings.data(), 0), PQfinish};
+  return function(keywords.data(), settings.data(), 0);
 }
 
 Rows execute(PGconn* connection, const std::string& sql, const Strings& parameters = {}) {
@@ -68,7 +70,7 @@ Rows execute_script(PGconn* connection, std::string script) {
 // Runs in the child. Returns the error of the query, the number of columns, and the values. Throws
 // std::runtime_error if the login fails.
 Strings answer_query(const Query& query) {
-  const Connection connection = open_connection(query.login.conninfo);
+  const Connection connection(call_with(query.login.conninfo, PQconnectdbParams), PQfinish);
   if (PQstatus(connection.get()) != CONNECTION_OK) {
     throw std::runtime_error(PQerrorMessage(connection.get()));
   }
@@ -118,6 +120,22 @@ Rows run_query(const Query& query, Time limit) {
   const Query_Result result = run_queries({query}, limit).front();
   if (!result.error.empty()) throw std::runtime_error(result.error);
   return result.rows;
+}
+
+std::vector<bool> ping_servers(const std::vector<Login>& logins) {
+  std::vector<Call> calls;
+  for (const Login& login : logins) {
+    const auto ping = [&login] {
+      Conninfo_Values values = login.conninfo;
+      values["connect_timeout"] = "2";
+      return Strings{call_with(values, PQpingParams) == PQPING_OK ? "ok" : ""};
+    };
+    calls.push_back({login.user, ping, login.environment});
+  }
+  std::vector<bool> answers;
+  for (const Call_Result& result : call_all(calls))
+    answers.push_back(result.values == Strings{"ok"});
+  return answers;
 }
 
 std::string quote_literal(const std::string& text) {

@@ -43,6 +43,9 @@ std::vector<Query_Result> run_queries(const std::vector<Query>& queries,
 // Runs one query. Throws std::runtime_error with the server's message.
 Rows run_query(const Query& query, Time limit = inspection_limit);
 
+// Whether each server accepts connections, whether or not it would accept that login.
+std::vector<bool> ping_servers(const std::vector<Login>& logins);
+
 // A string constant of SQL, whatever standard_conforming_strings is.
 std::string quote_literal(const std::string& text);
 

@@ -11,12 +11,22 @@ namespace primgr::ops {
 
 namespace {
 
+// A failed login to such a node says nothing about this one.
+bool is_down(const Inputs& inputs, const Node_Probe& probe) {
+  return !probe.accepts_connections && inputs.running_nodes &&
+         !inputs.running_nodes->contains(probe.node.name);
+}
+
 void compare_node_logins(const Inputs& inputs, Plan& plan) {
   const std::string& owner = inputs.host.postgres.owner.name;
   for (const Node_Probe& probe : inputs.probes.nodes) {
     const std::string& name = probe.node.name;
-    if (!probe.login_error.empty()) {
-      plan.add(Task{"repmgr cannot log in to " + name + ": " + probe.login_error + "."});
+    if (is_down(inputs, probe)) {
+      plan.add(Unchecked{.reason = name + " is down", .is_expected = true});
+    } else if (!probe.login_error.empty()) {
+      plan.add(
+          Task{.description = "repmgr cannot log in to " + name + ": " + probe.login_error + ".",
+               .unreachable = probe.accepts_connections ? "" : name});
     } else if (!probe.replication_error.empty()) {
       plan.add(Task{"This node could not follow " + name + ", because " +
                     probe.node.replication_user + " cannot log in there for replication: " +
@@ -27,12 +37,16 @@ void compare_node_logins(const Inputs& inputs, Plan& plan) {
   }
 }
 
+Unchecked unreadable_rules(const std::string& node) {
+  return {.reason = "repmgr's user cannot read the pg_hba.conf of " + node, .is_expected = true};
+}
+
 void compare_daemon_logins(const Inputs& inputs, Plan& plan) {
   for (const Node_Probe& probe : inputs.probes.nodes) {
     const std::string& name = probe.node.name;
     if (!inputs.socket_logins.contains(name)) continue;
     if (!probe.hba) {
-      plan.add(Unchecked{"repmgr's user cannot read the pg_hba.conf of " + name});
+      plan.add(unreadable_rules(name));
       continue;
     }
     const Hba_Rule* const rule = find_local_rule(*probe.hba, inputs.host.repmgr.database);
@@ -70,7 +84,7 @@ void compare_trust(const Inputs& inputs, Plan& plan) {
     if (probe.hba) {
       warn_of_trust(inputs, plan, probe.node.name, *probe.hba);
     } else {
-      plan.add(Unchecked{"repmgr's user cannot read the pg_hba.conf of " + probe.node.name});
+      plan.add(unreadable_rules(probe.node.name));
     }
   }
 }
@@ -90,8 +104,7 @@ void compare_client_rules(const Inputs& inputs, Plan& plan) {
     if (!node.active || node.type != "standby") continue;
     const Hba *const before = hba_of(inputs, *primary), *const after = hba_of(inputs, node);
     if (!before || !after) {
-      plan.add(Unchecked{"repmgr's user cannot read the pg_hba.conf of " +
-                         (before ? node.name : primary->name)});
+      plan.add(unreadable_rules(before ? node.name : primary->name));
       continue;
     }
     for (const std::string& address : inputs.balancer_addresses) {
@@ -127,6 +140,16 @@ const std::optional<Server_Probe>& server_of(const Inputs& inputs, const Registe
   return probe ? probe->server : inputs.probes.own_server;
 }
 
+// An old primary keeps its slots unless it is rewound, and PostgreSQL overwrites none with a copy.
+Task drop_own_slot(const Inputs& inputs, const std::string& slot, const Registered_Node& standby) {
+  return {.description = "The logical replication slot " + slot +
+                         " is this node's own, not a copy of the primary's. It prevents the "
+                         "synchronization, and is outdated after a failover. Drop it.",
+          .nodes = {standby.name},
+          .commands = {psql_command(
+              inputs.host, "SELECT pg_drop_replication_slot(" + quote_literal(slot) + ")")}};
+}
+
 // A base backup leaves slots out, and streaming replication does not copy them. So a slot survives
 // only if something else keeps a copy on the standby: PostgreSQL itself from version 17 on, or an
 // extension.
@@ -147,7 +170,12 @@ void compare_logical_slots(const Inputs& inputs, Plan& plan) {
       continue;
     }
     for (const std::string& slot : slots) {
-      if (!standby->logical_slots.contains(slot)) missing_on[slot].push_back(node.name);
+      if (!standby->logical_slots.contains(slot)) {
+        missing_on[slot].push_back(node.name);
+      } else if (server_of(inputs, *primary)->failover_slots.contains(slot) &&
+                 !standby->synced_slots.contains(slot)) {
+        plan.add(drop_own_slot(inputs, slot, node));
+      }
     }
   }
   const std::string advice =

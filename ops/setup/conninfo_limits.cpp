@@ -77,8 +77,9 @@ Run_Program register_command(const Inputs& inputs) {
     append({"witness", "register"});
     for (const Registered_Node& node : database.nodes) {
       if (node.type != "primary" || !node.active) continue;
-      append({"-d", print_conninfo(node.conninfo, true)});
-      const std::string password = conninfo_values(node.conninfo)["password"];
+      const std::string& conninfo = inputs.registered_conninfo(node);
+      append({"-d", print_conninfo(conninfo, true)});
+      const std::string password = inputs.primary_login().conninfo["password"];
       if (!password.empty()) run.environment["PGPASSWORD"] = password;
       break;
     }
@@ -124,6 +125,13 @@ void compare_registration(const Inputs& inputs, Plan& plan) {
   const Registered_Node& self = *host.row();
   const std::string& registered = inputs.registered_conninfo(self);
   const std::string planned = planned_value(plan, "conninfo");
+  if (inputs.probes.has_outdated_primary_row) {
+    plan.add(Action{"Register this witness again, which refreshes its copy of repmgr.nodes",
+                    host.postgres.owner,
+                    register_command(inputs),
+                    {Follow_Up::restart_repmgrd}});
+    return;
+  }
   // If repmgr.conf is kept without the limits, those that a standby has put into the row stay.
   for (const std::string& wanted : {planned, with_limits(inputs, planned).value_or(planned)}) {
     if (conninfo_values(registered) == conninfo_values(wanted)) return;
@@ -157,7 +165,7 @@ void compare_repmgrd_conninfo(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const Probes& probes = inputs.probes;
   if (probes.registrations.empty()) {
-    plan.add(Unchecked{probes.primary_error});
+    plan.add(Unchecked{.reason = probes.primary_error, .is_expected = true});
     return;
   }
   for (const Registered_Node& node : inputs.database().nodes) {

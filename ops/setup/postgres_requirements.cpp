@@ -1,5 +1,7 @@
 // What a failover, and the return of the old primary, need of PostgreSQL.
 
+#include <algorithm>
+
 #include "base/text.hpp"
 #include "ops/host/auto_conf.hpp"
 #include "ops/host/shell_words.hpp"
@@ -9,11 +11,15 @@ namespace primgr::ops {
 
 namespace {
 
+// The server shows the fields of a line that it accepts with a warning, such as `hostssl` while ssl
+// is off.
+bool is_invalid(const Hba_Rule& rule) {
+  return !rule.error.empty() && rule.type.empty();
+}
+
 void compare_hba_syntax(const Inputs& inputs, Plan& plan) {
   for (const Hba_Rule& rule : inputs.database().hba.rules) {
-    // The server shows the fields of a line that it accepts with a warning, such as `hostssl` while
-    // ssl is off.
-    if (rule.error.empty() || !rule.type.empty()) continue;
+    if (!is_invalid(rule)) continue;
     plan.add(Task{rule.place() +
                   " is not valid, so PostgreSQL ignores changes of pg_hba.conf, and " +
                   "would not start again: " + and_then(rule.error, "Correct the line.")});
@@ -30,15 +36,16 @@ void compare_rewind_config(const Inputs& inputs, Plan& plan) {
   const std::string path = postgres.data_directory + "/postgresql.conf";
   const std::string include = "include " + quote_value(Syntax::repmgr, postgres.config_file) + "\n";
   const File_State present = inputs.host.file(postgres.owner, path);
+  const std::string header = "# Only for pg_rewind. No server can be started with this file.\n";
   // Earlier versions wrote only the include. Any other file is the administrator's.
-  if (present.exists && present.text != include) return;
+  const bool is_ours = present.text == include || present.text.value_or("").starts_with(header);
+  if (present.exists && !is_ours) return;
   // A server that repmgr starts with a bare pg_ctl has come to depend on that file.
   const std::string start = inputs.host.repmgr.conf.value("service_start_command");
   if (present.exists && start.find("pg_ctl ") != start.npos) return;
-  plan.add(Action{
-      "Write a postgresql.conf for pg_rewind into the data directory", postgres.owner,
-      Write_File{path, "# Only for pg_rewind. No server can be started with this file.\n" +
-                           include + "hba_file = '/postgresql.conf-is-only-for-pg_rewind'\n"}});
+  plan.add(Action{"Write a postgresql.conf for pg_rewind into the data directory", postgres.owner,
+                  Write_File{path, header + include +
+                                       "hba_file = '/postgresql.conf-is-only-for-pg_rewind'\n"}});
 }
 
 void compare_rewindable(const Inputs& inputs, Plan& plan) {
@@ -168,6 +175,60 @@ void compare_restart_settings(const Inputs& inputs, Plan& plan) {
   plan.add(std::move(task));
 }
 
+// With a limit below the primary's, a standby ends at its start.
+void report_low_limits(const Inputs& inputs, Plan& plan) {
+  const Registered_Node* const primary = inputs.primary();
+  const Node_Probe* const probe = primary ? inputs.probe_of(*primary) : nullptr;
+  if (!inputs.database().in_recovery || !probe || !probe->server) return;
+  for (const auto& [name, needed] : probe->server->limits) {
+    const auto next = inputs.probes.next_settings.find(name);
+    if (next == inputs.probes.next_settings.end()) continue;
+    if (whole_number(next->second).value_or(needed) >= needed) continue;
+    plan.add(Task{"PostgreSQL would not start again, because its configuration has " + name +
+                  " = " + next->second + ", and a standby needs the " + std::to_string(needed) +
+                  " of " + primary->name + ". Raise it."});
+  }
+}
+
+void compare_server_start(const Inputs& inputs, Plan& plan) {
+  const Trial_Start& trial = inputs.probes.start;
+  // The row hba-syntax names the line.
+  const bool has_hba_error = std::ranges::any_of(inputs.database().hba.rules, is_invalid);
+  if (trial.verdict == Trial_Start::Verdict::fails && !has_hba_error)
+    plan.add(Task{"PostgreSQL would not start again: " + trial.error + "."});
+  if (trial.verdict == Trial_Start::Verdict::unknown)
+    plan.add(Unchecked{"the start of PostgreSQL: " + trial.error});
+  if (inputs.probes.loses_address) {
+    plan.add(
+        Task{"After a restart, no other host could connect to PostgreSQL, because its "
+             "configuration has listen_addresses = '" +
+             inputs.probes.next_settings.at("listen_addresses") + "'."});
+  }
+  report_low_limits(inputs, plan);
+}
+
+void compare_disk(const Inputs& inputs, Plan& plan) {
+  if (inputs.probes.disk_error.empty()) return;
+  plan.add(Task{"PostgreSQL could not write new WAL: " + inputs.probes.disk_error + "."});
+}
+
+void compare_repmgr_library(const Inputs& inputs, Plan& plan) {
+  if (planned_value(plan, "failover") != "automatic") return;
+  const bool is_reported =
+      std::ranges::count(plan.tasks(), "restart-settings", &Task::requirement) > 0;
+  const auto next = inputs.probes.next_settings.find("shared_preload_libraries");
+  if (!inputs.database().preloads_repmgr()) {
+    if (is_reported) return;
+    plan.add(Task{.description = "repmgrd cannot run, because the running server has no repmgr in "
+                                 "shared_preload_libraries.",
+                  .commands = {setup_command(inputs.host)}});
+  } else if (next != inputs.probes.next_settings.end() && !lists_repmgr(next->second)) {
+    plan.add(
+        Task{"repmgrd could not run after the next restart of PostgreSQL, because its "
+             "configuration has no repmgr in shared_preload_libraries. Add it again."});
+  }
+}
+
 }  // namespace
 
 Requirements postgres_requirements() {
@@ -196,6 +257,12 @@ Requirements postgres_requirements() {
       {"restart-settings", "PostgreSQL has the settings that pg_rewind and repmgrd need",
        "repmgrd would not start, or the old primary could not be rewound", Severity::none,
        compare_restart_settings},
+      {"repmgr-library", "the server has repmgr's library, also after a restart",
+       "repmgrd could not run", Severity::problem, compare_repmgr_library},
+      {"server-start", "the configuration on disk lets PostgreSQL start",
+       "the node would stay down after a restart", Severity::problem, compare_server_start},
+      {"disk", "the disk takes new WAL", "the server would crash in its promotion",
+       Severity::problem, compare_disk},
   };
 }
 

@@ -7,6 +7,7 @@
 #include "ops/setup/clock.hpp"
 #include "ops/setup/database_access.hpp"
 #include "ops/setup/primgr_unit.hpp"
+#include "ops/setup/rehearsal.hpp"
 #include "ops/setup/rejoin_timer.hpp"
 #include "ops/setup/requirements.hpp"
 
@@ -217,20 +218,26 @@ void compare_database_login(const Inputs& inputs, Plan& plan) {
   const Daemon_Login& login = inputs.probes.daemon_login;
   const std::optional<std::string> database = peer_database(inputs.host);
   const std::vector<Typed_Command> commands = {setup_command(inputs.host)};
-  if (!login.was_tried) {
-    plan.add(Unchecked{login.error});
-  } else if (login.role.empty()) {
+  const Hba& hba = inputs.database().hba;
+  const Hba_Rule* const rule = database ? find_local_rule(hba, *database) : nullptr;
+  // Without root, only the rules can tell.
+  const bool is_refused =
+      login.was_tried
+          ? login.role == primgr_name && !admits_daemon(inputs, rule)
+          : inputs.socket_logins.contains(inputs.host.name()) && refuses_role(hba, rule);
+  if (login.was_tried && login.role.empty()) {
     plan.add(Task{.description = "primgr cannot open a new connection, so this node will be Down "
                                  "after the next restart of PostgreSQL or primgr: " +
                                  login.error + ".",
                   .commands = commands});
-  } else if (login.role == primgr_name && database &&
-             !admits_daemon(inputs, find_local_rule(inputs.database().hba, *database))) {
+  } else if (database && is_refused) {
     plan.add(Task{
         .description = inputs.database().setting("hba_file") +
                        " no longer admits the role primgr, so this node will be Down after the "
                        "next restart of PostgreSQL.",
         .commands = commands});
+  } else if (!login.was_tried) {
+    plan.add(Unchecked{.reason = login.error, .is_expected = true});
   }
 }
 
@@ -300,6 +307,10 @@ Requirements primgr_requirements() {
        compare_saved_nodes},
       {"auto-rejoin", "the timer for automatic rejoin is installed, if it was requested",
        "an old primary would wait for an operator", Severity::none, compare_rejoin_timer},
+      {"rehearsal", "a timer rehearses a failover once a minute",
+       "the timer for the rehearsal is missing or stopped, so --status would not notice most "
+       "changes of this host",
+       Severity::warning, compare_rehearsal_timer},
   };
 }
 

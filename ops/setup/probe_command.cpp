@@ -67,15 +67,59 @@ Judgement judge_systemctl(const Host& host, const std::string& systemctl, const 
   return run_program(host.postgres.owner, start).succeeded() ? Judgement() : refused;
 }
 
-Judgement judge_repmgr(const Host& host, const Strings& words) {
-  constexpr std::string_view long_option = "--config-file=";
+// Empty: the command has no such option, or no absolute path in it.
+std::string find_path_option(const Strings& words, const std::string& letter,
+                             const std::string& name) {
+  std::string path;
   for (std::size_t i = 1; i < words.size(); ++i) {
-    std::string path;
-    if (words[i - 1] == "-f" || words[i - 1] == "--config-file") path = words[i];
-    if (words[i].starts_with(long_option)) path = words[i].substr(long_option.size());
-    if (!path.starts_with('/') || host.file(host.postgres.owner, path).text) continue;
-    return {Verdict::fails, "it names " + path + ", which is missing or not readable"};
+    if (words[i - 1] == letter || words[i - 1] == name) path = words[i];
+    if (words[i].starts_with(name + "=")) path = words[i].substr(name.size() + 1);
   }
+  return path.starts_with('/') ? path : "";
+}
+
+bool is_same_file(const Host& host, const std::string& one, const std::string& other) {
+  const auto compare = [&] {
+    std::error_code is_missing;
+    return std::filesystem::equivalent(one, other, is_missing) ? Strings{"same"} : Strings();
+  };
+  return one == other || !call_as(host.postgres.owner, compare).empty();
+}
+
+// Why the command would not act on this server, as after a move of its data or a major upgrade.
+// Empty: it would, or that is not known.
+std::string find_other_server(const Host& host, const Strings& words) {
+  const Postgres& postgres = host.postgres;
+  const auto runs = [&](const std::string& name) {
+    return std::ranges::any_of(words, [&](const std::string& word) {
+      return std::filesystem::path(word).filename() == name;
+    });
+  };
+  for (const std::string& word : words) {
+    if (is_other_version(host, word)) return word + " belongs to another version of PostgreSQL";
+  }
+  const std::string conf = find_path_option(words, "-f", "--config-file");
+  if (runs("repmgr") && !conf.empty() && !is_same_file(host, conf, host.repmgr.conf_path)) {
+    return "it names " + conf + ", which is " +
+           (host.file(postgres.owner, conf).text ? "another file" : "missing or not readable");
+  }
+  // For a start, pg_ctl also takes the directory of the configuration.
+  const std::string data = find_path_option(words, "-D", "--pgdata");
+  if (runs("pg_ctl") && !data.empty() && !is_same_file(host, data, postgres.data_directory) &&
+      !is_same_file(host, data + "/postgresql.conf", postgres.config_file)) {
+    return "it names " + data + ", but the data directory is " + postgres.data_directory;
+  }
+  const std::string& last = words.back();
+  const bool names_cluster_unit =
+      last.starts_with("postgresql@") || last.starts_with("postgresql-");
+  if (runs("systemctl") && names_cluster_unit && postgres.unit.exists &&
+      last != postgres.unit.name && last != full_unit_name(postgres.unit.name)) {
+    return "it names " + last + ", but the server's unit is " + postgres.unit.name;
+  }
+  const auto version = std::ranges::find_if(
+      words, [](const std::string& word) { return whole_number(word).has_value(); });
+  if (runs("pg_ctlcluster") && version != words.end() && whole_number(*version) != postgres.version)
+    return "it names version " + *version + " of PostgreSQL";
   return {};
 }
 
@@ -96,7 +140,6 @@ Judgement judge_simple_command(const Host& host, Strings words) {
   const std::string name = std::filesystem::path(program).filename();
   if (name == "sudo") return judge_sudo(host, program, words);
   if (name == "systemctl") return judge_systemctl(host, program, words);
-  if (name == "repmgr") return judge_repmgr(host, words);
   if (name == "service") return {Verdict::fails, "service needs root, so put sudo before it"};
   if (name == "pg_ctlcluster" && has_word(words, "restart") && host.postgres.unit.active &&
       !has_word(words, "--skip-systemctl-redirect")) {
@@ -107,10 +150,21 @@ Judgement judge_simple_command(const Host& host, Strings words) {
 
 }  // namespace
 
+bool is_other_version(const Host& host, const std::string& path) {
+  for (const std::string_view prefix : {"/usr/lib/postgresql/", "/usr/pgsql-"}) {
+    if (!path.starts_with(prefix)) continue;
+    const auto version = whole_number(split(path.substr(prefix.size()), '/').front());
+    return version && version != host.postgres.version;
+  }
+  return false;
+}
+
 Command_Probe probe_command(const Host& host, const std::string& key, const std::string& command) {
   const auto commands = split_commands(command);
   if (!commands) return {key, Verdict::unknown, "only a shell can tell what it runs"};
   for (const Strings& words : *commands) {
+    const std::string other = words.empty() ? "" : find_other_server(host, words);
+    if (!other.empty()) return {key, Verdict::fails, other, true};
     const Judgement judgement = judge_simple_command(host, words);
     if (judgement.verdict != Verdict::runs) return {key, judgement.verdict, judgement.reason};
   }

@@ -37,15 +37,28 @@ WHERE NOT pg_is_in_recovery())";
 // Every role may read these columns.
 constexpr const char* server_sql = R"(
 SELECT EXISTS (SELECT FROM pg_stat_activity WHERE 'primgr' IN (usename::text, application_name)),
-  (SELECT string_agg(slot_name, ' ') FROM pg_replication_slots
-   WHERE slot_type = 'logical' AND NOT temporary AND wal_status IS DISTINCT FROM 'lost'))";
+  string_agg(slot_name, ' '),
+  string_agg(slot_name, ' ') FILTER (WHERE to_jsonb(s)->>'failover' = 'true'),
+  string_agg(slot_name, ' ') FILTER (WHERE to_jsonb(s)->>'synced' = 'true'),
+  (SELECT string_agg(current_setting(name), ' ') FROM unnest(string_to_array($1, ' ')) AS name)
+FROM pg_replication_slots AS s
+WHERE slot_type = 'logical' AND NOT temporary AND wal_status IS DISTINCT FROM 'lost')";
+
+Query server_query(const Login& login) {
+  return {login, server_sql, {joined({std::begin(standby_limits), std::end(standby_limits)}, " ")}};
+}
 
 std::optional<Server_Probe> read_server(const Query_Result& result) {
-  if (result.rows.size() != 1 || result.rows[0].size() != 2) return std::nullopt;
-  Server_Probe server{.has_daemon = result.rows[0][0] == "t"};
-  for (const std::string& slot : split(result.rows[0][1], ' ')) {
-    if (!slot.empty()) server.logical_slots.insert(slot);
-  }
+  if (result.rows.size() != 1 || result.rows[0].size() != 5) return std::nullopt;
+  const Strings& row = result.rows[0];
+  const auto read_names = [](const std::string& text) {
+    const Strings names = text.empty() ? Strings() : split(text, ' ');
+    return std::set(names.begin(), names.end());
+  };
+  Server_Probe server{row[0] == "t", read_names(row[1]), read_names(row[2]), read_names(row[3])};
+  const Strings limits = split(row[4], ' ');
+  for (std::size_t i = 0; i < std::min(limits.size(), std::size(standby_limits)); ++i)
+    server.limits[standby_limits[i]] = whole_number(limits[i]).value_or(0);
   return server;
 }
 
@@ -122,7 +135,7 @@ void probe_nodes(const Host& host, Probes& probes) {
   };
   probes.primary_error = "repmgr.nodes lists no active primary";
   probes.nodes.reserve(database.nodes.size());  // the takers keep references
-  ask({database.superuser, server_sql},
+  ask(server_query(database.superuser),
       [&](const Query_Result& result) { probes.own_server = read_server(result); });
   for (const Registered_Node& node : database.nodes) {
     if (!node.active) continue;
@@ -137,7 +150,7 @@ void probe_nodes(const Host& host, Probes& probes) {
       if (result.error.empty()) probe.hba = read_hba(result.rows, primgr_name);
     });
     if (node.type == "witness") continue;
-    ask({repmgr_login(host, node), server_sql},
+    ask(server_query(repmgr_login(host, node)),
         [&probe](const Query_Result& result) { probe.server = read_server(result); });
     if (!replicates) continue;
     ask({follower_login(host, node)}, [&probe](const Query_Result& result) {
@@ -148,11 +161,60 @@ void probe_nodes(const Host& host, Probes& probes) {
   for (std::size_t i = 0; i < results.size(); ++i) takers[i](results[i]);
 }
 
+// Tells a server that refuses a login from one that is not there.
+void ping_failed_nodes(const Host& host, Probes& probes) {
+  std::vector<Node_Probe*> failed;
+  std::vector<Login> logins;
+  for (Node_Probe& probe : probes.nodes) {
+    if (probe.login_error.empty() && probe.replication_error.empty()) continue;
+    failed.push_back(&probe);
+    logins.push_back(repmgr_login(host, probe.node));
+  }
+  const std::vector<bool> answers = ping_servers(logins);
+  for (std::size_t i = 0; i < failed.size(); ++i) failed[i]->accepts_connections = answers.at(i);
+}
+
+// Only repmgrd refreshes a witness's copy of repmgr.nodes, and it needs that copy to log in.
+void retry_primary_on_witness(const Host& host, Probes& probes) {
+  if (!host.row() || host.row()->type != "witness" || !probes.registrations.empty()) return;
+  for (const Node_Probe& probe : probes.nodes) {
+    if (probe.node.type != "primary" || !probe.accepts_connections) continue;
+    const Query query{as_repmgrd(host, own_login_at(host, probe.node)), registrations_sql};
+    read_registrations(host.try_query(query), probes);
+    probes.has_outdated_primary_row = !probes.registrations.empty();
+  }
+}
+
+// Like a promotion, this parses repmgr.conf, logs in with its conninfo, and compares repmgr's
+// version with that of its extension. It also compares data_directory with the server's.
+std::string probe_repmgr(const Host& host) {
+  const Program_Result result = host.run(
+      host.postgres.owner,
+      host.repmgr_command({"--log-level=ERROR", "node", "check", "--data-directory-config"}),
+      host.repmgrd.environment, inspection_limit);
+  if (result.succeeded()) return {};
+  return one_line(last_lines(result.output.empty() ? result.error : result.output));
+}
+
 }  // namespace
+
+Login own_login_at(const Host& host, const Registered_Node& node) {
+  Login login = login_by(host, host.repmgr.conf.conninfo);
+  const Conninfo_Values address = conninfo_values(node.conninfo);
+  for (const char* keyword : {"host", "hostaddr", "port"}) {
+    login.conninfo.erase(keyword);
+    if (address.contains(keyword)) login.conninfo[keyword] = address.at(keyword);
+  }
+  return login;
+}
 
 Probes probe_host(const Host& host) {
   Probes probes{probe_daemon_login(host)};
   probe_nodes(host, probes);
+  ping_failed_nodes(host, probes);
+  retry_primary_on_witness(host, probes);
+  probe_own_server(host, probes);
+  probes.repmgr_error = probe_repmgr(host);
   probes.has_role = has_complete_role(host, host.postgres.database->superuser);
   Strings keys = {"service_start_command", "service_stop_command", "service_restart_command",
                   "service_reload_command", "service_promote_command"};

@@ -27,6 +27,8 @@ struct Daemon_Login {
 struct Server_Probe {
   bool has_daemon = false;                   // a primgr daemon is connected to it
   std::set<std::string> logical_slots = {};  // the permanent ones that have not lost their WAL
+  std::set<std::string> failover_slots = {}, synced_slots = {};  // of these, from version 17 on
+  std::map<std::string, int> limits = {};                        // as standby_limits
 };
 
 // The logins that repmgr makes from this host to another node. An empty error means success.
@@ -35,6 +37,7 @@ struct Node_Probe {
   std::string login_error = {}, replication_error = {};
   std::optional<Hba> hba = {};  // none: repmgr's user could not read that node's rules
   std::optional<Server_Probe> server = {};
+  bool accepts_connections = true;  // false: it is down, or not at that address
 };
 
 // What the primary's database knows of a node. A standby's own copy may lag.
@@ -51,6 +54,7 @@ struct Command_Probe {
   std::string key;
   enum class Verdict { runs, fails, unknown } verdict = Verdict::runs;
   std::string reason = {};
+  bool is_for_other_server = false;  // it fails because of its paths, its version or its unit
 };
 
 struct Probes {
@@ -61,10 +65,30 @@ struct Probes {
   std::vector<Command_Probe> commands = {};
   std::optional<Server_Probe> own_server = {};
   bool has_role = false;  // this node's database has all that deploy/primgr.sql creates
+  // On a witness: the primary refuses the conninfo in the local copy of repmgr.nodes, but accepts
+  // the user and password of repmgr.conf.
+  bool has_outdated_primary_row = false;
+
+  Trial_Start start = {};
+  std::map<std::string, std::string> next_settings = {};  // those that a restart would apply
+  bool loses_address = false;    // after a restart, it would listen for no other host
+  bool may_update_nodes = true;  // repmgr's role may change repmgr.nodes
+  // Empty if the disk takes new WAL, repmgr can open its log, and repmgr runs and finds the server.
+  std::string disk_error = {}, log_error = {}, repmgr_error = {};
 };
 
 // The host must have a database. Takes a few seconds if another node does not answer.
 Probes probe_host(const Host& host);
+
+// The part of probe_host() from Probes::start to Probes::log_error.
+void probe_own_server(const Host& host, Probes& probes);
+
+// The login of repmgr.conf, at the address of another node.
+Login own_login_at(const Host& host, const Registered_Node& node);
+
+// Whether the path is among the programs of another major version than the server's, in the
+// layouts of Debian and Red Hat.
+bool is_other_version(const Host& host, const std::string& path);
 
 // Does not run the command. `key`: its name in repmgr.conf.
 Command_Probe probe_command(const Host& host, const std::string& key, const std::string& command);

@@ -1,8 +1,7 @@
 #include "ops/setup/rejoin_timer.hpp"
 
-#include <filesystem>
-
 #include "base/text.hpp"
+#include "ops/setup/timer_units.hpp"
 
 namespace primgr::ops {
 
@@ -46,10 +45,8 @@ std::string rejoin_service_text(const Host& host) {
   return joined(lines, "\n") + "\n";
 }
 
-// `suffix`: ".timer" or ".service".
-std::string rejoin_unit_path(const Agent& agent, const std::string& suffix) {
-  return std::filesystem::path("/etc/systemd/system/" + agent.rejoin_timer.name)
-      .replace_extension(suffix);
+Timer_Units rejoin_units(const Host& host) {
+  return {host.agent.rejoin_timer, "automatic rejoin"};
 }
 
 }  // namespace
@@ -68,38 +65,16 @@ void compare_rejoin_timer(const Inputs& inputs, Plan& plan) {
                   "` as root every few seconds by other means."});
     return;
   }
-  const auto write_unit = [&](const char* description, const char* suffix,
-                              const std::string& text) {
-    const std::string path = rejoin_unit_path(host.agent, suffix);
-    return plan.add(Action{description, {}, Write_File{path, text}, {Follow_Up::reload_systemd}}) ||
-           host.file({}, path).exists;
-  };
-  const bool has_service =
-      write_unit("Install the service for automatic rejoin", ".service", rejoin_service_text(host));
-  const bool has_timer =
-      write_unit("Install the timer for automatic rejoin", ".timer", rejoin_timer_text);
-  plan.reload_systemd();
-  if (!inputs.auto_rejoin || !has_service || !has_timer || (timer.enabled && timer.active)) return;
-  plan.add(Action{
-      "Start the timer, now and at each boot", {}, Control_Unit{{"enable", "--now"}, timer.name}});
+  const Timer_Units units = rejoin_units(host);
+  if (!units.install(rejoin_service_text(host), rejoin_timer_text, plan)) return;
+  if (!inputs.auto_rejoin || !units.start(plan)) return;
   plan.note(
       "Warning: after a failover, this node now rejoins without asking. That discards any commits "
       "that it never sent to the new primary.");
 }
 
 void plan_rejoin_timer_removal(const Host& host, Plan& plan) {
-  const Unit& timer = host.agent.rejoin_timer;
-  if (timer.enabled || timer.active) {
-    plan.add(Action{"Stop and disable the timer for automatic rejoin",
-                    {},
-                    Control_Unit{{"disable", "--now"}, timer.name}});
-  }
-  for (const std::string kind : {"timer", "service"}) {
-    plan.add(Action{"Remove the " + kind + " for automatic rejoin",
-                    {},
-                    Remove_Path{rejoin_unit_path(host.agent, "." + kind)},
-                    {Follow_Up::reload_systemd}});
-  }
+  rejoin_units(host).remove(plan);
 }
 
 }  // namespace primgr::ops

@@ -4,6 +4,7 @@
 #include "ops/host/shell_words.hpp"
 #include "ops/setup/max_loss.hpp"
 #include "ops/setup/primgr_unit.hpp"
+#include "ops/setup/rehearsal.hpp"
 #include "ops/setup/rejoin_timer.hpp"
 #include "ops/setup/repmgrd_service.hpp"
 #include "ops/setup/requirements.hpp"
@@ -98,6 +99,8 @@ void note_what_stays(const Host& host, Plan& plan) {
 void plan_removal(const Host& host, Plan& plan) {
   plan.begin("auto-rejoin");
   plan_rejoin_timer_removal(host, plan);
+  plan.begin("rehearsal");
+  plan_rehearsal_removal(host, plan);
   plan.begin("saved-nodes");
   plan.add(Action{
       "Remove the saved addresses of the nodes", {}, Remove_Path{saved_nodes_path(host.agent)}});

@@ -2,6 +2,7 @@
 // setting of the administrator's is changed only if it cannot work.
 
 #include <algorithm>
+#include <filesystem>
 
 #include "base/text.hpp"
 #include "config/repmgrd_times.hpp"
@@ -17,10 +18,45 @@ namespace {
 
 using Key_Values = std::vector<std::pair<std::string, std::string>>;
 
-void set_missing_keys(const Host& host, Plan& plan, const std::string& description,
+// Whether a command has a form that --setup writes, whatever its paths and names are.
+bool is_written_by_setup(const std::string& command) {
+  const auto commands = split_commands(command);
+  if (!commands || commands->size() != 1 || commands->front().size() < 4) return false;
+  const Strings& words = commands->front();
+  const std::string program = std::filesystem::path(words[0]).filename();
+  const Strings rest(words.begin() + 3, words.end());
+  if (words[0] == "sudo")
+    return words[1] == "systemctl" && rest.size() == 1 && rest[0].starts_with("postgresql");
+  if (words[0] == "pg_ctlcluster") return words[1] == "--skip-systemctl-redirect";
+  if (program == "pg_ctl") {
+    const bool has_timeout = words.size() == 7 && words[2] == "-t";
+    return words[1] == "-w" && words.back() == "promote" && words[words.size() - 3] == "-D" &&
+           (words.size() == 5 || has_timeout);
+  }
+  return program == "repmgr" && words[1] == "-f" &&
+         (rest == Strings{"standby", "promote"} ||
+          rest == Strings{"standby", "follow", "--upstream-node-id=%n"});
+}
+
+const Command_Probe* find_probe(const Inputs& inputs, const std::string& key) {
+  const auto found = std::ranges::find(inputs.probes.commands, key, &Command_Probe::key);
+  return found == inputs.probes.commands.end() ? nullptr : &*found;
+}
+
+// What --setup has written follows the host, as after a move of the data or a major upgrade.
+bool is_outdated(const Inputs& inputs, const std::string& key) {
+  const Command_Probe* const probe = find_probe(inputs, key);
+  return probe && probe->is_for_other_server &&
+         is_written_by_setup(inputs.host.repmgr.conf.value(key));
+}
+
+bool is_to_be_set(const Inputs& inputs, const std::string& key) {
+  return inputs.host.repmgr.conf.value(key).empty() || is_outdated(inputs, key);
+}
+
+void set_missing_keys(const Inputs& inputs, Plan& plan, const std::string& description,
                       Key_Values settings) {
-  std::erase_if(settings,
-                [&](const auto& entry) { return !host.repmgr.conf.value(entry.first).empty(); });
+  std::erase_if(settings, [&](const auto& entry) { return !is_to_be_set(inputs, entry.first); });
   plan.set_repmgr_keys(description, settings);
 }
 
@@ -44,17 +80,18 @@ std::string sudo_command(const Host& host, const std::string& verb) {
 }
 
 // Whether repmgr controls the server with the commands of --setup, or is going to.
-bool uses_sudo(const Host& host) {
-  const std::string restart = host.repmgr.conf.value("service_restart_command");
-  return can_use_sudo(host) && (restart.empty() || restart == sudo_command(host, "restart"));
+bool uses_sudo(const Inputs& inputs) {
+  const Host& host = inputs.host;
+  const std::string key = "service_restart_command";
+  return can_use_sudo(host) && (is_to_be_set(inputs, key) ||
+                                host.repmgr.conf.value(key) == sudo_command(host, "restart"));
 }
 
 void compare_sudo_rule(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
-  const std::vector<Command_Probe>& probes = inputs.probes.commands;
-  const auto restart = std::ranges::find(probes, "service_restart_command", &Command_Probe::key);
-  const bool works = restart != probes.end() && restart->verdict == Command_Probe::Verdict::runs;
-  if (!uses_sudo(host) || works) return;
+  const Command_Probe* const restart = find_probe(inputs, "service_restart_command");
+  const bool works = restart && restart->verdict == Command_Probe::Verdict::runs;
+  if (!uses_sudo(inputs) || works) return;
   plan.add(Action{"Allow " + host.postgres.owner.name + " to start and stop PostgreSQL with sudo",
                   {},
                   Allow_Unit_Control{"/etc/sudoers.d/repmgr", host.postgres.owner.name,
@@ -65,15 +102,15 @@ void compare_service_commands(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const Postgres& postgres = host.postgres;
   const std::string cluster = joined(split(postgres.debian_cluster, '/'), " ");
-  if (!uses_sudo(host) && cluster.empty()) return;  // repmgr's own pg_ctl finds the configuration
+  if (!uses_sudo(inputs) && cluster.empty()) return;  // repmgr's own pg_ctl finds the configuration
   Key_Values settings;
   for (const std::string verb : {"start", "stop", "restart", "reload"}) {
     settings.emplace_back("service_" + verb + "_command",
-                          uses_sudo(host)
+                          uses_sudo(inputs)
                               ? sudo_command(host, verb)
                               : "pg_ctlcluster --skip-systemctl-redirect " + cluster + " " + verb);
   }
-  set_missing_keys(host, plan, "Tell repmgr how to start and stop the server", settings);
+  set_missing_keys(inputs, plan, "Tell repmgr how to start and stop the server", settings);
   if (host.has_systemd && !host.has_sudo &&
       host.repmgr.conf.value("service_restart_command").empty()) {
     plan.note(
@@ -83,16 +120,17 @@ void compare_service_commands(const Inputs& inputs, Plan& plan) {
   }
 }
 
-// After an upgrade of PostgreSQL, pg_bindir may still name the directory of the removed version.
+// After an upgrade of PostgreSQL, pg_bindir may still name the directory of the former version.
 void correct_bindir(const Host& host, Plan& plan) {
   const Repmgr_Conf& conf = host.repmgr.conf;
   const auto exists = [&](const std::string& path) {
     return host.file(host.postgres.owner, path).exists;
   };
-  if (conf.value("pg_bindir").empty() || std::ranges::any_of(conf.rewind_programs(), exists))
-    return;
+  const bool is_usable = !is_other_version(host, conf.value("pg_bindir")) &&
+                         std::ranges::any_of(conf.rewind_programs(), exists);
+  if (conf.value("pg_bindir").empty() || is_usable) return;
   if (exists(host.postgres.bindir + "/pg_rewind")) {
-    plan.set_repmgr_keys("Correct pg_bindir, which has no pg_rewind",
+    plan.set_repmgr_keys("Correct pg_bindir, which lacks this version's pg_rewind",
                          {{"pg_bindir", host.postgres.bindir}});
   } else {
     plan.add(Task{"There is no pg_rewind in pg_bindir of " + host.repmgr.conf_path +
@@ -103,7 +141,7 @@ void correct_bindir(const Host& host, Plan& plan) {
 void compare_failover_settings(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   set_missing_keys(
-      host, plan, "Configure automatic failover in repmgr",
+      inputs, plan, "Configure automatic failover in repmgr",
       {{"failover", "automatic"},
        {"promote_command", quote_command(host.repmgr_command({"standby", "promote"}))},
        {"follow_command",
@@ -122,7 +160,7 @@ void compare_promote_command(const Inputs& inputs, Plan& plan) {
   const std::string present = conf.value("service_promote_command");
   const bool is_ours = present == start + " " + end ||
                        (present.starts_with(start + " -t ") && present.ends_with(end));
-  if (!present.empty() && !is_ours) return;
+  if (!is_ours && !is_to_be_set(inputs, "service_promote_command")) return;
   constexpr int default_timeout = 60;  // of both repmgr and pg_ctl
   const int timeout = conf.number("promote_check_timeout", default_timeout);
   const std::string option =
@@ -143,7 +181,7 @@ void compare_ssh_and_log(const Inputs& inputs, Plan& plan) {
     settings.emplace_back(
         "log_file", directory + "/repmgrd" + (instance.empty() ? "" : "-" + instance) + ".log");
   }
-  set_missing_keys(host, plan, "Set repmgr's ssh options and log file", settings);
+  set_missing_keys(inputs, plan, "Set repmgr's ssh options and log file", settings);
 }
 
 void compare_outage(const Inputs& inputs, Plan& plan) {
@@ -184,16 +222,39 @@ void compare_repmgrd_service(const Inputs& inputs, Plan& plan) {
   if (repmgrd.pid ? needs_restart : is_wanted) plan.restart_repmgrd(has_unit);
 }
 
+void report_failed_command(const Inputs& inputs, const Command_Probe& probe, Plan& plan) {
+  const Host& host = inputs.host;
+  const std::string failure = "The user " + host.postgres.owner.name + " cannot run " + probe.key +
+                              " of " + host.repmgr.conf_path + ": " + probe.reason + ".";
+  if (is_outdated(inputs, probe.key)) {
+    plan.add(Task{.description = failure, .commands = {setup_command(host)}});
+  } else {
+    plan.add(Task{failure + " Correct the setting, or remove it and run `" +
+                  setup_command(host).text + "`."});
+  }
+}
+
 void compare_commands(const Inputs& inputs, Plan& plan) {
-  if (has_action(plan, "sudo-rule")) return;  // they were tried without that rule
-  for (const Command_Probe& probe : inputs.probes.commands) {
+  const Host& host = inputs.host;
+  const Probes& probes = inputs.probes;
+  const std::string& owner = host.postgres.owner.name;
+  if (!probes.repmgr_error.empty() && !has_action(plan, "failover-settings"))
+    plan.add(Task{"repmgr fails with " + host.repmgr.conf_path + ": " + probes.repmgr_error});
+  if (!probes.may_update_nodes)
+    plan.add(Task{"repmgr's role may not update repmgr.nodes, so it could not record a failover."});
+  if (!probes.log_error.empty()) {
+    plan.add(Task{"The user " + owner + " cannot open the log_file " +
+                  host.repmgr.conf.value("log_file") +
+                  ", so repmgrd could not start again: " + probes.log_error +
+                  ". If logrotate creates that file, let it do so for " + owner + "."});
+  }
+  if (has_action(plan, "sudo-rule")) return;  // the commands were tried without that rule
+  for (const Command_Probe& probe : probes.commands) {
+    if (planned_value(plan, probe.key) != host.repmgr.conf.value(probe.key)) continue;
     if (probe.verdict == Command_Probe::Verdict::unknown) {
       plan.add(Unchecked{probe.key + ": " + probe.reason});
     } else if (probe.verdict == Command_Probe::Verdict::fails) {
-      plan.add(Task{"The user " + inputs.host.postgres.owner.name + " cannot run " + probe.key +
-                    " of " + inputs.host.repmgr.conf_path + ": " + probe.reason +
-                    ". Correct the setting, or remove it and run `" +
-                    setup_command(inputs.host).text + "`."});
+      report_failed_command(inputs, probe, plan);
     }
   }
 }

@@ -23,7 +23,9 @@ const Registered_Node* Inputs::primary() const {
 Login Inputs::primary_login() const {
   const Registered_Node* const node = primary();
   if (!node) throw std::runtime_error("repmgr.nodes lists no active primary");
-  return node == host.row() ? database().superuser : login_by(host, node->conninfo);
+  if (node == host.row()) return database().superuser;
+  return probes.has_outdated_primary_row ? own_login_at(host, *node)
+                                         : login_by(host, node->conninfo);
 }
 
 const Node_Probe* Inputs::probe_of(const Registered_Node& node) const {
@@ -72,6 +74,25 @@ void plan_setup(const Inputs& inputs, Plan& plan) {
     plan.begin(requirement.name);
     requirement.compare(inputs, plan);
   }
+}
+
+Plan compare_alone(const Requirement& requirement, const Inputs& inputs) {
+  Plan plan(inputs.host);
+  try {
+    requirement.compare(inputs, plan);
+  } catch (const std::exception& error) {
+    plan.add(Unchecked{error.what()});
+  }
+  return plan;
+}
+
+std::string describe_unmet(const Requirement& requirement, const Inputs& inputs) {
+  return requirement.why + (". Run `" + setup_command(inputs.host).text + "` there.");
+}
+
+std::string describe_task(const Task& task) {
+  return task.description +
+         (task.commands.size() == 1 ? " Run `" + task.commands[0].text + "` there." : "");
 }
 
 bool has_action(const Plan& plan, const std::string& requirement) {

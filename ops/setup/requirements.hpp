@@ -26,7 +26,8 @@ struct Inputs {
   // Asks this host's daemon which registered nodes do not answer with this version or a later one.
   // None: that is not known.
   std::function<std::optional<Strings>()> find_older_nodes = [] { return std::nullopt; };
-  // What the daemons report, which only --check-cluster knows:
+  // What the daemons report, which --setup does not know:
+  std::optional<std::set<std::string>> running_nodes = {};  // since before the probes began
   std::set<std::string> balancer_addresses = {};
   std::set<std::string> socket_logins = {};  // the nodes that log in as primgr over the Unix socket
 
@@ -46,7 +47,7 @@ struct Inputs {
 enum class Severity {
   none,     // not at all: it is a matter of installation, or the daemons report it themselves
   warning,  // without changing the exit status
-  problem,  // the next restart or failover would end in an outage
+  problem,  // the next restart or failover would end in an outage; these rows are rehearsed
 };
 
 struct Requirement {
@@ -77,6 +78,13 @@ void require_database(const Host& host);
 
 // Adds what is missing for all requirements.
 void plan_setup(const Inputs& inputs, Plan& plan);
+
+// What is missing for one requirement, so that no other planned change hides it.
+Plan compare_alone(const Requirement& requirement, const Inputs& inputs);
+
+// Sentences for a requirement that needs actions of --setup, and for a task.
+std::string describe_unmet(const Requirement& requirement, const Inputs& inputs);
+std::string describe_task(const Task& task);
 
 // Adds what takes primgr off this host, and notes what stays.
 void plan_removal(const Host& host, Plan& plan);

@@ -105,7 +105,10 @@ TEST_CASE("a history and a promise stay over an upgrade, and over the way back")
     }
     CHECK(log == "");
     std::string why;
-    CHECK(Grant_File(state.path(), owner).load(why) == grant);
+    Grant stored = Grant_File(state.path(), owner).load(why).value();
+    CHECK(stored.until > grant.until);  // see on_kernel_clock()
+    stored.until = grant.until;
+    CHECK(stored == grant);
     // Each earlier version takes a history without this for its own.
     const std::string text = read_file(state.path(history_file));
     CHECK(text.find(R"("node":)") == std::string::npos);

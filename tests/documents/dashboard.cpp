@@ -30,6 +30,8 @@ const std::map<std::string, std::string> left_out{
     {"primgr_clients_blocked", "likewise"},
     {"primgr_archiver_failing", "likewise"},
     {"primgr_failover_vetoed", "likewise"},
+    {"primgr_rehearsal_failed", "likewise"},
+    {"primgr_rehearsed", "only an operator switches it off; --check-cluster warns"},
     {"primgr_repmgrd_ready", "it does not change by itself; an alert tells of it"}};
 
 struct Query {

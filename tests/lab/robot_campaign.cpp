@@ -114,7 +114,8 @@ Ingredient workload_and_backup() {
        std::string("postgres@lb$ PGPASSWORD='a:b c' $(ls /usr/lib/postgresql/*/bin/pg_basebackup | "
                    "tail -n 1) -h @1 -U repmgr -c fast -D ") +
            backup_directory,
-       "healthy"}};
+       // pg_basebackup fails on this directory.
+       "root@@1# ! mountpoint -q $files/data || mkdir -m 700 $files/data/lost+found", "healthy"}};
 }
 
 constexpr const char* list_own_files =
@@ -149,7 +150,7 @@ std::vector<Ingredient> host_traits() {
        {"root@@1# test $(realpath $files/data/pg_wal) = /var/lib/wal"}},
       {"a mount point",
        "",
-       {"root@@1# mount --bind $files/data $files/data && mkdir -m 700 $files/data/lost+found"},
+       {"root@@1# mount --bind $files/data $files/data"},
        {"root@@1# test -d $files/data/lost+found"}},
       {"a tablespace",
        "",
@@ -166,6 +167,38 @@ std::vector<Ingredient> host_traits() {
       {"a limit below the primary's at the next start",
        "",
        {"postgres@@1$ psql -Xc 'ALTER SYSTEM SET max_connections = 50'"}}};
+}
+
+// Each is made while the workload runs. Where it is half done, the rehearsal must object.
+std::vector<Ingredient> routine_changes() {
+  const std::string reload = " && psql -Xc 'SELECT pg_reload_conf()'";
+  const std::string objects =
+      "postgres@@2$ for i in $(seq 5); do primgr --rehearse || exit 0; sleep 1; done; exit 1";
+  const std::string passes =
+      "postgres@@*$ for i in $(seq 9); do primgr --rehearse && exit; sleep 1; done; exit 1";
+  const std::string renew =
+      "postgres@@*$ openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "
+      "/CN=db -keyout ~/db.key -out ~/db.crt && psql -Xc \"ALTER SYSTEM SET ssl_key_file = "
+      "'$HOME/db.key'\" -c \"ALTER SYSTEM SET ssl_cert_file = '$HOME/db.crt'\" -c 'ALTER SYSTEM "
+      "SET ssl = on'";
+  return {
+      {"a new password",
+       "",
+       {"postgres@@+$ umask 077 && sed -i '1i *:*:*:repmgr:second' ~/.pgpass || echo "
+        "'*:*:*:repmgr:second' >~/.pgpass",
+        "postgres@@1$ psql -Xc \"ALTER ROLE repmgr PASSWORD 'second'\"",
+        "postgres@@*$ sed -i -E '/^host.*repmgr/s/trust/scram-sha-256/' $(psql -XAtc 'SHOW "
+        "hba_file')" +
+            reload,
+        "postgres@@2$ chmod 644 ~/.pgpass", objects, "postgres@@2$ chmod 600 ~/.pgpass", passes}},
+      {"a new certificate",
+       "",
+       {renew + reload, "postgres@@2$ chmod 644 ~/db.key", objects,
+        "postgres@@2$ chmod 600 ~/db.key", passes}},
+      {"a limit is lowered, and then raised",
+       "",
+       {"postgres@@2$ psql -Xc 'ALTER SYSTEM SET max_locks_per_transaction = 32'", objects,
+        "postgres@@*$ psql -Xc 'ALTER SYSTEM SET max_locks_per_transaction = 128'", passes}}};
 }
 
 // A clone then fits only in place of the old data.
@@ -299,7 +332,8 @@ Ingredient invariants() {
       // PostgreSQL 13 has no pg_amcheck.
       {"postgres@@*$ check=$(dirname $(cut -d ' ' -f 1 $files/data/postmaster.opts))/pg_amcheck; "
        "if [ -e $check ]; "
-       "then $check -d postgres --heapallindexed -t robot -t ledger -t 'pgbench*'; "
+       "then $check -h /run/postgresql -d postgres --heapallindexed -t robot -t ledger -t "
+       "'pgbench*'; "
        "else psql -Xc \"SELECT bt_index_check('ledger_pkey', true), "
        "bt_index_check('pgbench_accounts_pkey', true)\"; fi",
        "postgres@@*$ test $(psql -XAtc 'SELECT count(*) FROM pg_replication_slots WHERE NOT "
@@ -382,6 +416,7 @@ Scene draw_repair_scene(unsigned seed, bool is_debian_only) {
                           : archive("", "", restores));
   if (restores) builder.add({"a restore_command"});
   builder.add(workload_and_backup());
+  if (one_in(2)) builder.add(one_of(routine_changes()));
   if (one_in(4)) builder.add(little_disk_space());
   if (archive_fails) builder.add({"", "", {"root@@1# touch /etc/archive-is-down"}});
   builder.add({"", "", {"rows 5", "sleep " + std::to_string(3 + random() % 10)}});

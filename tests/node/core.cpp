@@ -127,6 +127,7 @@ TEST_CASE("the core has no clock, thread, lock, log, file or socket") {
   CHECK(files.contains("node/peers/wire.cpp"));
   // The one unit with a clock: boottime(), which none of the others may call.
   files.erase("base/time.cpp");
+  files.erase("base/unslewed_clock.hpp");
   for (const std::string& file : files) {
     CAPTURE(file);
     CHECK((file.starts_with("node/") || file.starts_with("base/")));

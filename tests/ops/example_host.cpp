@@ -65,7 +65,8 @@ Example_Host::Example_Host(int node_id) {
   files["/bin/pg_rewind"] = {.exists = true};
   host.agent = {.config_path = "/etc/primgr.conf",
                 .unit = {"primgr"},
-                .rejoin_timer = {"primgr-rejoin.timer"}};
+                .rejoin_timer = {"primgr-rejoin.timer"},
+                .rehearsal_timer = {"primgr-rehearsal.timer"}};
   host.repmgr = {.conf_path = "/etc/repmgr.conf",
                  .is_readable_by_daemon = true,
                  .database = "repmgr",
@@ -110,7 +111,8 @@ void Example_Host::complete_setup() {
   for (const int node_id : {1, 2, 3}) register_conninfo(node_id, limited_conninfo(node_id));
   host.agent.has_system_user = host.agent.is_installed = true;
   host.agent.unit = {host.agent.unit.name, true, true, true};
-  files[ops::copied_program] = {.exists = true};
+  host.agent.rehearsal_timer = {host.agent.rehearsal_timer.name, true, true, true};
+  files[ops::copied_program] = files["/run/primgr-rehearsal/5999"] = {.exists = true};
   host.repmgrd.unit = {host.repmgrd.unit.name, true, true, true};
   host.repmgrd.pid = 77;
   host.repmgrd.age = 1min;

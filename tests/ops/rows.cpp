@@ -894,11 +894,91 @@ Row_Cases next_failover_cases() {
   };
 }
 
+void break_command(Example_Host& example, const std::string& key, const std::string& command) {
+  example.set_repmgr_key(key, command);
+  example.probes.commands = {ops::probe_command(example.host, key, command)};
+}
+
+Row_Cases rehearsed_cases() {
+  return {{"rehearsal",
+           "a stopped timer",
+           on_standby,
+           [](auto& e) { e.host.agent.rehearsal_timer.active = false; },
+           {"enable --now primgr-rehearsal.timer"}},
+          {"rehearsal",
+           "a configuration that postgres cannot read",
+           on_standby,
+           [](auto& e) { e.files["/etc/primgr.conf"] = {.exists = true}; },
+           {"disable --now primgr-rehearsal.timer", "", "postgres cannot read /etc/primgr.conf"}},
+          {"repmgr-library",
+           "it is missing now",
+           on_standby,
+           [](auto& e) { e.database().settings["shared_preload_libraries"] = {"other"}; },
+           {.task = "repmgrd cannot run"}},
+          {"repmgr-library",
+           "it will be missing",
+           on_standby,
+           [](auto& e) { e.probes.next_settings["shared_preload_libraries"] = "other"; },
+           {.task = "after the next restart"}},
+          {"server-start",
+           "the trial fails",
+           on_primary,
+           [](auto& e) {
+             e.probes.start = {ops::Trial_Start::Verdict::fails, "bad key"};
+           },
+           {.task = "would not start again: bad key"}},
+          {"server-start",
+           "a limit below the primary's",
+           on_standby,
+           [](auto& e) {
+             e.probes.nodes.at(0).server->limits["max_connections"] = 100;
+             e.probes.next_settings["max_connections"] = "60";
+           },
+           {.task = "max_connections = 60, and a standby needs the 100 of n1"}},
+          {"disk",
+           "it is full",
+           on_standby,
+           [](auto& e) { e.probes.disk_error = "no room"; },
+           {.task = "could not write new WAL: no room"}},
+          {"promote-command",
+           "a major upgrade",
+           on_standby,
+           [](auto& e) {
+             break_command(e, "service_promote_command",
+                           "/usr/lib/postgresql/13/bin/pg_ctl -w -D /old promote");
+           },
+           {"/bin/pg_ctl -w -D /data promote"}},
+          {"promote-command",
+           "the administrator's own after a major upgrade",
+           on_standby,
+           [](auto& e) {
+             break_command(e, "service_promote_command",
+                           "/usr/pgsql-13/bin/pg_ctl promote -D /old");
+           },
+           {}},
+          {"service-commands",
+           "a major upgrade",
+           on_standby,
+           [](auto& e) {
+             break_command(e, "service_stop_command", "sudo systemctl stop postgresql@13-main");
+           },
+           {"sudo systemctl stop postgresql@15-main"}},
+          {"logical-slots",
+           "an old primary's own slot of that name",
+           on_primary,
+           [](auto& e) {
+             e.probes.own_server->logical_slots = e.probes.own_server->failover_slots = {"feed"};
+             for (auto& node : e.probes.nodes) node.server->logical_slots = {"feed"};
+             e.probes.nodes.at(0).server->synced_slots = {"feed"};
+           },
+           {.task = "pg_drop_replication_slot"}}};
+}
+
 Row_Cases all_row_cases() {
   Row_Cases all;
   for (const Row_Cases& part :
        {installation_cases(), database_cases(), postgres_cases(), repmgr_cases(), max_loss_cases(),
-        conninfo_cases(), cluster_cases(), next_failover_cases()}) {
+        conninfo_cases(), cluster_cases(), next_failover_cases(), rehearsed_cases()}) {
     all.insert(all.end(), part.begin(), part.end());
   }
   return all;

@@ -1,0 +1,27 @@
+// primgr --rehearse: tries what a failover will need of this node, and leaves the result for the
+// daemon. The commands that change or check a host end with it too.
+
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "cli/options.hpp"
+#include "cluster/cluster_status.hpp"
+#include "cluster/rehearsal.hpp"
+#include "ops/setup/requirements.hpp"
+
+namespace primgr {
+
+// Adds what the requirements take from the daemons. `elapsed`: since the probes began.
+void add_reports_of_daemons(ops::Inputs& inputs, const Cluster_Status& cluster, Time elapsed);
+
+// Rehearses, if this host has the timer and the caller may. A failure to do so is left to the
+// timer's next run.
+void refresh_rehearsal(const std::string& config_file) noexcept;
+
+// Returns 0 if the rehearsal has passed, and otherwise 2. Throws std::runtime_error, and what
+// inspect_configuration() throws.
+int run_rehearse(const Options& options);
+
+}  // namespace primgr

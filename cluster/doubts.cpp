@@ -1,0 +1,135 @@
+#include "cluster/doubts.hpp"
+
+#include <algorithm>
+#include <map>
+
+#include "base/text.hpp"
+#include "cluster/situations.hpp"
+
+namespace primgr {
+
+namespace {
+
+bool still_checks(const Load_Balancer& balancer) {
+  return balancer.age &&
+         *balancer.age <= std::max<Time>(5s, 3 * balancer.interval.value_or(Time::zero()));
+}
+
+// A daemon lists a load balancer after ten checks and ten seconds.
+Time time_until_listed(const Load_Balancer& balancer) {
+  return std::max<Time>(10s, 10 * balancer.interval.value_or(Time::zero())) + 5s;
+}
+
+bool is_checked_by(const Node_Status& node, const std::string& name) {
+  return std::ranges::any_of(node.balancers, [&](const Load_Balancer& balancer) {
+    return balancer.state && balancer.state->balancer == name && still_checks(balancer);
+  });
+}
+
+bool has_failed_rehearsal(const Node_Status& node) {
+  return node.is_up() && node.rehearsal && !node.rehearsal->has_passed();
+}
+
+}  // namespace
+
+std::vector<Left_Out_Node> find_left_out(const std::vector<Node_Status>& nodes) {
+  std::map<std::string, Time> settled;  // by name: how long a daemon must have run to list it
+  for (const Node_Status& node : nodes) {
+    for (const Load_Balancer& balancer : node.balancers) {
+      if (balancer.state && balancer.for_writes && still_checks(balancer) &&
+          balancer.checked_for >= time_until_listed(balancer)) {
+        settled[balancer.state->balancer] = time_until_listed(balancer);
+      }
+    }
+  }
+  std::vector<Left_Out_Node> found;
+  for (const auto& [name, time] : settled) {
+    for (const Node_Status& node : nodes) {
+      const bool may_lead = node.is_primary() || (node.is_standby() && node.row.priority > 0);
+      if (may_lead && node.uptime > time && !is_checked_by(node, name))
+        found.push_back({&node, name});
+    }
+  }
+  return found;
+}
+
+std::string describe_left_out(const std::string& balancer, const std::string& node) {
+  return balancer + " checks other nodes, and not " + node +
+         ". Download its configuration again from http://NODE:5999/haproxy.cfg, and reload "
+         "HAProxy.";
+}
+
+// Any standby may be ahead at the moment of a failure, and any voter's vote may be needed then.
+std::string find_failover_doubt(const std::vector<Node_Status>& nodes, const Node_Status& primary) {
+  std::vector<std::string> failed;
+  for (const Node_Status& node : nodes) {
+    if (node.row.id != primary.row.id && has_failed_rehearsal(node))
+      failed.push_back(node.row.name);
+  }
+  if (!failed.empty()) return "the rehearsal has not passed on " + listed(failed);
+  for (const auto& [node, balancer] : find_left_out(nodes)) {
+    if (node->is_standby()) return balancer + " would send no clients to " + node->row.name;
+  }
+  return {};
+}
+
+std::string describe_unrehearsed(const std::vector<Node_Status>& nodes) {
+  std::vector<std::string> names, sentences;
+  for (const Node_Status& node : nodes) {
+    if (!node.is_up()) continue;
+    if (!node.rehearsal) {
+      names.push_back(node.row.name);
+    } else if (node.rehearsal->has_passed() && !node.rehearsal->unchecked.empty()) {
+      sentences.push_back("On " + node.row.name + ", the rehearsal could not check " +
+                          node.rehearsal->unchecked.front() + ".");
+    }
+  }
+  if (!names.empty())
+    sentences.insert(sentences.begin(), "A failover is not rehearsed on " + listed(names) + ".");
+  return joined(sentences, " ");
+}
+
+bool is_unreachable_for_standbys(const std::vector<Node_Status>& nodes,
+                                 const Node_Status& primary) {
+  bool has_evidence = false;
+  for (const Node_Status& node : nodes) {
+    if (!node.is_standby() || !node.rehearsal || node.rehearsal->is_too_old()) continue;
+    // A restart of the primary may have changed its listen_addresses since.
+    if (primary.notes.started && *primary.notes.started < in_seconds(node.rehearsal->age)) continue;
+    const auto names_primary = [&](const Rehearsal_Failure& failure) {
+      return names_equal(failure.unreachable, primary.row.name);
+    };
+    if (std::ranges::none_of(node.rehearsal->failures, names_primary)) return false;
+    has_evidence = true;
+  }
+  return has_evidence;
+}
+
+Advices situations::primary_is_unreachable(const Cluster_View& view) {
+  if (!view.primary || !is_unreachable_for_standbys(view.all, *view.primary)) return {};
+  return {{Repair::by_hand, *view.primary,
+           "Check listen_addresses and the firewall on {node}: its PostgreSQL is running, but no "
+           "standby can connect to it."}};
+}
+
+Advices situations::rehearsal_has_failed(const Cluster_View& view) {
+  if (!view.primary) return {};
+  Node_Pointers to_set_up, to_correct;
+  for (const Node_Status& node : view.all) {
+    if (!has_failed_rehearsal(node)) continue;
+    const bool needs_setup =
+        node.rehearsal->is_too_old() ||
+        std::ranges::any_of(node.rehearsal->failures, &Rehearsal_Failure::needs_setup);
+    (needs_setup ? to_set_up : to_correct).push_back(&node);
+  }
+  if (!to_set_up.empty()) {
+    return repeat_on_each(Repair::set_up, to_set_up,
+                          "Set {node} up again: its rehearsal has not passed.");
+  }
+  if (to_correct.empty()) return {};
+  return {{Repair::by_hand, *to_correct.front(),
+           "Correct the error that the rehearsal has met on {node}. Then run primgr "
+           "--check-cluster there as root, or wait a minute."}};
+}
+
+}  // namespace primgr

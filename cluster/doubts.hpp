@@ -1,0 +1,32 @@
+// What has been tried on the hosts, and speaks against a failover that the settings would allow:
+// the nodes' rehearsals, and the health checks that the load balancers really make.
+
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "cluster/node_status.hpp"
+
+namespace primgr {
+
+// A node that may be the primary, and that an HAProxy does not check although it checks others.
+struct Left_Out_Node {
+  const Node_Status* node;
+  std::string balancer;
+};
+
+// `nodes`: those of one site, as in all that follows.
+std::vector<Left_Out_Node> find_left_out(const std::vector<Node_Status>& nodes);
+std::string describe_left_out(const std::string& balancer, const std::string& node);
+
+// Why a failover from that primary may not work, as a clause. Empty: nothing speaks against it.
+std::string find_failover_doubt(const std::vector<Node_Status>& nodes, const Node_Status& primary);
+
+// Sentences on what has not been tried. Empty: all was.
+std::string describe_unrehearsed(const std::vector<Node_Status>& nodes);
+
+// Whether no rehearsed standby of any site can connect to the address of this primary.
+bool is_unreachable_for_standbys(const std::vector<Node_Status>& nodes, const Node_Status& primary);
+
+}  // namespace primgr

@@ -1,0 +1,52 @@
+// The result of a node's last rehearsal, in which it has tried what a failover will need of it. The
+// server's owner writes this file, and the daemon publishes its contents. It never affects votes.
+
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/time.hpp"
+
+namespace primgr {
+
+class Fields;
+
+// The timer runs once a minute, and a run may take 40 s.
+constexpr Time rehearsal_lifetime = 150s;
+
+struct Rehearsal_Failure {
+  std::string check = {};  // the name of the requirement
+  std::string error = {};  // whole sentences; public, so without passwords
+  bool needs_setup = false;
+  std::string unreachable = {};  // a running node to whose address no connection could be made
+};
+
+struct Rehearsal {
+  Time age{};
+  std::vector<Rehearsal_Failure> failures = {};
+  std::vector<std::string> unchecked = {};  // what could not be tried, and why
+
+  bool is_too_old() const { return age > rehearsal_lifetime; }
+  bool has_passed() const { return failures.empty() && !is_too_old(); }
+  // For the problems of the node. Empty if it has passed.
+  std::vector<std::string> describe() const;
+};
+
+void fields(Fields& fields, Rehearsal_Failure& failure);
+void fields(Fields& fields, Rehearsal& rehearsal);
+
+// For one cluster of a host, below /run. The rehearsal is recorded only if this directory exists.
+std::string rehearsal_directory(int port);
+std::string rehearsal_path(const std::string& node_name, int port);
+
+// `now`: by kernel_boottime(). The text is not trusted: the result is of bounded size, and a text
+// that is no record gives a failure.
+Rehearsal parse_rehearsal(const std::string& text, Time now);
+std::string print_rehearsal(Rehearsal rehearsal, Time now);
+
+// None: there is no such file.
+std::optional<Rehearsal> read_rehearsal(const std::string& path);
+
+}  // namespace primgr

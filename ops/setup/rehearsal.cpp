@@ -1,0 +1,125 @@
+#include "ops/setup/rehearsal.hpp"
+
+#include <algorithm>
+
+#include "base/text.hpp"
+#include "ops/host/plan_error.hpp"
+#include "ops/setup/timer_units.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+// --setup has just rehearsed when it starts the timer, but after a boot the first result is due
+// soon.
+constexpr const char* timer_text = R"(# Written by primgr --setup.
+[Unit]
+Description=Rehearse the part of this PostgreSQL node in a failover once a minute
+Documentation=man:primgr(8)
+
+[Timer]
+OnActiveSec=30s
+OnUnitActiveSec=1min
+AccuracySec=1s
+
+[Install]
+WantedBy=timers.target
+)";
+
+// The service has no sandbox, because it must find what repmgrd would find, and asks sudo. The
+// paths in it have passed is_safe_path(), in the row `unit`.
+std::string service_text(const Host& host) {
+  const Agent& agent = host.agent;
+  const std::string directory = rehearsal_directory(agent.config.listen.port);
+  const Strings lines = {
+      "# Written by primgr --setup.",
+      "[Unit]",
+      "Description=Try what a failover will need of this PostgreSQL node",
+      "Documentation=man:primgr(8)",
+      "ConditionFileIsExecutable=" + agent.program,
+      "",
+      "[Service]",
+      "Type=oneshot",
+      "User=" + host.postgres.owner.name,
+      "ExecStart=" + joined(host.primgr_command({"--rehearse"}, agent.program), " "),
+      "TimeoutStartSec=50s",
+      "RuntimeDirectory=" + directory.substr(std::string_view("/run/").size()),
+      "RuntimeDirectoryPreserve=yes",
+      "# primgr --status reports a failure. The log does not need a line for every run.",
+      "# After a rollback, the program ends with 64.",
+      "SuccessExitStatus=2 64",
+      "StandardOutput=null",
+      "StandardError=journal",
+      "SyslogLevel=notice",
+      "LogLevelMax=notice"};
+  return joined(lines, "\n") + "\n";
+}
+
+Timer_Units rehearsal_units(const Host& host) {
+  return {host.agent.rehearsal_timer, "the rehearsal"};
+}
+
+// Empty: there is none.
+std::string find_obstacle(const Host& host) {
+  const User& owner = host.postgres.owner;
+  if (!host.has_systemd) return "this host has no systemd";
+  if (!is_safe_user_name(owner.name)) return "a unit cannot name the user " + owner.name;
+  const File_State config = host.file(owner, host.agent.config_path);
+  if (config.exists && !config.text) return owner.name + " cannot read " + host.agent.config_path;
+  return {};
+}
+
+void add_failures(const Requirement& requirement, const Inputs& inputs, Rehearsal& rehearsal) {
+  const Plan plan = compare_alone(requirement, inputs);
+  if (!plan.actions().empty())
+    rehearsal.failures.push_back({requirement.name, describe_unmet(requirement, inputs), true});
+  for (const Task& task : plan.tasks()) {
+    // Each node rehearses its own part.
+    if (!task.nodes.empty() && std::ranges::count(task.nodes, inputs.host.name()) == 0) continue;
+    const bool needs_setup =
+        task.commands.size() == 1 && task.commands[0].text == setup_command(inputs.host).text;
+    rehearsal.failures.push_back(
+        {requirement.name, without_passwords(describe_task(task)), needs_setup, task.unreachable});
+  }
+  for (const Unchecked& unchecked : plan.unchecked()) {
+    if (!unchecked.is_expected) rehearsal.unchecked.push_back(without_passwords(unchecked.reason));
+  }
+}
+
+}  // namespace
+
+Rehearsal judge_rehearsal(const Inputs& inputs) {
+  Rehearsal rehearsal;
+  for (const Requirement& requirement : requirements()) {
+    if (requirement.severity == Severity::problem) add_failures(requirement, inputs, rehearsal);
+  }
+  return rehearsal;
+}
+
+void compare_rehearsal_timer(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  if (const std::string obstacle = find_obstacle(host); !obstacle.empty()) {
+    if (host.agent.rehearsal_timer.exists) plan_rehearsal_removal(host, plan);
+    plan.reload_systemd();
+    if (host.has_systemd) plan.note("No failover is rehearsed here, because " + obstacle + ".");
+    return;
+  }
+  const Timer_Units units = rehearsal_units(host);
+  if (!units.install(service_text(host), timer_text, plan)) return;
+  units.start(plan);
+  // The service does this too, but --setup and --check-cluster may come first.
+  const std::string directory = rehearsal_directory(host.agent.config.listen.port);
+  if (plan.actions().empty() || host.file({}, directory).exists) return;
+  plan.add(Action{"Create the directory for the result of the rehearsal",
+                  {},
+                  Run_Program{{"install", "-d", "-o", host.postgres.owner.name, directory}}});
+}
+
+void plan_rehearsal_removal(const Host& host, Plan& plan) {
+  rehearsal_units(host).remove(plan);
+  plan.add(Action{"Remove the result of the last rehearsal",
+                  {},
+                  Remove_Path{rehearsal_directory(host.agent.config.listen.port)}});
+}
+
+}  // namespace primgr::ops

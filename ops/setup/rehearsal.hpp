@@ -1,0 +1,18 @@
+// The rehearsal: the requirements on which a failover or a restart depends, as far as they concern
+// this node and need no root. A timer runs it once a minute.
+
+#pragma once
+
+#include "cluster/rehearsal.hpp"
+#include "ops/setup/requirements.hpp"
+
+namespace primgr::ops {
+
+// Judges the probes of the inputs.
+Rehearsal judge_rehearsal(const Inputs& inputs);
+
+// The row `rehearsal`, and its part of --remove.
+void compare_rehearsal_timer(const Inputs& inputs, Plan& plan);
+void plan_rehearsal_removal(const Host& host, Plan& plan);
+
+}  // namespace primgr::ops

@@ -1,0 +1,128 @@
+// What this node's own server will need at its next start or promotion.
+
+#include <fcntl.h>
+#include <netdb.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+
+#include "base/file.hpp"
+#include "base/text.hpp"
+#include "ops/setup/probes.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+// What the server would use after a restart, for the settings that need one.
+constexpr const char* next_settings_sql = R"(
+SELECT s.name, CASE WHEN s.source IN ('command line', 'environment variable') THEN s.setting
+                    ELSE coalesce(f.setting, s.boot_val) END
+FROM pg_settings AS s LEFT JOIN (
+  SELECT DISTINCT ON (lower(name)) lower(name) AS name, setting FROM pg_file_settings
+  ORDER BY lower(name), seqno DESC) AS f USING (name)
+WHERE s.context = 'postmaster')";
+
+// The space is only looked at: taking it, even for a moment, could make the server itself run out.
+// Empty: the directory takes a file of that size.
+std::string find_write_error(const std::string& directory, std::uintmax_t size) {
+  const std::uintmax_t available = std::filesystem::space(directory).available;
+  if (available < size) {
+    return directory + " has room for " + describe_size(static_cast<double>(available)) + ", and " +
+           describe_size(static_cast<double>(size)) + " are needed";
+  }
+  // A file without a name shows a read-only disk, a quota and a lack of inodes, and leaves nothing.
+  const Descriptor file(open(directory.c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600));
+  const std::array<char, 4096> block{};
+  const bool takes_files = file ? write(file.get(), block.data(), block.size()) > 0
+                                : errno == EOPNOTSUPP && access(directory.c_str(), W_OK) == 0;
+  return takes_files ? "" : "no file can be written in " + directory + ": " + std::strerror(errno);
+}
+
+// A promotion copies the current segment to the new timeline, and soon needs the next one.
+std::string probe_disk(const Host& host) {
+  const Postgres& postgres = host.postgres;
+  const std::uintmax_t segment =
+      whole_number<std::uintmax_t>(postgres.database->setting("wal_segment_size")).value_or(0);
+  const auto try_directories = [&] {
+    constexpr std::uintmax_t small_files = 1 << 20;
+    const std::string error = find_write_error(postgres.data_directory + "/pg_wal", 2 * segment);
+    return Strings{error.empty() ? find_write_error(postgres.data_directory, small_files) : error};
+  };
+  const Call_Result result = call_all({{postgres.owner, try_directories}}).front();
+  return result.values.empty() ? postgres.data_directory + " cannot be tried: " + result.error
+                               : result.values.front();
+}
+
+// Empty: the owner can append to the file, or create it.
+std::string probe_log_file(const Host& host) {
+  const std::filesystem::path path = host.repmgr.conf.value("log_file");
+  if (!path.is_absolute()) return {};
+  const auto try_file = [&] {
+    const bool can_write = access(path.c_str(), W_OK) == 0 ||
+                           (errno == ENOENT && access(path.parent_path().c_str(), W_OK) == 0);
+    return Strings{can_write ? "" : std::strerror(errno)};
+  };
+  const Call_Result result = call_all({{host.postgres.owner, try_file}}).front();
+  return result.values.empty() ? result.error : result.values.front();
+}
+
+// Whether the name has an address of this host at which other hosts can connect.
+bool is_outer_address(const std::string& name) {
+  if (name == "*") return true;
+  addrinfo hints{}, *found = nullptr;
+  hints.ai_socktype = SOCK_STREAM;
+  if (getaddrinfo(name.c_str(), "0", &hints, &found) != 0) return false;
+  bool is_outer = false;
+  for (const addrinfo* address = found; address; address = address->ai_next) {
+    std::array<char, NI_MAXHOST> text{};
+    getnameinfo(address->ai_addr, address->ai_addrlen, text.data(), text.size(), nullptr, 0,
+                NI_NUMERICHOST);
+    const std::string_view number = text.data();
+    const Descriptor unused(socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    is_outer |= !number.starts_with("127.") && number != "::1" &&
+                bind(unused.get(), address->ai_addr, address->ai_addrlen) == 0;
+  }
+  freeaddrinfo(found);
+  return is_outer;
+}
+
+// The trial start opens no port. The other nodes' logins try the present value.
+bool loses_address(const Host& host, const std::string& next) {
+  if (next == host.postgres.database->setting("listen_addresses")) return false;
+  const auto list_usable = [&] {
+    Strings names = split(next, ',');
+    std::erase_if(names,
+                  [](const auto& name) { return !is_outer_address(std::string(trimmed(name))); });
+    return names;
+  };
+  return call_all({{host.postgres.owner, list_usable}}).front().values.empty();
+}
+
+// A promotion that cannot record itself leaves a primary that no node follows.
+bool may_update_nodes(const Host& host) {
+  Conninfo_Values login = conninfo_values(host.repmgr.conf.conninfo);
+  const std::string role = login["user"].empty() ? host.postgres.owner.name : login["user"];
+  const Query query{host.postgres.database->superuser,
+                    "SELECT has_table_privilege($1, 'repmgr.nodes', 'UPDATE')",
+                    {role}};
+  return host.try_query(query).rows != Rows{{"f"}};
+}
+
+}  // namespace
+
+void probe_own_server(const Host& host, Probes& probes) {
+  probes.start = host.trial_start(host);
+  for (const Strings& row : host.query({host.postgres.database->superuser, next_settings_sql}))
+    probes.next_settings[row.at(0)] = row.at(1);
+  probes.loses_address = loses_address(host, probes.next_settings["listen_addresses"]);
+  probes.may_update_nodes = may_update_nodes(host);
+  probes.disk_error = probe_disk(host);
+  probes.log_error = probe_log_file(host);
+}
+
+}  // namespace primgr::ops

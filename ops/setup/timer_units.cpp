@@ -1,0 +1,52 @@
+#include "ops/setup/timer_units.hpp"
+
+#include <filesystem>
+
+namespace primgr::ops {
+
+namespace {
+
+// `kind`: "timer" or "service".
+std::string unit_file(const Unit& timer, const std::string& kind) {
+  return std::filesystem::path("/etc/systemd/system/" + timer.name).replace_extension(kind);
+}
+
+}  // namespace
+
+bool Timer_Units::install(const std::string& service_text, const std::string& timer_text,
+                          Plan& plan) const {
+  const auto write_unit = [&](const std::string& kind, const std::string& text) {
+    const std::string path = unit_file(timer, kind);
+    return plan.add(Action{"Install the " + kind + " for " + purpose,
+                           {},
+                           Write_File{path, text},
+                           {Follow_Up::reload_systemd}}) ||
+           plan.host().file({}, path).exists;
+  };
+  const bool has_service = write_unit("service", service_text);
+  const bool has_timer = write_unit("timer", timer_text);
+  plan.reload_systemd();
+  return has_service && has_timer;
+}
+
+bool Timer_Units::start(Plan& plan) const {
+  if (timer.enabled && timer.active) return false;
+  return plan.add(Action{
+      "Start the timer, now and at each boot", {}, Control_Unit{{"enable", "--now"}, timer.name}});
+}
+
+void Timer_Units::remove(Plan& plan) const {
+  if (timer.enabled || timer.active) {
+    plan.add(Action{"Stop and disable the timer for " + purpose,
+                    {},
+                    Control_Unit{{"disable", "--now"}, timer.name}});
+  }
+  for (const std::string kind : {"timer", "service"}) {
+    plan.add(Action{"Remove the " + kind + " for " + purpose,
+                    {},
+                    Remove_Path{unit_file(timer, kind)},
+                    {Follow_Up::reload_systemd}});
+  }
+}
+
+}  // namespace primgr::ops

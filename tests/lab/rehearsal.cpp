@@ -1,0 +1,150 @@
+// Routine changes of a host, and what the rehearsal makes of them.
+
+#include "base/text.hpp"
+#include "tests/lab/repair_lab.hpp"
+
+TEST_SUITE_BEGIN("lab");
+
+namespace {
+
+constexpr const char* quick_hosts =
+    "--hosts debian --repmgr-set reconnect_attempts=3 --repmgr-set reconnect_interval=1 "
+    "--repmgr-set monitor_interval_secs=1";
+
+// Root runs both commands on `host`. The rehearsal of n2 must then meet `error`.
+struct Routine_Change {
+  const char* host;
+  std::string change, undo, error;
+};
+
+std::string as_superuser(const std::string& statement) {
+  return "runuser -u postgres -- psql -Xqd repmgr -c " + shell_word(statement);
+}
+
+Routine_Change edit(const char* host, const std::string& file, const std::string& script,
+                    const std::string& error, const std::string& then = "true") {
+  return {
+      host,
+      "cp " + file + " /root/saved && sed -i " + shell_word(script) + " " + file + " && " + then,
+      "cat /root/saved >" + file + " && " + then, error};
+}
+
+std::vector<Routine_Change> routine_changes() {
+  const std::string settings = "/etc/postgresql/*/main/postgresql.conf";
+  const std::string wal = "/var/lib/postgresql/*/main/pg_wal";
+  const std::string log = "/var/log/postgresql/repmgrd.log";
+  return {
+      {"n2", "chmod 644 ~postgres/.pgpass", "chmod 600 ~postgres/.pgpass", "no password supplied"},
+      {"n2", "mv /etc/sudoers.d/repmgr /root", "mv /root/repmgr /etc/sudoers.d", "sudo does not"},
+      edit("n2", "/etc/repmgr.conf", "$a log_status_interval = often", "log_status_interval"),
+      edit("n3", "/etc/postgresql/*/main/pg_hba.conf", "/^host.*replication/d",
+           "could not follow n3", as_superuser("SELECT pg_reload_conf()")),
+      edit("n2", settings, "$a shared_preload_libraries = 'repmgr, removed'", "removed"),
+      {"n2", "chmod 500 " + wal, "chmod 700 " + wal, "no file can be written"},
+      {"n2", "cp /etc/hosts /root && sed '/ n3$/s/^[0-9.]*/10.99.0.77/' /root/hosts >/etc/hosts",
+       "cat /root/hosts >/etc/hosts", "cannot log in to n3"},
+      {"n1", as_superuser("ALTER ROLE repmgr VALID UNTIL '2020-01-01'"),
+       as_superuser("ALTER ROLE repmgr VALID UNTIL 'infinity'"), "authentication failed"},
+      edit("n2", settings, "$a listen_addresses = 'localhost, 10.99.0.77'", "no other host"),
+      {"n1",
+       as_superuser("ALTER ROLE repmgr NOSUPERUSER REPLICATION; GRANT USAGE ON SCHEMA repmgr TO "
+                    "repmgr; REVOKE UPDATE ON repmgr.nodes FROM repmgr"),
+       as_superuser("ALTER ROLE repmgr SUPERUSER"), "repmgr.nodes"},
+      {"n2", "chown root " + log, "chown postgres " + log, "cannot open the log_file"},
+      edit("n2", settings, "$a max_locks_per_transaction = 10", "max_locks_per_transaction = 10")};
+}
+
+void set_up_with_passwords(const Repair_Lab& cluster) {
+  cluster.lab.sql("n1", "ALTER ROLE repmgr PASSWORD 'secret'");
+  for (const std::string& node : cluster.lab.nodes()) {
+    cluster.as_postgres(node,
+                        "umask 077 && echo '*:*:*:repmgr:secret' >.pgpass && sed -i '/^host .* "
+                        "repmgr /s/trust/scram-sha-256/' /etc/postgresql/*/main/pg_hba.conf");
+    cluster.lab.sql(node, "SELECT pg_reload_conf()");
+  }
+  for (const std::string& node : cluster.lab.nodes())
+    cluster.hosts.must(node, "root", "primgr --setup");
+  cluster.await_health();
+}
+
+void await_verdict(const Repair_Lab& cluster, const std::string& text, double seconds) {
+  const auto is_shown = [&] { return mentions(cluster.status(), text); };
+  REQUIRE_MESSAGE(eventually(seconds, is_shown), cluster.status().output);
+}
+
+}  // namespace
+
+TEST_CASE("the rehearsal meets the error of each routine change, and the timer reports it") {
+  if (!hosts_possible("the rehearsal")) return;
+  const Repair_Lab cluster(quick_hosts);
+  const Hosts& hosts = cluster.hosts;
+  set_up_with_passwords(cluster);
+  Ran rehearsed;
+  const auto rehearse = [&] {
+    rehearsed = hosts.run("n2", "postgres", "primgr --rehearse");
+    return rehearsed.status == 0;
+  };
+  for (const Routine_Change& change : routine_changes()) {
+    CAPTURE(change.change);
+    hosts.must(change.host, "root", change.change);
+    // A change on another node takes a moment to be reloaded or replicated.
+    CHECK_MESSAGE(eventually(10, [&] { return !rehearse() && mentions(rehearsed, change.error); }),
+                  rehearsed.output);
+    CHECK_FALSE(mentions(rehearsed, "secret"));
+    hosts.must(change.host, "root", change.undo);
+    REQUIRE_MESSAGE(eventually(20, rehearse), rehearsed.output);
+  }
+
+  hosts.must("n2", "root", "mv /etc/sudoers.d/repmgr /root");
+  await_verdict(cluster, "n2: the rehearsal failed", 75);
+  CHECK(mentions(cluster.status(), "the failover may not work"));
+  CHECK(cluster.lab.metric("n2", "primgr_rehearsal_failed") == 1);
+  CHECK(cluster.lab.ask("n2").status == 202);
+  hosts.must("n2", "root", "primgr --setup");
+  CHECK(cluster.lab.metric("n2", "primgr_rehearsal_failed") == 0);
+
+  cluster.lab.run("poweroff n3");
+  CHECK_MESSAGE(rehearse(), rehearsed.output);
+}
+
+TEST_CASE("--setup follows a moved data directory, and the failover then works") {
+  if (!hosts_possible("a moved data directory")) return;
+  const Repair_Lab cluster(quick_hosts);
+  for (const std::string& node : cluster.lab.nodes())
+    cluster.hosts.must(node, "root", "primgr --setup");
+  for (const std::string node : {"n2", "n3"}) {
+    cluster.hosts.must(node, "root",
+                       "unit=postgresql@$(ls /etc/postgresql)-main; systemctl stop repmgrd $unit "
+                       "&& mv /var/lib/postgresql/*/main /var/lib/postgresql/moved && sed -i "
+                       "\"s|^data_directory.*|data_directory = '/var/lib/postgresql/moved'|\" "
+                       "/etc/postgresql/*/main/postgresql.conf /etc/repmgr.conf && systemctl "
+                       "start $unit repmgrd");
+    REQUIRE(cluster.lab.answers(node, 202));
+    const Ran rehearsed = cluster.hosts.run(node, "root", "primgr --rehearse");
+    CHECK_MESSAGE(mentions(rehearsed, "but the data directory is"), rehearsed.output);
+    cluster.hosts.must(node, "root", "primgr --setup");
+  }
+  await_verdict(cluster, "HEALTHY", 60);
+  cluster.lab.run("kill n1");
+  CHECK(eventually(60, [&] {
+    return cluster.lab.ask("n2").status == 200 || cluster.lab.ask("n3").status == 200;
+  }));
+}
+
+TEST_CASE("--setup on a witness gets past an old password in its copy of repmgr.nodes") {
+  if (!hosts_possible("an old password on a witness")) return;
+  const Repair_Lab cluster("--hosts debian --nodes 2 --witness --names n1,n2,w");
+  const Lab& lab = cluster.lab;
+  lab.sql("n1", "ALTER ROLE repmgr PASSWORD 'new'");
+  lab.sql("n1", "UPDATE repmgr.nodes SET conninfo = conninfo || ' password=new'");
+  lab.sql("w", "UPDATE repmgr.nodes SET conninfo = conninfo || ' password=old'");
+  cluster.as_postgres("n1",
+                      "sed -i '/^host .* repmgr /s/trust/scram-sha-256/' "
+                      "/etc/postgresql/*/main/pg_hba.conf");
+  lab.sql("n1", "SELECT pg_reload_conf()");
+  cluster.hosts.must("w", "root", R"(sed -i "/^conninfo/s/'$/ password=new'/" /etc/repmgr.conf)");
+  cluster.hosts.must("w", "root", "primgr --setup");
+  CHECK(lab.sql("w", "SELECT count(*) FROM repmgr.nodes WHERE conninfo LIKE '%=old%'") == "0");
+}
+
+TEST_SUITE_END();

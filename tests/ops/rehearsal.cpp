@@ -1,0 +1,151 @@
+// What a rehearsal records, and what the cluster makes of it.
+
+#include "ops/setup/rehearsal.hpp"
+
+#include <doctest/doctest.h>
+
+#include "cluster/assessment.hpp"
+#include "cluster/doubts.hpp"
+#include "tests/nodes.hpp"
+#include "tests/ops/example_host.hpp"
+
+using namespace primgr;
+
+TEST_SUITE_BEGIN("rehearsal");
+
+namespace {
+
+struct Rehearsed_Standby : Example_Host {
+  Rehearsed_Standby() : Example_Host(2) {
+    complete_setup();
+    probes.daemon_login = {.error = "only root can try it"};
+    inputs.running_nodes = {"n1", "n2", "n3"};
+  }
+  Rehearsal result() const { return ops::judge_rehearsal(inputs); }
+};
+
+struct Rehearsed_Nodes : Nodes {
+  Rehearsed_Nodes() {
+    for (const int id : {2, 3}) at(id)["failover"] = {{"counted", 2}, {"needed", 2}, {"of", 3}};
+    for (Json& document : documents) {
+      document["repmgr"]["user"] = "postgres";
+      document["startedSeconds"] = document["uptimeSeconds"] = 1000;
+      document["rehearsal"] = {{"ageSeconds", 10}, {"failures", Json::array()}};
+      document["loadBalancers"] = {{{"up", document["name"] == "n1"},
+                                    {"name", "lb"},
+                                    {"server", "postgres_write/n"},
+                                    {"forWrites", true},
+                                    {"ageSeconds", 0},
+                                    {"checkedSeconds", 100}}};
+    }
+  }
+  void fail(int id, const Json& failure) { at(id)["rehearsal"]["failures"].push_back(failure); }
+
+  std::string verdict() const { return find_verdict(Assessment(told())).summary; }
+  std::string forecast() const { return Assessment(told()).outlooks.begin()->second.summary; }
+  Repair advice() const { return Assessment(told()).advices.at(0).repair; }
+};
+
+constexpr const char* healthy = "n1 accepts writes, and the cluster can tolerate a node failure.";
+
+}  // namespace
+
+TEST_CASE_FIXTURE(Rehearsed_Standby, "a rehearsal passes without root on a host that is set up") {
+  CHECK(result().has_passed());
+  CHECK(result().unchecked.empty());
+}
+
+TEST_CASE_FIXTURE(Rehearsed_Standby, "a failed login is no failure if that node is down") {
+  probes.nodes.at(0).login_error = "connection refused";
+  probes.nodes.at(0).accepts_connections = false;
+  REQUIRE(result().failures.size() == 1);
+  CHECK(result().failures[0].unreachable == "n1");
+  inputs.running_nodes->erase("n1");
+  CHECK(result().has_passed());
+  // Without a daemon's report, a server that answers is known to run.
+  probes.nodes.at(0).accepts_connections = true;
+  REQUIRE(result().failures.size() == 1);
+  CHECK(result().failures[0].unreachable.empty());
+}
+
+TEST_CASE_FIXTURE(Rehearsed_Standby, "a rehearsal records its own node's faults, and no password") {
+  probes.registrations.at(3) = {limited_conninfo(3), 5s, true};
+  CHECK(result().has_passed());
+  probes.repmgr_error = "cannot connect with password=secret";
+  REQUIRE(result().failures.size() == 1);
+  CHECK(result().failures[0].check == "commands");
+  CHECK(print_rehearsal(result(), 0s).find("secret") == std::string::npos);
+}
+
+TEST_CASE("the record of a rehearsal is not trusted, and does not pass when it is old") {
+  const std::string passed = print_rehearsal({}, 100s);
+  CHECK(parse_rehearsal(passed, 160s).has_passed());
+  CHECK_FALSE(parse_rehearsal(passed, 300s).has_passed());
+  CHECK_FALSE(parse_rehearsal(passed, 10s).has_passed());
+  for (const char* text : {"", "[]", "{}", R"({"boottime":1})", R"({"boottime":-1e300})"})
+    CHECK_FALSE(parse_rehearsal(text, 100s).has_passed());
+  const Json failure = {{"error", "\x1b[2J" + std::string(5000, 'x')}};
+  const Json huge = {{"boottime", 100}, {"failures", std::vector(100, failure)}};
+  const std::string shown = joined(parse_rehearsal(dump(huge), 100s).describe());
+  CHECK(shown.size() < 6000);
+  CHECK(shown.find('\x1b') == std::string::npos);
+}
+
+TEST_CASE_FIXTURE(Rehearsed_Nodes, "no standby is said to take over after a failed rehearsal") {
+  REQUIRE(verdict() == healthy);
+  CHECK(describe_unrehearsed(told()).empty());
+  SUBCASE("an error") {
+    fail(3, {{"error", "The disk is full."}});
+    CHECK(advice() == Repair::by_hand);
+  }
+  SUBCASE("something that --setup corrects") {
+    fail(3, {{"needsSetup", true}});
+    CHECK(advice() == Repair::set_up);
+  }
+  SUBCASE("a result that is too old") {
+    at(3)["rehearsal"]["ageSeconds"] = 200;
+    CHECK(advice() == Repair::set_up);
+  }
+  CHECK(verdict() == "n1 accepts writes, but a failover may not work.");
+  CHECK(forecast() ==
+        "If n1 fails: the failover may not work, because the rehearsal has not passed on n3.");
+}
+
+TEST_CASE_FIXTURE(Rehearsed_Nodes, "a node without a rehearsal is judged by its settings") {
+  at(2)["rehearsal"] = nullptr;
+  CHECK(verdict() == healthy);
+  CHECK(describe_unrehearsed(told()) == "A failover is not rehearsed on n2.");
+}
+
+TEST_CASE_FIXTURE(Rehearsed_Nodes, "standbys that cannot connect count against the primary") {
+  fail(2, {{"unreachable", "n1"}});
+  CHECK(verdict().starts_with("n1 accepts writes"));
+  fail(3, {{"unreachable", "n1"}});
+  CHECK(verdict().starts_with("n1 is the primary, but its standbys cannot connect to it"));
+  at(1)["startedSeconds"] = 5;
+  CHECK(verdict().starts_with("n1 accepts writes"));
+}
+
+TEST_CASE_FIXTURE(Rehearsed_Nodes, "a standby that HAProxy does not check cannot take over") {
+  at(2)["loadBalancers"][0]["ageSeconds"] = 20;
+  CHECK(forecast().ends_with("because lb would send no clients to n2."));
+  SUBCASE("its daemon has just started") {
+    at(2)["uptimeSeconds"] = 5;
+  }
+  SUBCASE("HAProxy has just started") {
+    for (const int id : {1, 3}) at(id)["loadBalancers"][0]["checkedSeconds"] = 10;
+  }
+  CHECK(verdict() == healthy);
+}
+
+TEST_CASE_FIXTURE(Rehearsed_Nodes, "a start comes before a promotion that would have no quorum") {
+  down(1, "stopped");
+  at(1)["lastPosition"] = "0/3000000";
+  at(1)["repmgr"]["noSpace"] = true;
+  no_repmgrd();
+  REQUIRE(advice() == Repair::promote);
+  for (const int id : {2, 3}) at(id)["failover"]["counted"] = 1;
+  CHECK(advice() == Repair::start);
+}
+
+TEST_SUITE_END();
