@@ -1,5 +1,7 @@
 #include "cli/client.hpp"
 
+#include <unistd.h>
+
 #include "base/text.hpp"
 #include "daemon/api/node_document.hpp"
 #include "ops/host/process.hpp"
@@ -11,7 +13,7 @@ namespace {
 // Returns the body, and what is wrong if that is no answer of primgr.
 ops::Strings request_cluster(const Config& config, const Cluster_Request& request) {
   const Stderr_Log log(Log_Level::error, Log_Format::text);
-  const Tls tls(request.url.tls ? config.tls : Tls_Files(), log);
+  const Tls tls(request.url.tls ? client_tls_files(config) : Tls_Files(), log);
   const auto ask = [&](const std::string& signature) {
     const auto limit = std::chrono::ceil<std::chrono::milliseconds>(request.limit);
     return ask_daemon(tls, request.url, request.is_own, "/cluster", limit, signature);
@@ -31,6 +33,11 @@ Url own_daemon_url(const Config& config) {
   if (url.address.host == "0.0.0.0" || url.address.host == "*") url.address.host = "127.0.0.1";
   if (url.address.host == "::") url.address.host = "::1";
   return url;
+}
+
+Tls_Files client_tls_files(const Config& config) {
+  const bool can_read = config.tls.key.empty() || access(config.tls.key.c_str(), R_OK) == 0;
+  return can_read ? config.tls : Tls_Files();
 }
 
 Own_Daemon ask_own_node(const Config& config, const Tls& tls) {

@@ -19,6 +19,10 @@ constexpr auto answer_limit = 2s;
 // The URL of the daemon of this host, by its configuration.
 Url own_daemon_url(const Config& config);
 
+// The daemon requires a certificate of a client only if it has tls_ca. So a command of a user who
+// may not read the key sends none.
+Tls_Files client_tls_files(const Config& config);
+
 // Its answer to /node, without its history.
 Own_Daemon ask_own_node(const Config& config, const Tls& tls);
 

@@ -1,13 +1,12 @@
 #include "cli/commands.hpp"
 
-#include <unistd.h>
-
 #include <cerrno>
 #include <cstring>
 #include <iostream>
 
 #include "cli/check_cluster.hpp"
 #include "cli/check_config.hpp"
+#include "cli/client.hpp"
 #include "cli/help.hpp"
 #include "cli/notes.hpp"
 #include "cli/once.hpp"
@@ -69,10 +68,7 @@ int run_command(const Options& options, const char* httplib_version) {
   if (options.is({Mode::status, Mode::history})) return run_status(config, options);
   if (mode == Mode::check_cluster) return checks::run_check_cluster(config, options);
 
-  // The daemon requires a certificate of a client only if it has tls_ca. So a command of a user who
-  // may not read the key sends none.
-  const bool has_key = is_daemon || access(config.tls.key.c_str(), R_OK) == 0;
-  Tls tls(has_key ? config.tls : Tls_Files(), log);
+  Tls tls(is_daemon ? config.tls : client_tls_files(config), log);
   if (options.is({Mode::lost, Mode::found})) return run_lost(config, tls, options);
   if (mode == Mode::forget_timeline) return run_forget_timeline(config, tls);
   if (options.is({Mode::drain, Mode::undrain})) return run_drain(config, tls, options);

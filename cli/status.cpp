@@ -4,6 +4,7 @@
 #include <cmath>
 #include <functional>
 #include <map>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -178,6 +179,7 @@ std::string print_notes(const Cluster_Status& cluster, const Terminal& terminal)
   for (const Site_Status& site : cluster.sites) {
     const std::string summary = site.failover.summary;
     if (!summary.empty()) text += print_sentence(site_prefix(cluster, site) + summary, terminal);
+    if (site.failover.candidates.empty()) continue;  // there would be no failover to describe
     for (const std::string& sentence : {site.failover.loss, site.failover.unrehearsed}) {
       if (!sentence.empty()) text += print_sentence(sentence, terminal);
     }
@@ -186,10 +188,37 @@ std::string print_notes(const Cluster_Status& cluster, const Terminal& terminal)
   return authentication.empty() ? text : text + print_sentence(authentication, terminal);
 }
 
+// The problems that only repeat that a node is down. That node's own problem has the cause, and the
+// forecast has the consequence.
+std::set<std::string> find_repetitions(const Cluster_Status& cluster) {
+  const std::vector<const Cluster_Node*> nodes = cluster.nodes();
+  const auto says_it_is_down = [&](const std::string& name) {
+    return std::ranges::any_of(nodes, [&](const Cluster_Node* node) {
+      return names_equal(node->row.name, name) && node->is(State::down) && !node->problems.empty();
+    });
+  };
+  const auto is_explained = [&](const Voter& voter) {
+    return voter.counts || says_it_is_down(voter.name);
+  };
+  std::set<std::string> texts;
+  for (const Cluster_Node* node : nodes) {
+    if (std::ranges::all_of(node->voters, is_explained))
+      texts.insert(describe_missing_votes(node->voters));
+    if (node->failover && !node->failover->missing.empty() &&
+        std::ranges::all_of(node->failover->missing, says_it_is_down, &Missing_Vote::name)) {
+      texts.insert(describe_lack_of_votes(node->row.name, *node->failover));
+    }
+  }
+  return texts;
+}
+
 std::string print_problems(const Cluster_Status& cluster, const Terminal& terminal) {
+  const std::set<std::string> repetitions = find_repetitions(cluster);
   std::string text;
   const auto add = [&](const std::string& prefix, const std::vector<std::string>& problems) {
-    for (const std::string& problem : problems) text += print_sentence(prefix + problem, terminal);
+    for (const std::string& problem : problems) {
+      if (!repetitions.contains(problem)) text += print_sentence(prefix + problem, terminal);
+    }
   };
   for (const Site_Status& site : cluster.sites) {
     for (const Cluster_Node& node : site.nodes) add(node.row.name + ": ", node.problems);

@@ -18,11 +18,9 @@ namespace {
 constexpr unsigned longest_seconds = 30;
 constexpr const char* undetermined = "the loss cannot be determined: ";
 
-Cluster_Reply ask_own_daemon(Config config) {
+Cluster_Reply ask_own_daemon(const Config& config) {
   Cluster_Request request = cluster_request(config);
   request.limit = 5s;
-  // The daemon requires a certificate of a client only if it has tls_ca.
-  if (access(config.tls.key.c_str(), R_OK) != 0) config.tls = {};
   return fetch_cluster(config, request);
 }
 

@@ -324,6 +324,15 @@ Promotion foresee_promotion(const std::vector<Node_Status>& nodes, const Node& p
   return promotion;
 }
 
+std::string describe_lack_of_votes(const std::string& standby, const Failover_Votes& votes) {
+  std::string missing;
+  for (const auto& [name, why] : votes.missing)
+    missing += (missing.empty() ? " (" : "; ") + name + ": " + why;
+  return standby + " could not take over: it would have " + std::to_string(votes.counted) + " of " +
+         std::to_string(votes.of) + " votes, and needs " + std::to_string(votes.needed) +
+         (missing.empty() ? "" : missing + ")");
+}
+
 Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* primary,
                      const Promotion& promotion) {
   Outlook outlook;
@@ -347,16 +356,8 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
       spare.push_back(promoted->spare());
       continue;
     }
-    std::string missing;
-    for (const auto& [name, why] : promoted->missing) {
-      missing += (missing.empty() ? " (" : "; ") + name + ": " + why;
-    }
-    if (missing.empty() && promoted->of == 2) continue;  // said below
-    outlook.problems.push_back(member.row.name + " could not take over: it would have " +
-                               std::to_string(promoted->counted) + " of " +
-                               std::to_string(promoted->of) + " votes, and needs " +
-                               std::to_string(promoted->needed) +
-                               (missing.empty() ? "" : missing + ")"));
+    if (promoted->missing.empty() && promoted->of == 2) continue;  // said below
+    outlook.problems.push_back(describe_lack_of_votes(member.row.name, *promoted));
   }
   const std::string name = primary ? primary->row.name : "";
   const auto& candidates = outlook.candidates;

@@ -54,6 +54,9 @@ struct Outlook {
 Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* primary,
                      const Promotion& promotion = {});
 
+// The problem of a standby that would have too few votes after its promotion.
+std::string describe_lack_of_votes(const std::string& standby, const Failover_Votes& votes);
+
 // Whether commits on this node wait for a synchronous standby that does not stream.
 bool commits_wait(const Node_Status& primary);
 

@@ -14,8 +14,8 @@
 
 #include "base/error.hpp"
 #include "base/file.hpp"
+#include "base/pid_file.hpp"
 #include "base/text.hpp"
-#include "config/pid_file.hpp"
 #include "node/database/conninfo.hpp"
 
 namespace primgr {

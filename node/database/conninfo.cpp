@@ -12,6 +12,7 @@
 
 #include "base/error.hpp"
 #include "base/file.hpp"
+#include "base/pid_file.hpp"
 #include "base/text.hpp"
 
 namespace primgr {
@@ -157,10 +158,9 @@ std::string local_conninfo(const std::string& conninfo, const Conninfo_Values& p
 }
 
 Conninfo_Values server_place(const std::string& data_directory) try {
-  constexpr std::size_t port = 3, socket_directory = 4;  // lines of postmaster.pid
-  const std::vector<std::string> lines = split(read_file(data_directory + "/postmaster.pid"), '\n');
-  if (lines.size() <= socket_directory || !lines[socket_directory].starts_with('/')) return {};
-  return {{"host", lines[socket_directory]}, {"port", lines[port]}};
+  const Pid_File file = parse_pid_file(read_file(data_directory + "/postmaster.pid"));
+  if (!file.socket_directory.starts_with('/')) return {};
+  return {{"host", file.socket_directory}, {"port", file.port}};
 } catch (const Input_Error&) {
   return {};
 }

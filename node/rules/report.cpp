@@ -21,13 +21,8 @@ auto shortened(auto all, std::size_t most, int kept, const auto& matters) {
 
 // Votes that are missing, and other nodes that claim to be Primary.
 void add_primary_problems(const Report& report, std::vector<std::string>& problems) {
-  std::vector<std::string> missing;
-  for (const Voter& voter : report.voters) {
-    if (voter.counts) continue;
-    missing.push_back(voter.name + (voter.names.empty() ? " is not voting (" + voter.why + ")"
-                                                        : " votes for " + voter.names));
-  }
-  if (!missing.empty()) problems.push_back(joined(missing) + describe_checks({report.voters}));
+  if (std::string missing = describe_missing_votes(report.voters); !missing.empty())
+    problems.push_back(std::move(missing));
   for (const std::string& name : report.claimants) {
     if (!names_equal(name, report.name))
       problems.push_back(name + " also reports the state Primary");
@@ -93,6 +88,16 @@ std::string describe_checks(const std::vector<std::vector<Voter>>& lists) {
     text = and_then(text, joined(names) + ": " + std::string(check));
   }
   return text;
+}
+
+std::string describe_missing_votes(const std::vector<Voter>& voters) {
+  std::vector<std::string> missing;
+  for (const Voter& voter : voters) {
+    if (voter.counts) continue;
+    missing.push_back(voter.name + (voter.names.empty() ? " is not voting (" + voter.why + ")"
+                                                        : " votes for " + voter.names));
+  }
+  return missing.empty() ? "" : joined(missing) + describe_checks({voters});
 }
 
 Vote_Count count_votes(const std::vector<Voter>& voters) {

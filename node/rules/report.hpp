@@ -175,6 +175,9 @@ std::string describe_lists(const std::vector<std::vector<Voter>>& lists);
 // Begins with a full stop; empty if there is nothing to check.
 std::string describe_checks(const std::vector<std::vector<Voter>>& lists);
 
+// The problem of a primary with these voters. Empty: all of them vote for it.
+std::string describe_missing_votes(const std::vector<Voter>& voters);
+
 // Why the node is in its state, with the votes if it is a candidate.
 std::string describe_decision(const Report& report);
 

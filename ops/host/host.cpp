@@ -8,6 +8,14 @@
 
 namespace primgr::ops {
 
+Node with_address(Node row, const std::string& conninfo) {
+  const Node address = conninfo_host(conninfo);
+  row.host = address.host;
+  row.hostaddr = address.hostaddr;
+  row.port = address.port;
+  return row;
+}
+
 std::string Database_Facts::setting(const std::string& name) const {
   const auto found = settings.find(name);
   return found == settings.end() ? "" : found->second.value;

@@ -33,16 +33,14 @@ constexpr const char* primgr_name = "primgr";
 // Where the program is copied on a host without a package.
 constexpr const char* copied_program = "/usr/local/bin/primgr";
 
-// A row of repmgr.nodes.
-struct Registered_Node {
-  int id = 0;
-  std::string name = {}, type = {}, location = {};
+// A row of repmgr.nodes, with the columns that the daemon must not know.
+struct Registered_Node : Node {
   std::string conninfo = {};  // may contain a password
   std::string replication_user = {};
-  int upstream = 0;  // 0: none
-  bool active = true;
-  int priority = 100;
 };
+
+// The row with the host and the port of that conninfo.
+Node with_address(Node row, const std::string& conninfo);
 
 // A row of pg_settings.
 struct Server_Setting {

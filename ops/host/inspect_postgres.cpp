@@ -108,9 +108,14 @@ Database_Facts read_database(const Host& host) {
     facts.settings[row.at(0)] = {row.at(1), row.at(2) == "t"};
   }
   for (const Strings& row : results[2].rows) {
-    facts.nodes.push_back({whole_number(row.at(0)).value_or(0), row.at(1), row.at(2), row.at(3),
-                           row.at(4), row.at(5), whole_number(row.at(6)).value_or(0),
-                           row.at(7) == "t", whole_number(row.at(8)).value_or(0)});
+    const Node node{.id = whole_number(row.at(0)).value_or(0),
+                    .name = row.at(1),
+                    .site = row.at(3),
+                    .type = row.at(2),
+                    .active = row.at(7) == "t",
+                    .priority = whole_number(row.at(8)).value_or(0),
+                    .upstream = whole_number(row.at(6)).value_or(0)};
+    facts.nodes.push_back({with_address(node, row.at(4)), row.at(4), row.at(5)});
   }
   // The server would read a FIFO or a device without end.
   const File_State hba = inspect_file(host.postgres.owner, facts.setting("hba_file"));

@@ -11,20 +11,9 @@ std::string saved_nodes_path(const Agent& agent) {
   return "/var/lib/primgr-nodes" + (agent.instance.empty() ? "" : "@" + agent.instance);
 }
 
-Node with_address(const Registered_Node& row) {
-  Node node = conninfo_host(row.conninfo);
-  node.id = row.id;
-  node.name = row.name;
-  node.site = row.location;
-  node.type = row.type;
-  node.active = row.active;
-  return node;
-}
-
 std::string print_saved_nodes(const std::vector<Registered_Node>& rows) {
   std::string text;
-  for (const Registered_Node& row : rows) {
-    const Node node = with_address(row);
+  for (const Node& node : rows) {
     text += dump({{"id", node.id},
                   {"name", node.name},
                   {"host", node.host},
@@ -55,11 +44,7 @@ std::vector<Node> read_saved_nodes(const Host& host) {
 
 std::vector<Node> find_known_nodes(const Host& host) {
   if (!host.postgres.database) return read_saved_nodes(host);
-  std::vector<Node> nodes;
-  for (const Registered_Node& row : host.postgres.database->nodes) {
-    nodes.push_back(with_address(row));
-  }
-  return nodes;
+  return {host.postgres.database->nodes.begin(), host.postgres.database->nodes.end()};
 }
 
 }  // namespace primgr::ops

@@ -13,9 +13,6 @@ namespace primgr::ops {
 
 std::string saved_nodes_path(const Agent& agent);
 
-// The row with the host and the port of its conninfo, and without any secret.
-Node with_address(const Registered_Node& row);
-
 // One JSON object on each line.
 std::string print_saved_nodes(const std::vector<Registered_Node>& rows);
 std::vector<Node> read_saved_nodes(const Host& host);

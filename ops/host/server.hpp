@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "config/pid_file.hpp"
+#include "base/pid_file.hpp"
 #include "ops/host/host.hpp"
 
 namespace primgr::ops {

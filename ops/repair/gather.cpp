@@ -93,8 +93,12 @@ void read_results(const Query_Result* results, Server_Evidence& server) {
   }
   if (!first_row(results[rows_query], 6)) return;
   for (const Strings& row : results[rows_query].rows) {
-    server.rows.push_back(with_address(
-        {whole_number(row[0]).value_or(0), row[1], row[2], row[3], row[4], {}, 0, row[5] == "t"}));
+    const Node node{.id = whole_number(row[0]).value_or(0),
+                    .name = row[1],
+                    .site = row[3],
+                    .type = row[2],
+                    .active = row[5] == "t"};
+    server.rows.push_back(with_address(node, row[4]));
   }
 }
 

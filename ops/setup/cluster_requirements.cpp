@@ -126,7 +126,7 @@ void compare_client_rules(const Inputs& inputs, Plan& plan) {
 void compare_voters(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const auto votes_here = [&](const Registered_Node& node) {
-    return host.agent.config.node.consensus_cluster || node.location == host.row()->location;
+    return host.agent.config.node.consensus_cluster || node.site == host.row()->site;
   };
   if (std::ranges::count_if(inputs.database().nodes, votes_here) != 2) return;
   plan.warnings.emplace_back(

@@ -32,19 +32,9 @@ void refuse_limit(const Inputs& inputs, const std::string& reason, Plan& plan) {
 }
 
 Commit_Quorum commit_quorum_of(const Inputs& inputs) {
-  const auto as_row = [](const Registered_Node& node) {
-    return Node{.id = node.id,
-                .name = node.name,
-                .site = node.location,
-                .type = node.type,
-                .active = node.active,
-                .priority = node.priority,
-                .upstream = node.upstream};
-  };
-  std::vector<Node> rows;
-  std::ranges::transform(inputs.database().nodes, std::back_inserter(rows), as_row);
+  const std::vector<Node> rows(inputs.database().nodes.begin(), inputs.database().nodes.end());
   const Registered_Node& primary = inputs.primary() ? *inputs.primary() : *inputs.host.row();
-  return find_commit_quorum(rows, as_row(primary), inputs.host.agent.config.node.consensus_cluster);
+  return find_commit_quorum(rows, primary, inputs.host.agent.config.node.consensus_cluster);
 }
 
 bool have_enough_standbys(const Inputs& inputs, const Commit_Quorum& quorum) {

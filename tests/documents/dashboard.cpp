@@ -198,9 +198,10 @@ void check_dashboard(const std::vector<Scrape>& scrapes) {
 TEST_SUITE_BEGIN("dashboard");
 
 TEST_CASE(
-    "the dashboard shows each metric of doc/metrics.md, or it is said why not, and no other") {
+    "the dashboard shows each metric of doc/monitoring.md, or it is said why not, and no other") {
   std::set<std::string> documented, used;
-  for (const std::string& name : matches(read_file("doc/metrics.md"), "\n\\| `(primgr_[a-z_]+)")) {
+  for (const std::string& name :
+       matches(read_file("doc/monitoring.md"), "\n\\| `(primgr_[a-z_]+)")) {
     documented.insert(name);
   }
   REQUIRE(documented.size() > 20);

@@ -36,9 +36,13 @@ inline std::vector<std::string> paragraphs(const std::string& text) {
 // row for each field with its name, its type and what it means.
 class Reference {
  public:
+  // The second one has the responses to other nodes.
+  static constexpr const char* paths[] = {"doc/http.md", "doc/architecture.md"};
+
   // `learns`: a field that the tables lack, or have with another type, is no error.
   explicit Reference(bool learns = false) : learns_(learns) {
-    for (const std::string& paragraph : paragraphs(read_file("doc/http.md"))) {
+    for (const std::string& paragraph :
+         paragraphs(read_file(paths[0]) + "\n" + read_file(paths[1]))) {
       if (paragraph.starts_with("The response to `/")) {
         bodies_.push_back({joined(matches(paragraph, "`(/[^`]*)`")), {}});
       }
@@ -70,17 +74,21 @@ class Reference {
       walk(path, answer, "", has_parameters);
     }
   }
-  // The page with the fields that were answered, and their types. A new row has no description.
-  std::string page() {
-    std::string text;
+  // The pages with the fields that were answered, and their types. A new row has no description.
+  std::map<std::string, std::string> pages() {
+    std::map<std::string, std::string> texts;
     std::size_t bodies = 0;
-    for (const std::string& line : split(read_file("doc/http.md"), '\n')) {
-      std::smatch part;
-      bodies += line.starts_with("The response to `/") ? 1 : 0;
-      const bool is_row = bodies > 0 && std::regex_match(line, part, row_);
-      text += is_row ? print_rows(bodies_[bodies - 1], part[1], part[6]) : line + "\n";
+    for (const char* path : paths) {
+      std::string& text = texts[path];
+      for (const std::string& line : split(read_file(path), '\n')) {
+        std::smatch part;
+        bodies += line.starts_with("The response to `/") ? 1 : 0;
+        const bool is_row = bodies > 0 && std::regex_match(line, part, row_);
+        text += is_row ? print_rows(bodies_[bodies - 1], part[1], part[6]) : line + "\n";
+      }
+      text.resize(text.find_last_not_of('\n') + 2);
     }
-    return text.substr(0, text.find_last_not_of('\n') + 2);
+    return texts;
   }
 
  private:

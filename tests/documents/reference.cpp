@@ -1,5 +1,5 @@
 // doc/http.md against what is answered, both ways: what it lists is answered, and what is answered
-// it lists, with its type, and null or absent only where it says so. doc/metrics.md against
+// it lists, with its type, and null or absent only where it says so. doc/monitoring.md against
 // /metrics. The man page and doc/command-line.md against --help.
 
 #include <doctest/doctest.h>
@@ -393,10 +393,12 @@ TEST_CASE("documents: doc/http.md has each field, with its type, and when it is 
                   true);
   const Params question = {{"node", "n2"}, {"site", "default"}};
   reference.check("/lists", Json::parse(get_lists(voter.node, question).body));
-  const std::string page = reference.page();
-  if (writes) std::ofstream("doc/http.md") << page;
-  INFO("`make docs` writes the tables of doc/http.md. Then describe each new field there.");
-  CHECK((read_file("doc/http.md") == page));
+  for (const auto& [path, page] : reference.pages()) {
+    if (writes) std::ofstream(path) << page;
+    const std::string advice = "`make docs` writes the tables of " + path;
+    INFO(advice, ". Then describe each new field there.");
+    CHECK((read_file(path) == page));
+  }
 }
 
 TEST_CASE("what is refused has an error") {
@@ -441,7 +443,8 @@ TEST_CASE("doc/http.md has each cause, and no other") {
   CHECK(joined(matches(section, "\n\\| `(\\w+)`")) == joined(causes));
 }
 
-TEST_CASE("doc/metrics.md has each metric with its type, its labels and its text, and no other") {
+TEST_CASE(
+    "doc/monitoring.md has each metric with its type, its labels and its text, and no other") {
   Situations situations;
   std::map<std::string, std::string> types, labels, texts;
   situations.each([&] {
@@ -455,7 +458,7 @@ TEST_CASE("doc/metrics.md has each metric with its type, its labels and its text
       labels[name] = "`" + joined(matches(sample[0], "([a-z]+)=\""), "`, `") + "` ";
     }
   });
-  const std::string page = read_file("doc/metrics.md");
+  const std::string page = read_file("doc/monitoring.md");
   for (const auto& [name, text] : texts) {
     const std::string row =
         "\n| `" + name + "` | " + types[name] + " | " + labels[name] + "| " + text + " |\n";

@@ -18,14 +18,11 @@ TEST_CASE("the documents are of this version") {
   CHECK(newest[1] == version);
   CHECK(read_file("deploy/primgr.8")
             .starts_with(".TH PRIMGR 8 " + newest[2].str() + " \"primgr " + version + "\" "));
-  const std::regex package("primgr[_-]([0-9]+\\.[0-9]+\\.[0-9]+)[_-]");
-  for (const char* file : {"README.md", "doc/platforms.md"}) {
-    const std::string text = read_file(file);
-    for (std::sregex_iterator at(text.begin(), text.end(), package), end; at != end; ++at) {
-      CAPTURE(file);
-      CHECK(at->str(1) == version);
-    }
-  }
+  // The page installs this version first, and an earlier one in its rollback.
+  const std::string upgrade = read_file("doc/upgrade.md");
+  std::smatch package;
+  REQUIRE(std::regex_search(upgrade, package, std::regex("primgr_([0-9]+\\.[0-9]+\\.[0-9]+)_")));
+  CHECK(package[1] == version);
 }
 
 TEST_SUITE_END();

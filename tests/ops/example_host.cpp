@@ -42,6 +42,18 @@ std::string limited_conninfo(int node_id) {
          " connect_timeout=2 keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=3000";
 }
 
+ops::Registered_Node example_row(int node_id) {
+  const std::string name = "n" + std::to_string(node_id);
+  const bool is_primary = node_id == 1;
+  const Node row{.id = node_id,
+                 .name = name,
+                 .site = "a",
+                 .type = is_primary ? "primary" : "standby",
+                 .active = true,
+                 .upstream = is_primary ? 0 : 1};
+  return {ops::with_address(row, "host=" + name), "host=" + name, "repmgr"};
+}
+
 Example_Host::Example_Host(int node_id) {
   const std::string name = "n" + std::to_string(node_id);
   host.has_systemd = host.has_sudo = host.has_dpkg = true;
@@ -92,9 +104,7 @@ Example_Host::Example_Host(int node_id) {
                                        {"wal_keep_size", {"0"}},
                                        {"wal_log_hints", {"on"}},
                                        {"shared_preload_libraries", {"repmgr"}}},
-                          .nodes = {{1, "n1", "primary", "a", "host=n1", "repmgr"},
-                                    {2, "n2", "standby", "a", "host=n2", "repmgr", 1},
-                                    {3, "n3", "standby", "a", "host=n3", "repmgr", 1}},
+                          .nodes = {example_row(1), example_row(2), example_row(3)},
                           .hba = debians_hba()};
   probes.own_server.emplace();
   for (const ops::Registered_Node& node : database().nodes) {

@@ -64,3 +64,6 @@ class Example_Host {
 
 // The conninfo of a node after --setup.
 std::string limited_conninfo(int node_id);
+
+// The row of a node. Node 1 is the primary.
+primgr::ops::Registered_Node example_row(int node_id);

@@ -513,7 +513,9 @@ auto promising_no_loss(const std::function<void(Example_Host&)>& change) {
 void add_standby(Example_Host& example, const std::string& location) {
   auto& nodes = example.database().nodes;
   const int id = static_cast<int>(nodes.size()) + 1;
-  nodes.push_back({id, "pg-" + std::to_string(id), "standby", location, "", "repmgr", 1});
+  const Node row{id, "pg-" + std::to_string(id), location, "standby", true};
+  nodes.push_back({row, "", "repmgr"});
+  nodes.back().upstream = 1;
 }
 
 Row_Cases max_loss_cases() {
@@ -799,7 +801,7 @@ Row_Cases cluster_cases() {
       {"voters",
        "two in this location",
        on_primary,
-       [](auto& e) { e.database().nodes[2].location = "b"; },
+       [](auto& e) { e.database().nodes[2].site = "b"; },
        {.remark = "only two voters"}},
       {"other-nodes",
        "a new standby",

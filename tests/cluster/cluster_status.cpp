@@ -10,6 +10,8 @@
 #include "cluster/assessment.hpp"
 #include "tests/support.hpp"
 
+using namespace primgr;
+
 TEST_SUITE_BEGIN("status");
 
 namespace {

@@ -1,4 +1,4 @@
-#include "config/pid_file.hpp"
+#include "base/pid_file.hpp"
 
 #include <vector>
 
