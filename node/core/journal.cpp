@@ -181,19 +181,20 @@ void Journal::note_primary_position(const Core& core, Now now) {
   }
 }
 
-// REQUIRES: this node has just become the primary, and has not noted its own position yet.
-std::optional<Lost_Wal> Journal::find_lost_wal(const Core& core) const {
+// The point of the promotion may be read only after the node has become the primary.
+void Journal::note_lost_wal(const Core& core) {
   const std::optional<Lsn>& fork = core.facts.notes.promoted_at;
-  if (!primary_position_ || !fork || primary_position_->position <= fork ||
-      names_equal(primary_position_->name, core.settings.node_name)) {
-    return std::nullopt;
-  }
-  return Lost_Wal{primary_position_->name, *primary_position_->position - *fork};
+  if (!predecessor_ || !fork) return;
+  const Primary_Position former = *std::exchange(predecessor_, std::nullopt);
+  if (former.position <= fork || names_equal(former.name, core.settings.node_name)) return;
+  changes_.back().lost = Lost_Wal{former.name, *former.position - *fork};
+  state_lines.emplace_back(Log_Level::warning, describe_loss(*changes_.back().lost));
 }
 
 void Journal::decided(const Core& core, Now at, Wall_Time wall) {
   if (!core.looks.first_over) return;
   note_primary_position(core, at);
+  note_lost_wal(core);
   const Time now = at.time;
   decided_at_ = now;
   const Decision decision = decision_at(core, at);
@@ -228,7 +229,6 @@ void Journal::decided(const Core& core, Now at, Wall_Time wall) {
   const Node* primary = named_primary(core.facts.nodes);
   if (core.facts.reachable && primary) change.primary = primary->name;
   if (handover_ && handover_->at == changed_at) change.handover = handover_->total();
-  if (is_primary) change.lost = find_lost_wal(core);
   const std::optional<State> last = logged_since_ ? changes_.back().to : std::nullopt;
   const bool changed = decision.state != last;
   if (changed && last) {
@@ -238,15 +238,17 @@ void Journal::decided(const Core& core, Now at, Wall_Time wall) {
   }
   if (handover_ && handover_->at == now) line += "; " + describe_handover(*handover_);
   const bool well = is_primary || decision.state == State::standby;
+  std::optional<Primary_Position> position = primary_position_;
   std::list<Log_Line> made = {{well ? Log_Level::info : Log_Level::warning, line}};
-  if (changed && change.lost) made.emplace_back(Log_Level::warning, describe_loss(*change.lost));
   if (changed) {
     add_change(changes_, std::move(change));
     logged_since_ = changed_at;
     has_new_change = true;
+    predecessor_ = is_primary ? std::move(position) : std::nullopt;
   }
   state_lines.splice(state_lines.end(), made);
   logged_ = std::move(words);
+  note_lost_wal(core);
 }
 
 // ---- the lists of voters ------------------------------------------------------------------------

@@ -63,7 +63,7 @@ class Journal {
   Reason why_clients_are_blocked(const Facts& facts) const;
   void note_wal_progress(const Facts& facts);
   void note_primary_position(const Core& core, Now now);
-  std::optional<Lost_Wal> find_lost_wal(const Core& core) const;
+  void note_lost_wal(const Core& core);
   Reason state_error(const Core& core, int peer) const;
   Failover_Votes failover_votes(const Core& core, Now now) const;
 
@@ -81,6 +81,8 @@ class Journal {
   std::optional<Time> streamed_at_;   // when its server streamed WAL the last time
   std::optional<Primary_Position> primary_position_;
   Time primary_read_at_{};  // when that position was read
+  // `primary_position_` when this node became the primary, until the loss is known.
+  std::optional<Primary_Position> predecessor_;
   // Where the flushed WAL has ended since a process began to wait for more; none: no process waits.
   std::optional<Wal_Sample> wal_awaited_;
   // What was logged or waits for the log, so that each change is logged once.

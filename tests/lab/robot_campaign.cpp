@@ -184,8 +184,8 @@ std::vector<Ingredient> routine_changes() {
   return {
       {"a new password",
        "",
-       {"postgres@@+$ umask 077 && sed -i '1i *:*:*:repmgr:second' ~/.pgpass || echo "
-        "'*:*:*:repmgr:second' >~/.pgpass",
+       {("postgres@@+$ umask 077 && sed -i '1i *:*:*:repmgr:second' ~/.pgpass || echo "
+         "'*:*:*:repmgr:second' >~/.pgpass"),
         "postgres@@1$ psql -Xc \"ALTER ROLE repmgr PASSWORD 'second'\"",
         "postgres@@*$ sed -i -E '/^host.*repmgr/s/trust/scram-sha-256/' $(psql -XAtc 'SHOW "
         "hba_file')" +

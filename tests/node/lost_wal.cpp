@@ -1,0 +1,32 @@
+// What a new primary records of the WAL that its promotion has lost.
+
+#include <doctest/doctest.h>
+
+#include "tests/world.hpp"
+
+TEST_SUITE_BEGIN("history");
+
+TEST_CASE("lost WAL is recorded even if the point of the promotion is read after the quorum") {
+  World world{World::named("n2")};
+  world.primary_reports(0x500);
+  world.look(standby_facts(0x100, 0x100, 0x100));
+  world.pass(1s);
+  world.states.erase("n1");
+  world.names("n3", "n2");
+  std::vector<Node> nodes = make_site(3);
+  std::swap(nodes[0].type, nodes[1].type);
+  Facts promoted = make_facts(nodes);
+  for (int i = 0; i < 10; ++i) {
+    world.look(promoted);
+    world.pass(1s);
+  }
+  REQUIRE(world.node.get_history().back().to == State::primary);
+  CHECK_FALSE(world.node.get_history().back().lost);
+
+  promoted.notes.promoted_at = 0x100;
+  for (int i = 0; i < 2; ++i) world.look(promoted);
+  CHECK(world.node.get_history().back().lost == Lost_Wal{"n1", 0x400});
+  CHECK(world.logged("the failover lost at least") == 1);
+}
+
+TEST_SUITE_END();
