@@ -37,6 +37,7 @@ constexpr Situation by_urgency[] = {
     situations::standby_is_starting,      // it serves nothing yet
     situations::node_is_gone,             // its vote is missing
     situations::loss_limit_is_not_kept,   // a failover could lose more than was promised
+    situations::limit_is_too_low,         // a new primary would lack a vote
     situations::rehearsal_has_failed,     // a failover or a restart may fail
     situations::archive_has_gap,          // no backup can be restored to the present
     situations::slot_retains_wal,         // the disk will fill up

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <sstream>
 
 #include "base/text.hpp"
 #include "cluster/situations.hpp"
@@ -30,7 +31,40 @@ bool has_failed_rehearsal(const Node_Status& node) {
   return node.is_up() && node.rehearsal && !node.rehearsal->has_passed();
 }
 
+// A standby that would stop replaying after the promotion of `candidate`, whose vote is needed.
+struct Low_Limit {
+  const Node_Status *standby, *candidate;
+  std::string setting;
+};
+
+// Limits differ for a while when they are raised, because each server needs a restart.
+std::optional<Low_Limit> find_low_limit(const std::vector<Node_Status>& nodes,
+                                        const Node_Status& primary) {
+  const auto is_near = [&](const Node_Status& node) {
+    return node.is_standby() && node.row.site == primary.row.site;
+  };
+  for (const Node_Status& candidate : nodes) {
+    if (!is_near(candidate) || candidate.row.priority <= 0 || !candidate.failover) continue;
+    std::size_t stopped = 0;
+    for (const Node_Status& standby : nodes) {
+      const std::string setting = is_near(standby) ? find_lower_limit(standby, candidate) : "";
+      if (!setting.empty() && ++stopped > candidate.failover->spare())
+        return Low_Limit{&standby, &candidate, setting};
+    }
+  }
+  return std::nullopt;
+}
+
 }  // namespace
+
+std::string find_lower_limit(const Node_Status& standby, const Node_Status& other) {
+  std::istringstream own(standby.notes.limits), others(other.notes.limits);
+  for (const char* setting : standby_limits) {
+    int limit = 0, needed = 0;
+    if (own >> limit && others >> needed && limit < needed) return setting;
+  }
+  return {};
+}
 
 std::vector<Left_Out_Node> find_left_out(const std::vector<Node_Status>& nodes) {
   std::map<std::string, Time> settled;  // by name: how long a daemon must have run to list it
@@ -70,7 +104,10 @@ std::string find_failover_doubt(const std::vector<Node_Status>& nodes, const Nod
   for (const auto& [node, balancer] : find_left_out(nodes)) {
     if (node->is_standby()) return balancer + " would send no clients to " + node->row.name;
   }
-  return {};
+  const std::optional<Low_Limit> low = find_low_limit(nodes, primary);
+  if (!low) return {};
+  return low->standby->row.name + " has a lower " + low->setting + " than " +
+         low->candidate->row.name + ", and could not follow it";
 }
 
 std::string describe_unrehearsed(const std::vector<Node_Status>& nodes) {
@@ -110,6 +147,14 @@ Advices situations::primary_is_unreachable(const Cluster_View& view) {
   return {{Repair::by_hand, *view.primary,
            "Check listen_addresses and the firewall on {node}: its PostgreSQL is running, but no "
            "standby can connect to it."}};
+}
+
+Advices situations::limit_is_too_low(const Cluster_View& view) {
+  const auto low = view.primary ? find_low_limit(view.all, *view.primary) : std::nullopt;
+  if (!low) return {};
+  return {Advice(Repair::raise_limits, *low->standby, *low->candidate,
+                 "Raise {value} on {node}, so that it could follow {other} after a failover.")
+              .with_value(low->setting)};
 }
 
 Advices situations::rehearsal_has_failed(const Cluster_View& view) {

@@ -85,9 +85,10 @@ Advices missing_prerequisite(const Cluster_View& view);
 Advices failover_is_vetoed(const Cluster_View& view, const Advices& start, const Node_Status& best);
 Advices loss_limit_is_not_kept(const Cluster_View& view);
 
-// ---- doubts.cpp: what the rehearsals have found
+// ---- doubts.cpp: what speaks against a failover
 
 Advices primary_is_unreachable(const Cluster_View& view);
+Advices limit_is_too_low(const Cluster_View& view);
 Advices rehearsal_has_failed(const Cluster_View& view);
 
 // ---- archive.cpp: the WAL archive

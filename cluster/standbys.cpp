@@ -1,8 +1,8 @@
 // A node does not replicate from the primary, or does not replay what it receives.
 
 #include <algorithm>
-#include <sstream>
 
+#include "cluster/doubts.hpp"
 #include "cluster/situations.hpp"
 
 namespace primgr::situations {
@@ -33,16 +33,11 @@ Advices resume_replay(const Cluster_View& view, const Node_Status& node) {
   }
   if (!node.replication.paused) return {};
   // Resuming with too low a limit would shut the server down.
-  std::istringstream own(node.notes.limits);
-  std::istringstream of_primary(view.last ? view.last->notes.limits : "");
-  for (const char* setting : standby_limits) {
-    int limit = 0;
-    int needed = 0;
-    if (own >> limit && of_primary >> needed && limit < needed) {
-      return {Advice(Repair::raise_limits, node, *view.last,
-                     "{node} cannot replay WAL, because its {value} is lower than on {other}.")
-                  .with_value(setting)};
-    }
+  if (const std::string setting = view.last ? find_lower_limit(node, *view.last) : "";
+      !setting.empty()) {
+    return {Advice(Repair::raise_limits, node, *view.last,
+                   "{node} cannot replay WAL, because its {value} is lower than on {other}.")
+                .with_value(setting)};
   }
   return {{Repair::resume_replay, node, "WAL replay is paused on {node}."}};
 }

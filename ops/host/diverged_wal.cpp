@@ -38,6 +38,10 @@ constexpr const char* record_finder = R"sh("$@" 2>/dev/null | grep -qF "$0")sh";
 constexpr const char* redo_finder = R"sh("$@" 2>/dev/null |
   sed -n 's/^rmgr: XLOG.* desc: CHECKPOINT_[A-Z]* redo \([^;]*\);.*/\1/p' | tail -n 1)sh";
 
+// Prints "EPOCH:XID" of the first record, if that is a checkpoint.
+constexpr const char* xid_finder = R"sh("$@" 2>/dev/null |
+  sed -n '1s/^rmgr: XLOG.* desc: CHECKPOINT_.*; xid \([0-9]*:[0-9]*\);.*/\1/p')sh";
+
 // The WAL of one timeline, up to the end of the file that has `to`; with `is_exact`, up to `to`.
 struct Wal_Range {
   int timeline = 0;
@@ -140,6 +144,24 @@ std::optional<Lsn> find_common_redo_point(const Host& host, const Wal_Segments& 
   const auto found = dump_wal(host, segments, {fork.timeline, oldest->begin, fork.position, true},
                               "XLOG", redo_finder);
   return found ? parse_lsn(one_line(found->output)) : std::nullopt;
+}
+
+std::optional<std::uint64_t> find_next_transaction(const Host& host, Lsn checkpoint) {
+  constexpr Lsn longest_record = 512;  // it may continue in the next segment
+  const Wal_Segments segments = host.own_wal();
+  for (const Wal_Segment& segment : segments) {
+    if (checkpoint < segment.begin || checkpoint >= segment.end) continue;
+    for (const Lsn end : {checkpoint + longest_record, segment.end}) {
+      const auto found =
+          dump_wal(host, segments, {segment.timeline, checkpoint, end}, "XLOG", xid_finder);
+      Strings parts = split(found ? one_line(found->output) : "", ':');
+      parts.resize(2);
+      const auto epoch = whole_number<std::uint64_t>(parts[0]);
+      const auto xid = whole_number<std::uint64_t>(parts[1]);
+      if (epoch && xid) return *epoch << 32 | *xid;
+    }
+  }
+  return std::nullopt;
 }
 
 Repair_Record read_repair_record(const Host& host) {

@@ -12,7 +12,7 @@
 
 namespace primgr::ops {
 
-// These three do no I/O except through Host. `segments`: those of Host::own_wal().
+// These do no I/O except through Host. `segments`: those of Host::own_wal().
 
 // Counts the commits and prepared transactions after `fork` with pg_waldump.
 Diverged_Commits count_diverged_commits(const Host& host, const Wal_Segments& segments,
@@ -22,6 +22,10 @@ Diverged_Commits count_diverged_commits(const Host& host, const Wal_Segments& se
 // None: this server no longer has that checkpoint's record on that timeline.
 std::optional<Lsn> find_common_redo_point(const Host& host, const Wal_Segments& segments,
                                           const Control_Data& control, const Timeline_End& fork);
+
+// The full ID that the next transaction was to get at the checkpoint in that position. None: its
+// record is not in pg_wal.
+std::optional<std::uint64_t> find_next_transaction(const Host& host, Lsn checkpoint);
 
 // Root's record for this host's cluster.
 Repair_Record read_repair_record(const Host& host);

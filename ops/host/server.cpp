@@ -12,6 +12,7 @@
 #include "ops/host/logs.hpp"
 #include "ops/host/perform.hpp"
 #include "ops/host/plan_error.hpp"
+#include "ops/host/two_phase_files.hpp"
 
 namespace primgr::ops {
 
@@ -189,6 +190,11 @@ void perform(const Host& host, const Start_Server& start) {
   // Crash recovery may take long, and a start command may give up before it has finished.
   constexpr Time longest_start = 1h;
   do_as(host.postgres.owner, [&] { std::filesystem::remove(stop_mark_of(host)); });
+  if (!remove_future_two_phase_files(host) && start.was_rewound) {
+    fall_back_to(Repair::clone,
+                 "This standby could lose prepared transactions, because pg_wal lacks the "
+                 "checkpoint at which its recovery starts.");
+  }
   // systemctl may wait for ever (TimeoutSec=0). Killing it does not cancel the start job.
   const Program_Result started =
       start.by_root ? run_program({}, start.command, {}, 20s)

@@ -341,10 +341,10 @@ void plan_raise_limits(const Repair_Context& context, Plan& plan) {
   const auto limit_on = [&](const Login& login, const char* name) {
     return whole_number(host.query({login, "SELECT current_setting($1)", {name}}).at(0).at(0));
   };
-  const Login own = local_login(context.host), primary = login_to(context, *context.advice.other);
+  const Login own = local_login(context.host), other = login_to(context, *context.advice.other);
   Settings raised;
   for (const char* name : standby_limits) {
-    const std::optional<int> needed = limit_on(primary, name);
+    const std::optional<int> needed = limit_on(other, name);
     if (limit_on(own, name) < needed) raised.emplace_back(name, std::to_string(*needed));
   }
   set_and_restart(context.host, "Raise", raised, plan);
