@@ -144,6 +144,13 @@ struct Start_Server {
   bool was_rewound = false;  // if it does not start, a clone can help
 };
 
+using Settings = std::vector<std::pair<std::string, std::string>>;
+
+// For a configuration that cannot be read until earlier actions have put it in place.
+struct Raise_Limits {
+  Settings needed;
+};
+
 struct Remove_Pid_File {
   std::string path;
 };
@@ -236,7 +243,8 @@ using Operation =
                  Wait_For_Repmgrd, Stop_Server, Start_Server, Remove_Pid_File, Wait_For_Streaming,
                  End_Replay_Conflicts, Recover_Server, Rewind_Data, Restore_Own_Files,
                  Delete_Old_Data, Take_Base_Backup, Install_Copy, Archive_Wal, Rewrite_Auto_Conf,
-                 Edit_Primary_Conninfo, Append_Line, Record_Diverged_Wal, Archive_Kept_Wal>;
+                 Edit_Primary_Conninfo, Append_Line, Record_Diverged_Wal, Archive_Kept_Wal,
+                 Raise_Limits>;
 
 template <class Type, class... Types>
 concept One_Of = (std::is_same_v<Type, Types> || ...);

@@ -34,6 +34,7 @@ void perform(const Host& host, const Record_Diverged_Wal& record);
 // ---- archiving.cpp
 void perform(const Host& host, const Archive_Wal& archive);
 void perform(const Host& host, const Archive_Kept_Wal& archive);
+void perform(const Host& host, const Raise_Limits& raise);
 
 // ---- replace_data.cpp
 void perform(const Host& host, const Recover_Server& recover);

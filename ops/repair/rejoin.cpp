@@ -10,6 +10,7 @@
 #include "cluster/objections.hpp"
 #include "ops/host/diverged_wal.hpp"
 #include "ops/host/logins.hpp"
+#include "ops/host/server_settings.hpp"
 #include "ops/repair/server_steps.hpp"
 #include "ops/repair/standby_goal.hpp"
 #include "ops/repair/wal_keeping.hpp"

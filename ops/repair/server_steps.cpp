@@ -2,6 +2,7 @@
 
 #include "base/text.hpp"
 #include "ops/host/logins.hpp"
+#include "ops/host/server_settings.hpp"
 #include "ops/repair/upstream.hpp"
 
 namespace primgr::ops {
@@ -16,16 +17,6 @@ bool is_controlled_by_unit(const Host& host) {
   const bool is_equivalent = command.empty() || command.find(unit.name) != std::string::npos ||
                              command.find("pg_ctlcluster") != std::string::npos;
   return host.is_root && unit.exists && is_equivalent;
-}
-
-// `postgres -C` reads the configuration files, and needs no running server.
-Program_Result show_setting(const Host& host, const std::string& name, const Strings& options) {
-  const Postgres& postgres = host.postgres;
-  Strings command = {
-      host.server_program("postgres"),      "-C", name, "-D", postgres.data_directory, "-c",
-      "config_file=" + postgres.config_file};
-  command.insert(command.end(), options.begin(), options.end());
-  return host.run(postgres.owner, command, {}, inspection_limit);
 }
 
 }  // namespace
@@ -78,28 +69,11 @@ void check_configuration(const Host& host, Plan& plan) {
   plan.checks.push_back("PostgreSQL accepts " + postgres.config_file);
 }
 
-std::string read_server_setting(const Host& host, const std::string& name) {
-  const Postgres& postgres = host.postgres;
-  if (postgres.config_file.empty()) return {};
-  const Program_Result shown = show_setting(host, name, {"-c", "log_min_messages=fatal"});
-  return shown.succeeded() ? split(shown.output, '\n').front() : "";
-}
-
 std::string read_archive_command(const Host& host) {
   const std::string command = read_server_setting(host, "archive_command");
   const bool is_used =
       command != "(disabled)" && read_server_setting(host, "archive_library").empty();
   return is_used ? command : "";
-}
-
-Settings find_low_limits(const Host& host, const Login& primary) {
-  Settings raised;
-  for (const char* name : standby_limits) {
-    const Rows needed = host.query({primary, "SELECT current_setting($1)", {name}});
-    const std::optional<int> own = whole_number(read_server_setting(host, name));
-    if (own && own < whole_number(needed.at(0).at(0))) raised.emplace_back(name, needed[0][0]);
-  }
-  return raised;
 }
 
 void add_stop(const Host& host, Plan& plan) {

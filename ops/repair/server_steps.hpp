@@ -16,16 +16,8 @@ bool has_own_configuration(const Host& host);
 // Throws Plan_Error if PostgreSQL would not start with its configuration files.
 void check_configuration(const Host& host, Plan& plan);
 
-// A setting in the configuration files, which need no running server. Empty: it cannot be read.
-std::string read_server_setting(const Host& host, const std::string& name);
-
 // Empty: archive_mode is off, or a library archives.
 std::string read_archive_command(const Host& host);
-
-using Settings = std::vector<std::pair<std::string, std::string>>;
-
-// The primary's values of those limits that are lower in this server's configuration files.
-Settings find_low_limits(const Host& host, const Login& primary);
 
 // Adds the actions after which no server runs, and none is kept from starting by a stale lock file.
 void add_stop(const Host& host, Plan& plan);

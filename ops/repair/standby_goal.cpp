@@ -2,6 +2,7 @@
 
 #include "config/repmgrd_times.hpp"
 #include "ops/host/logins.hpp"
+#include "ops/host/server_settings.hpp"
 #include "ops/repair/server_steps.hpp"
 
 namespace primgr::ops {
@@ -129,8 +130,18 @@ void ensure_slot_in_row(const Standby_Goal& goal, Plan& plan) {
 // A standby does not start with a limit below the primary's.
 void ensure_limits(const Standby_Goal& goal, Plan& plan) {
   const Host& host = goal.context.host;
-  if (keeps_running(goal) || !has_own_configuration(host)) return;
-  const Settings raised = find_low_limits(host, goal.upstream.login);
+  if (keeps_running(goal)) return;
+  Settings needed;
+  for (const char* name : standby_limits) {
+    const Rows value = host.query({goal.upstream.login, "SELECT current_setting($1)", {name}});
+    needed.emplace_back(name, value.at(0).at(0));
+  }
+  if (!has_own_configuration(host)) {
+    plan.add(Action{"Raise any limit that is lower than on " + goal.upstream.name,
+                    host.postgres.owner, Raise_Limits{needed}});
+    return;
+  }
+  const Settings raised = find_low_limits(host, needed);
   if (raised.empty()) return;
   plan.add(Action{
       "Raise the limits that are lower than on " + goal.upstream.name, host.postgres.owner,

@@ -9,6 +9,20 @@
 
 namespace primgr::ops {
 
+namespace {
+
+// A server archives its new timeline as soon as it is promoted, with or without a quorum.
+void note_abandoned_timeline(const Repair_Context& context, int own, Plan& plan) {
+  const int primarys = timeline_of(*context.advice.other);
+  if (own <= primarys || read_archive_command(context.host).empty()) return;
+  plan.note("The archive may have the abandoned timeline " + std::to_string(own) +
+            ", which a restore follows by default. Until the next promotion, restore with "
+            "recovery_target_timeline = " +
+            std::to_string(primarys) + ", or take a new base backup.");
+}
+
+}  // namespace
+
 Wal_Keeping::Wal_Keeping(const Repair_Context& context, Overwritten_Wal overwritten)
     : context_(context), overwritten_(std::move(overwritten)) {
   const Evidence& evidence = context.evidence;
@@ -93,6 +107,8 @@ void Wal_Keeping::add_actions(const Area_Survey& survey, const std::string& old_
   };
   add_loss_record(old_places.empty() ? place_of(diverged_name()) : old_places, !old_places.empty(),
                   plan);
+
+  note_abandoned_timeline(context_, fork_->timeline, plan);
 
   // The new primary has not archived the WAL that waits here, and point-in-time recovery needs it.
   // Crash recovery may add to it.

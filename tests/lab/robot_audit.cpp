@@ -7,13 +7,15 @@ namespace robot {
 namespace {
 
 // Runs on lb, where no server's paths are in use.
-std::string restore_command(const std::string& query) {
+std::string restore_command(const std::string& query, const std::string& timeline) {
   return std::string("cd ") + backup_directory +
          R"sh( && bin=$(ls -d /usr/lib/postgresql/*/bin | tail -n 1)
     rm -f postgresql.auto.conf && touch recovery.signal && echo 'local all all peer' >pg_hba.conf
     printf '%s\n' "listen_addresses = ''" 'hot_standby = off' 'max_prepared_transactions = 50' \
       'fsync = off' "restore_command = 'cp )sh" +
          archive_directory + R"sh(/%f %p'" >postgresql.conf
+    echo "recovery_target_timeline = )sh" +
+         timeline + R"sh(" >>postgresql.conf
     $bin/pg_ctl -s -D . -l restore.log start
     for i in $(seq 200); do psql -XAtc )sh" +
          shell_word(query) + R"sh( 2>/dev/null && exit
@@ -56,7 +58,9 @@ std::string audit_backup(const Lab& lab, const Hosts& hosts, const std::string& 
   const std::string is_archived = std::string("test -e ") + archive_directory + "/" + segment;
   if (!eventually(60, [&] { return hosts.run("lb", "root", is_archived).status == 0; }))
     return "the primary does not archive " + segment;
-  const std::string restored = hosts.run("lb", "postgres", restore_command(query)).output;
+  // doc/backups.md asks for the timeline, in case a promotion was abandoned.
+  const std::string timeline = std::to_string(std::stoi(segment.substr(0, 8), nullptr, 16));
+  const std::string restored = hosts.run("lb", "postgres", restore_command(query, timeline)).output;
   return restored == expected ? ""
                               : "the restored backup has " + restored + " instead of " + expected;
 }

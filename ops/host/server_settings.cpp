@@ -1,0 +1,41 @@
+#include "ops/host/server_settings.hpp"
+
+#include "base/text.hpp"
+#include "ops/host/perform.hpp"
+
+namespace primgr::ops {
+
+Program_Result show_setting(const Host& host, const std::string& name, const Strings& options) {
+  const Postgres& postgres = host.postgres;
+  Strings command = {
+      host.server_program("postgres"),      "-C", name, "-D", postgres.data_directory, "-c",
+      "config_file=" + postgres.config_file};
+  command.insert(command.end(), options.begin(), options.end());
+  return host.run(postgres.owner, command, {}, inspection_limit);
+}
+
+std::string read_server_setting(const Host& host, const std::string& name) {
+  if (host.postgres.config_file.empty()) return {};
+  const Program_Result shown = show_setting(host, name, {"-c", "log_min_messages=fatal"});
+  return shown.succeeded() ? split(shown.output, '\n').front() : "";
+}
+
+Settings find_low_limits(const Host& host, Settings needed) {
+  std::erase_if(needed, [&](const auto& limit) {
+    const std::optional<int> own = whole_number(read_server_setting(host, limit.first));
+    return !own || own >= whole_number(limit.second);
+  });
+  return needed;
+}
+
+void perform(const Host& host, const Raise_Limits& raise) {
+  Host restored = host;
+  Postgres& postgres = restored.postgres;
+  if (postgres.config_file.empty())
+    postgres.config_file = postgres.data_directory + "/postgresql.conf";
+  const Set_Keys set{postgres.data_directory + "/postgresql.auto.conf", Syntax::repmgr,
+                     find_low_limits(restored, raise.needed)};
+  if (!set.settings.empty()) replace_file(postgres.owner, set.path, edit_of(set));
+}
+
+}  // namespace primgr::ops

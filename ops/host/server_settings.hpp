@@ -1,0 +1,22 @@
+// The settings in the server's configuration files. `postgres -C` reads them, and needs no running
+// server.
+
+#pragma once
+
+#include <string>
+
+#include "ops/host/action.hpp"
+#include "ops/host/host.hpp"
+
+namespace primgr::ops {
+
+// `options`: further arguments of the program.
+Program_Result show_setting(const Host& host, const std::string& name, const Strings& options);
+
+// Empty: it has no value, or the files cannot be read.
+std::string read_server_setting(const Host& host, const std::string& name);
+
+// Those of `needed` whose value is higher than in the files.
+Settings find_low_limits(const Host& host, Settings needed);
+
+}  // namespace primgr::ops
