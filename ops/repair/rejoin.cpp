@@ -43,6 +43,18 @@ Rewind_Source ask_source(const Host& host, const Upstream& upstream, Plan& plan)
   return source;
 }
 
+// pg_rewind lists the source's files with these functions, and fails on a directory such as
+// lost+found that the server cannot read. Empty: they work.
+std::string find_listing_error(const Host& host, const Upstream& upstream) {
+  return host
+      .try_query(
+          {upstream.login,
+           "SELECT count(*) FROM pg_ls_dir('.', true, false) AS entry, LATERAL pg_ls_dir("
+           "CASE WHEN (pg_stat_file(entry, true)).isdir AND entry !~ '^(base|global|pg_wal)$'"
+           " THEN entry END, true, false)"})
+      .error;
+}
+
 // pg_rewind deletes the files that the source lacks, and writes the others in place. A primary
 // creates files only on its own timeline.
 Overwritten_Wal overwritten_by_rewind(const Rewind_Source& source, const Upstream& upstream) {
@@ -151,6 +163,9 @@ void add_rewind(const Standby_Goal& goal, const Control_Data& control, Plan& pla
   const Area_Survey survey = check_data_areas(host, upstream, areas, request, plan);
 
   require_for_rewind(data.rewind_obstacle.empty(), data.rewind_obstacle);
+  const std::string unlisted = find_listing_error(host, upstream);
+  require_for_rewind(unlisted.empty(),
+                     "the files of " + upstream.name + " cannot be listed: " + unlisted);
   require_for_rewind(source.has_full_pages, "full_page_writes is off on " + upstream.name);
   if (restore_command.empty()) check_wal_for_recovery(goal, wal, source, redo, plan);
   require_for_rewind(survey.lack_beside.empty(), survey.lack_beside);

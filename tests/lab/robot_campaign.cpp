@@ -133,6 +133,7 @@ std::vector<Ingredient> host_traits() {
        {"postgres@@1$ psql -Xc 'CREATE ROLE streamer LOGIN REPLICATION' -d repmgr -c \"UPDATE "
         "repmgr.nodes SET repluser = 'streamer'\"",
         "postgres@@*$ echo \"replication_user = 'streamer'\" >>/etc/repmgr.conf",
+        std::string("root@@*") + restart_repmgrd,
         "postgres@@*$ sed -i '/^host.*replication.*repmgr/{p;s/repmgr/streamer/g}' $(psql "
         "-XAtc 'SHOW hba_file') && psql -Xc 'SELECT pg_reload_conf()'"},
        {"postgres@@1$ psql -XAtc 'SHOW primary_conninfo' | grep -q user=streamer"}},
@@ -432,6 +433,8 @@ Scene draw_repair_scene(unsigned seed, bool is_debian_only) {
     builder.add(unless_vetoed(one_of(interruptions())));
   } else if (sequel > 0) {
     builder.add(unless_vetoed({"a rejoin", "", complete_rejoin()}));
+    // No node could be rewound or cloned from one with that directory, as --check-cluster says.
+    builder.add({"", "", {"root@@1# chown -f postgres $files/data/lost+found || true"}});
     builder.add(unless_vetoed({"a second failover at once", "", {"ready", "failover kill"}}));
   }
   if (archive_fails) builder.add({"", "", {"root@@1# rm /etc/archive-is-down"}});
