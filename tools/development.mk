@@ -2,7 +2,7 @@
 # need, through sudo if necessary.
 
 .PHONY: need-root lab-deps test-deps check check-alone $(CROSS:%=check-%) check-build check-httplib check-deploy check-ansible \
-        check-postgresql simulate prove faults robot repairs forecasts harm fuzz sanitize sanitize-lab demo bench outage developer-programs \
+        check-postgresql check-major-upgrade simulate prove faults robot repairs forecasts harm fuzz sanitize sanitize-lab demo bench outage developer-programs \
         lint check-style tidy docs pictures format
 
 # ---- compiling the tests ------------------------------------------------------------------------
@@ -123,6 +123,9 @@ forecasts: primgr $(B)/tests lab-deps ## kill the primary in many configurations
 POSTGRESQL_VERSIONS = 14 16 17 18
 check-postgresql: need-root primgr lab-deps ## run a failover on other major versions of PostgreSQL, from conda-forge: POSTGRESQL_VERSIONS="14 18"
 	@tools/check-postgresql $(POSTGRESQL_VERSIONS)
+
+check-major-upgrade: need-root primgr lab-deps /var/tmp/primgr-postgresql/17/bin/repmgrd ## follow the manual through pg_upgrade to PostgreSQL 17, and then fail over
+	@tests/lab/major_upgrade.sh /var/tmp/primgr-postgresql/17/bin
 
 HARM_SECONDS = 600
 harm: primgr $(B)/tests lab-deps ## maltreat a real database, and count what primgr has on it: HARM_SECONDS=600 for each test
