@@ -159,7 +159,8 @@ void Example_Host::set_repmgr_key(const std::string& key, const std::string& val
 }
 
 void Example_Host::register_conninfo(int node_id, const std::string& conninfo) {
-  database().nodes.at(static_cast<std::size_t>(node_id) - 1).conninfo = conninfo;
+  ops::Registered_Node& row = database().nodes.at(static_cast<std::size_t>(node_id) - 1);
+  row = {ops::with_address(row, conninfo), conninfo, row.replication_user};
   probes.registrations.at(node_id).conninfo = conninfo;
 }
 
