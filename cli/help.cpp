@@ -139,7 +139,8 @@ of the primary. The other repairs are refused unless --status suggests them.
   -N, --dry-run           only test the preconditions, and show the steps
   -j, --json              print the result as JSON
   -U, --unattended        only rejoin an old primary, or make a standby follow
-                          the primary, without confirmation
+                          the primary, without confirmation. With the NAME
+                          follow, this is the fallback of follow_command
 
 Repairs:
 )";

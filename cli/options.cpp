@@ -170,9 +170,12 @@ void check_combinations(const Options& options) {
 // Takes the arguments of --repair. Throws Input_Error.
 void read_repair(Options& options, int argc, char** argv) {
   if (optind == argc) return;
-  if (options.unattended)
-    throw Input_Error("--unattended chooses the repair itself, so it takes no NAME");
   options.repair = argv[optind++];
+  if (options.unattended) {
+    if (options.repair == "follow" && optind == argc) return;
+    throw Input_Error(
+        "--unattended chooses the repair itself, so it takes no NAME except follow, and no NODE");
+  }
   const Repair_Definition* repair = find_repair(options.repair);
   if (!repair || !repair->is_planned_on_host()) {
     std::string names;

@@ -127,7 +127,9 @@ int run_rehearse(const Options& options) {
     throw std::runtime_error("--rehearse: run this command as root or as " + owner.name);
   const std::optional<Rehearsal> result = rehearse(host, options.config_file);
   const Terminal terminal = find_terminal(STDOUT_FILENO);
-  const auto print = [&](const std::string& text) { std::cout << terminal.paragraph("", text, 2); };
+  const auto print = [&](const std::string& text) {
+    std::cout << terminal.paragraph("", printable(text), 2);
+  };
   if (!result) {
     print("Nothing was rehearsed, because PostgreSQL is not running on " + host.name() + ".");
     return 2;

@@ -69,7 +69,7 @@ class Repair_Command : Reporter {
       : options_(options), config_(std::move(config)), report_(options.json, options.dry_run) {}
 
   int run() {
-    // The timer runs this every few seconds, and the host need not be inspected each time.
+    // The timer and repmgrd run this every few seconds, so it must be cheap and take no lock.
     if (options_.unattended) {
       if (const std::string why = why_nothing_is_due(); !why.empty()) return stand_still(why);
     }
@@ -91,7 +91,16 @@ class Repair_Command : Reporter {
     return report_.finish(Outcome::refused, "--repair: nothing was changed: " + why);
   }
 
+  // Whether this is the fallback of repmgr's follow_command.
+  bool is_for_repmgrd() const { return options_.unattended && !options_.repair.empty(); }
+
+  Verdict judge_unattended(const Cluster_View& view, const Node_Status& self) const {
+    return is_for_repmgrd() ? find_refused_follow(view, self) : find_unattended_repair(view, self);
+  }
+
   int stand_still(const std::string& why) {
+    // repmgrd must learn that the standby does not follow.
+    if (is_for_repmgrd()) return refuse(why + ".");
     // In the journal, a line every few seconds would hide those that matter.
     if (!options_.json && !options_.dry_run && isatty(STDOUT_FILENO) == 0) return 0;
     return report_.finish(Outcome::not_needed, "Nothing to do without an operator: " + why + ".");
@@ -102,11 +111,11 @@ class Repair_Command : Reporter {
     const std::vector<Node_Status> nodes = cluster.diagnosed_nodes();
     const Node_Status* self = find_status(nodes, cluster.from);
     if (!self) return "primgr is not running on this host";
-    return find_unattended_repair(Cluster_View(nodes), *self).refusal;
+    return judge_unattended(Cluster_View(nodes), *self).refusal;
   }
 
   int run_unattended() {
-    const Verdict verdict = find_unattended_repair(*now_->view, *now_->self);
+    const Verdict verdict = judge_unattended(*now_->view, *now_->self);
     if (!verdict.approved) return stand_still(verdict.refusal);
     invocation_.named = verdict.approved->repair;
     return carry_out(*verdict.approved);
@@ -150,7 +159,7 @@ class Repair_Command : Reporter {
 
   int plan_and_run(const Advice& advice) {
     const Evidence evidence = gather_evidence_for(advice, now_->host);
-    if (options_.unattended) {
+    if (options_.unattended && !is_for_repmgrd()) {
       const std::string doubt = find_doubt(evidence, advice.repair, advice.other->row.name);
       if (!doubt.empty()) return stand_still(doubt);
     }

@@ -110,6 +110,27 @@ bool is_safe_to_start(const Node_Status& node) {
   return node.server == Server::stopped && !node.wrote() && !node.conf.no_data;
 }
 
+namespace {
+
+bool has_received_past_promotion(const Node_Status& standby, const Node_Status& writer) {
+  const auto& fork = writer.notes.promoted_at;
+  return fork && standby.position > fork && timeline_of(standby) < timeline_of(writer);
+}
+
+}  // namespace
+
+bool ends_in_partial_record(const Node_Status& standby, const Node_Status& writer) {
+  const Replication& replication = standby.replication;
+  const bool is_held_back =
+      replication.paused || replication.apply_delay > 0s || standby.notes.replay_blocked;
+  return has_received_past_promotion(standby, writer) && !is_held_back &&
+         replication.position == writer.notes.promoted_at;
+}
+
+bool has_wal_past_promotion(const Node_Status& standby, const Node_Status& writer) {
+  return has_received_past_promotion(standby, writer) && !ends_in_partial_record(standby, writer);
+}
+
 bool has_all_wal_of(const Node_Status& node, const Node_Status& other) {
   const auto& end = other.last_position;
   const auto& own = node.in_recovery ? node.position : node.notes.promoted_at;

@@ -57,6 +57,12 @@ bool is_attached(const Node_Status& standby, const Node_Status& sender);
 bool is_delayed(const Node_Status& node);
 // Whether the node's server is stopped, and would start as a standby.
 bool is_safe_to_start(const Node_Status& node);
+// Whether the standby has replayed all WAL up to the promotion of `writer`, and beyond that has
+// received only a part of a record, which is no commit. PostgreSQL can follow the writer then, but
+// `repmgr standby follow` refuses to.
+bool ends_in_partial_record(const Node_Status& standby, const Node_Status& writer);
+// Whether the standby has records of the old primary that `writer` lacked at its promotion.
+bool has_wal_past_promotion(const Node_Status& standby, const Node_Status& writer);
 // Whether `node` has all WAL that `other` is known to have had.
 bool has_all_wal_of(const Node_Status& node, const Node_Status& other);
 

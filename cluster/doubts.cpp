@@ -126,6 +126,9 @@ std::string describe_unrehearsed(const std::vector<Node_Status>& nodes) {
   return joined(sentences, " ");
 }
 
+namespace {
+
+// Whether no rehearsed standby of any site can connect to the address of this primary.
 bool is_unreachable_for_standbys(const std::vector<Node_Status>& nodes,
                                  const Node_Status& primary) {
   bool has_evidence = false;
@@ -141,6 +144,8 @@ bool is_unreachable_for_standbys(const std::vector<Node_Status>& nodes,
   }
   return has_evidence;
 }
+
+}  // namespace
 
 Advices situations::primary_is_unreachable(const Cluster_View& view) {
   if (!view.primary || !is_unreachable_for_standbys(view.all, *view.primary)) return {};

@@ -30,7 +30,4 @@ std::string find_failover_doubt(const std::vector<Node_Status>& nodes, const Nod
 // Sentences on what has not been tried. Empty: all was.
 std::string describe_unrehearsed(const std::vector<Node_Status>& nodes);
 
-// Whether no rehearsed standby of any site can connect to the address of this primary.
-bool is_unreachable_for_standbys(const std::vector<Node_Status>& nodes, const Node_Status& primary);
-
 }  // namespace primgr

@@ -194,6 +194,7 @@ void fields(Fields& f, Node_Status& status) {
     Lag& lag = status.lag;
     r("streaming", lag.streaming)("streamedAgoSeconds", status.streamed);
     r.position("receivedPosition", replication.received);
+    r.position("replayedPosition", replication.position)("catchUpSeconds", lag.catch_up);
     r("from", replication.from)("receiveLagBytes", lag.receive);
     r("replayLagBytes", lag.replay)("replayLagSeconds", lag.delay)("staleSeconds", lag.stale);
     r.shown("staleBy", to_string(lag.rule))("replayPaused", replication.paused);

@@ -172,6 +172,18 @@ std::vector<std::string> left_behind(const std::vector<Node_Status>& nodes, cons
   return names;
 }
 
+// A standby votes for `chosen` once it has replayed the promotion. The slowest ones may be spared.
+Time replay_time(const std::vector<const Node_Status*>& attached, const Node_Status& chosen) {
+  std::vector<Time> voters;
+  for (const Node_Status* member : attached) {
+    const bool votes = member->votes_for_cluster() || member->row.site == chosen.row.site;
+    if (member != &chosen && votes) voters.push_back(member->lag.catch_up.value_or(0s));
+  }
+  std::ranges::sort(voters, std::greater());
+  const std::size_t spare = chosen.failover ? chosen.failover->spare() : 0;
+  return std::max(chosen.lag.catch_up.value_or(0s), spare < voters.size() ? voters[spare] : 0s);
+}
+
 // The times that decide the write downtime if repmgrd promotes `chosen`. `attached`: the nodes
 // that are up and attached to the primary.
 Repmgrd_Times deciding_times(const std::vector<const Node_Status*>& attached, const Node& primary,
@@ -209,6 +221,7 @@ Repmgrd_Times deciding_times(const std::vector<const Node_Status*>& attached, co
     witness.commands = times.unknowns();
     if (longest(witness) > longest(times)) times = witness;
   }
+  times.replay = replay_time(attached, chosen);
   return times;
 }
 

@@ -46,19 +46,12 @@ bool can_resume(const Cluster_View& view, const Node_Status& former, const Node_
 // Whether the standby received WAL of the old primary beyond the writer's promotion.
 bool is_ahead_of_promotion(const Cluster_View& view, const Node_Status& standby,
                            const Node_Status& writer) {
-  constexpr Lsn page = 8192;
-  const Lsn fork = writer.notes.promoted_at.value_or(0);
-  const Lsn end = standby.position.value_or(0);
-  // WAL that ends at the next page boundary may be the beginning of a single record.
-  const bool is_partial_record = end % page == 0 && end <= fork + page;
   // A standby that is not meant to be promoted must have WAL that is worth it.
   const bool is_candidate = standby.row.priority > 0 && standby.row.site == writer.row.site;
-  const bool is_worth_it = is_candidate
-                               ? end > fork
-                               : is_protected(tolerated_lead(view.all), synchronous_of(writer),
-                                              standby.row.name, end, fork);
-  return fork != 0 && is_worth_it && !is_partial_record && !view.is_delayed_on_purpose(standby) &&
-         timeline_of(standby) < timeline_of(writer);
+  return has_wal_past_promotion(standby, writer) && !view.is_delayed_on_purpose(standby) &&
+         (is_candidate ||
+          is_protected(tolerated_lead(view.all), synchronous_of(writer), standby.row.name,
+                       standby.position.value_or(0), writer.notes.promoted_at.value_or(0)));
 }
 
 // The primary wrote past the end of its lost WAL before any voter noticed; a repair has found that

@@ -42,11 +42,6 @@ Advices resume_replay(const Cluster_View& view, const Node_Status& node) {
   return {{Repair::resume_replay, node, "WAL replay is paused on {node}."}};
 }
 
-bool has_wal_past_promotion(const Node_Status& standby, const Node_Status& writer) {
-  const auto& fork = writer.notes.promoted_at;
-  return fork && standby.position > fork && timeline_of(standby) < timeline_of(writer);
-}
-
 // The standby receives no WAL from the writer, or does not name it as the primary.
 Advices restore_streaming(const Node_Status& standby, const Node_Status& writer) {
   if (!standby.lag.streaming &&

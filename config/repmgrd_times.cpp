@@ -73,9 +73,11 @@ Time until_election(const Repmgrd_Times& times, Time attempt) {
 // The write downtime if the probe that fails takes `probe`, and each later attempt `attempt`.
 Time write_downtime(const Repmgrd_Times& times, Time probe, Time attempt) {
   const Time detection = from_setting(times.monitor) / 2 + probe;
-  const Time promotion = from_setting(times.promote_delay) + attempt +
-                         from_setting(times.promote_sleep) + promotion_and_votes;
-  return detection + until_election(times, attempt) + promotion;
+  const Time until_promotion =
+      detection + until_election(times, attempt) + from_setting(times.promote_delay) + attempt;
+  // Replay goes on while repmgrd waits.
+  return std::max(until_promotion, std::min(times.replay, from_setting(100'000))) +
+         from_setting(times.promote_sleep) + promotion_and_votes;
 }
 
 // What standby_disconnect_on_failover adds if the host is lost. After a crash it adds nothing,
@@ -193,9 +195,7 @@ std::vector<std::string> operator_commands(const Repmgr_Settings& settings) {
     return runs_only(command, "repmgr", {"standby", "promote"});
   });
   add_unless("service_promote_command", waits_for_promotion);
-  add_unless("follow_command", [](const std::string& command) {
-    return runs_only(command, "repmgr", {"standby", "follow"});
-  });
+  add_unless("follow_command", is_plain_follow);
   add_unless("event_notification_command", [&](const std::string& command) {
     return runs_only(command, "primgr", {"--look"}) || runs_only(command, "primgr", {"-n"}) ||
            !notifies_during_failover(settings);
@@ -208,6 +208,14 @@ std::vector<std::string> operator_commands(const Repmgr_Settings& settings) {
 }
 
 }  // namespace
+
+std::string without_follow_fallback(const std::string& command) {
+  return command.ends_with(follow_fallback) ? command.substr(0, command.rfind(" || ")) : command;
+}
+
+bool is_plain_follow(const std::string& command) {
+  return runs_only(without_follow_fallback(command), "repmgr", {"standby", "follow"});
+}
 
 Repmgrd_Times read_times(const Repmgr_Settings& settings) {
   Repmgrd_Times times;
@@ -325,6 +333,12 @@ std::string describe_downtime(const Repmgrd_Times& times) {
     text = "Writes stop for at least " + crash + " after a crash, and " +
            (lost ? "for at least " + whole_seconds(*lost) : no_limit) +
            " after the loss of the host." + describe_unknowns(unknowns);
+  }
+  Repmgrd_Times without_replay = times;
+  without_replay.replay = 0s;
+  if (times.after_crash() >= without_replay.after_crash() + 1s) {
+    return text + " That includes " + whole_seconds(times.replay) +
+           " in which a lagging standby replays its WAL.";
   }
   if (const auto delays = added_delays(times); !delays.empty()) {
     return text + " That includes the time added by " + joined(delays) +

@@ -9,6 +9,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/time.hpp"
@@ -49,6 +50,9 @@ struct Repmgrd_Times {
   // The settings that make repmgrd wait for a command of the operator's during a failover.
   std::vector<std::string> commands = {};
   int standbys = 2;  // how many are attached to the primary
+  // How long the winner, and the standbys whose votes it needs, take to replay the WAL that they
+  // have.
+  Time replay = 0s;
 
   // The mean write downtime if the server crashes and its host keeps running, so that each attempt
   // to connect is refused at once. It is a lower bound unless unknowns() is empty.
@@ -81,6 +85,12 @@ struct Child_Node_Limits {
 Repmgrd_Times read_times(const Repmgr_Settings& settings);
 // None: there is no child_nodes_disconnect_command.
 std::optional<Child_Node_Limits> read_child_node_limits(const Repmgr_Settings& settings);
+
+// --setup appends ` || primgr` with these arguments to a plain follow_command.
+constexpr std::string_view follow_fallback = " --repair follow --unattended";
+std::string without_follow_fallback(const std::string& command);
+// Whether the command runs only `repmgr standby follow`, apart from that fallback.
+bool is_plain_follow(const std::string& command);
 
 // The times with which the loss of the primary's host stops writes for about `outage` at most.
 // None: `outage` is shorter than shortest_outage.

@@ -135,6 +135,8 @@ Staleness_Rule Staleness::rule(Time now, Time recent) const {
 
 void Replay_History::add(Time now, Lsn sender_lsn, Lsn replayed) {
   if (!samples_.empty() && sender_lsn < samples_.back().lsn) forget();  // it has another sender now
+  busy_to_ = {now, replayed};
+  if (samples_.empty() || replayed >= samples_.back().lsn) busy_from_ = busy_to_;
   while (samples_.size() > 1 && samples_[1].lsn <= replayed) samples_.pop_front();
   if (!samples_.empty() && samples_.back().lsn == sender_lsn) return;
   // Keeps the oldest sample that is not replayed.
@@ -145,6 +147,15 @@ std::optional<Time> Replay_History::delay(Time now, Lsn replayed) const {
   const auto waiting = std::ranges::upper_bound(samples_, replayed, {}, &Wal_Sample::lsn);
   if (waiting == samples_.begin()) return std::nullopt;
   return waiting == samples_.end() ? Time::zero() : now - waiting->at;
+}
+
+std::optional<Time> Replay_History::time_to_replay(Lsn bytes) const {
+  if (bytes == 0) return Time::zero();
+  if (busy_to_.lsn <= busy_from_.lsn) return std::nullopt;
+  const double share =
+      static_cast<double>(bytes) / static_cast<double>(busy_to_.lsn - busy_from_.lsn);
+  const std::chrono::duration<double> time = (busy_to_.at - busy_from_.at) * share;
+  return time < 24h ? std::chrono::duration_cast<Time>(time) : 24h;
 }
 
 Lag measure_lag(const Facts& facts, const Replay_History& history) {
@@ -171,6 +182,8 @@ Lag measure_lag(const Facts& facts, const Replay_History& history) {
   if (!end || !r.position) return lag;
   if (lag.streaming) lag.receive = *end - std::min(*end, r.received.value_or(0));
   lag.replay = *end - std::min(*end, *r.position);
+  lag.catch_up =
+      history.time_to_replay(*lag.replay - std::min(*lag.replay, lag.receive.value_or(0)));
   lag.delay = *lag.replay ? history.delay(r.asked_at, *r.position) : Time::zero();
   // WAL that is older than the history: uses the time of the last commit replayed, which compares
   // the clocks of two hosts.

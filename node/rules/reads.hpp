@@ -138,12 +138,17 @@ class Replay_History {
   // How long, at `now`, the oldest WAL beyond `replayed` has been known. The precision is the time
   // between two queries. None if it is older than the history.
   std::optional<Time> delay(Time now, Lsn replayed) const;
-  void forget() { samples_.clear(); }
+  // How long the standby needs to replay that many bytes, at the speed that it has had since it
+  // last caught up. None: it has not been behind for two queries, or has replayed nothing since.
+  std::optional<Time> time_to_replay(Lsn bytes) const;
+  void forget() { *this = {}; }
 
  private:
   // oldest first, 1,024 at most; only the first may be replayed already
   std::deque<Wal_Sample> samples_;
   Time min_interval_{};  // between samples
+  // What was replayed at the first and at the last query of the time in which replay was never idle
+  Wal_Sample busy_from_{}, busy_to_{};
 };
 
 struct Lag {
@@ -162,6 +167,8 @@ struct Lag {
   Staleness_Rule rule = Staleness_Rule::unknown;
   // why there is no recent proof that it has all of the primary's WAL; empty: there is
   std::string unheard = {};
+  // How long it would take to replay the WAL that it has received. None: not known.
+  std::optional<Time> catch_up = {};
 };
 
 // REQUIRES: the facts are of a standby.

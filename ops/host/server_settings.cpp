@@ -20,6 +20,14 @@ std::string read_server_setting(const Host& host, const std::string& name) {
   return shown.succeeded() ? split(shown.output, '\n').front() : "";
 }
 
+Settings query_standby_limits(const Host& host, const Login& login) {
+  Settings limits;
+  for (const char* name : standby_limits)
+    limits.emplace_back(name,
+                        host.query({login, "SELECT current_setting($1)", {name}}).at(0).at(0));
+  return limits;
+}
+
 Settings find_low_limits(const Host& host, Settings needed) {
   std::erase_if(needed, [&](const auto& limit) {
     const std::optional<int> own = whole_number(read_server_setting(host, limit.first));

@@ -16,6 +16,9 @@ Program_Result show_setting(const Host& host, const std::string& name, const Str
 // Empty: it has no value, or the files cannot be read.
 std::string read_server_setting(const Host& host, const std::string& name);
 
+// The values of standby_limits on the running server of that login.
+Settings query_standby_limits(const Host& host, const Login& login);
+
 // Those of `needed` whose value is higher than in the files.
 Settings find_low_limits(const Host& host, Settings needed);
 

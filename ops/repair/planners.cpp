@@ -11,6 +11,7 @@
 #include "ops/host/diverged_wal.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/host/replay_conflict.hpp"
+#include "ops/host/server_settings.hpp"
 #include "ops/repair/election.hpp"
 #include "ops/repair/server_steps.hpp"
 #include "ops/repair/standby_goal.hpp"
@@ -338,14 +339,11 @@ void plan_resume_replay(const Repair_Context& context, Plan& plan) {
 
 void plan_raise_limits(const Repair_Context& context, Plan& plan) {
   const Host& host = context.host;
-  const auto limit_on = [&](const Login& login, const char* name) {
-    return whole_number(host.query({login, "SELECT current_setting($1)", {name}}).at(0).at(0));
-  };
-  const Login own = local_login(context.host), other = login_to(context, *context.advice.other);
+  const Settings own = query_standby_limits(host, local_login(host));
+  const Settings needed = query_standby_limits(host, login_to(context, *context.advice.other));
   Settings raised;
-  for (const char* name : standby_limits) {
-    const std::optional<int> needed = limit_on(other, name);
-    if (limit_on(own, name) < needed) raised.emplace_back(name, std::to_string(*needed));
+  for (std::size_t i = 0; i < needed.size(); ++i) {
+    if (whole_number(own[i].second) < whole_number(needed[i].second)) raised.push_back(needed[i]);
   }
   set_and_restart(context.host, "Raise", raised, plan);
 }

@@ -131,11 +131,7 @@ void ensure_slot_in_row(const Standby_Goal& goal, Plan& plan) {
 void ensure_limits(const Standby_Goal& goal, Plan& plan) {
   const Host& host = goal.context.host;
   if (keeps_running(goal)) return;
-  Settings needed;
-  for (const char* name : standby_limits) {
-    const Rows value = host.query({goal.upstream.login, "SELECT current_setting($1)", {name}});
-    needed.emplace_back(name, value.at(0).at(0));
-  }
+  const Settings needed = query_standby_limits(host, goal.upstream.login);
   if (!has_own_configuration(host)) {
     plan.add(Action{"Raise any limit that is lower than on " + goal.upstream.name,
                     host.postgres.owner, Raise_Limits{needed}});

@@ -179,7 +179,7 @@ void retry_primary_on_witness(const Host& host, Probes& probes) {
   if (!host.row() || host.row()->type != "witness" || !probes.registrations.empty()) return;
   for (const Node_Probe& probe : probes.nodes) {
     if (probe.node.type != "primary" || !probe.accepts_connections) continue;
-    const Query query{as_repmgrd(host, own_login_at(host, probe.node)), registrations_sql};
+    const Query query{as_repmgrd(host, login_at(host, probe.node)), registrations_sql};
     read_registrations(host.try_query(query), probes);
     probes.has_outdated_primary_row = !probes.registrations.empty();
   }
@@ -197,16 +197,6 @@ std::string probe_repmgr(const Host& host) {
 }
 
 }  // namespace
-
-Login own_login_at(const Host& host, const Registered_Node& node) {
-  Login login = login_by(host, host.repmgr.conf.conninfo);
-  const Conninfo_Values address = conninfo_values(node.conninfo);
-  for (const char* keyword : {"host", "hostaddr", "port"}) {
-    login.conninfo.erase(keyword);
-    if (address.contains(keyword)) login.conninfo[keyword] = address.at(keyword);
-  }
-  return login;
-}
 
 Probes probe_host(const Host& host) {
   Probes probes{probe_daemon_login(host)};

@@ -83,9 +83,6 @@ Probes probe_host(const Host& host);
 // The part of probe_host() from Probes::start to Probes::log_error.
 void probe_own_server(const Host& host, Probes& probes);
 
-// The login of repmgr.conf, at the address of another node.
-Login own_login_at(const Host& host, const Registered_Node& node);
-
 // Whether the path is among the programs of another major version than the server's, in the
 // layouts of Debian and Red Hat.
 bool is_other_version(const Host& host, const std::string& path);

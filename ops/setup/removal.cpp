@@ -1,5 +1,6 @@
 // --setup --remove: takes primgr off this host. What repmgr needs stays.
 
+#include "config/repmgrd_times.hpp"
 #include "ops/host/saved_nodes.hpp"
 #include "ops/host/shell_words.hpp"
 #include "ops/setup/max_loss.hpp"
@@ -106,6 +107,10 @@ void plan_removal(const Host& host, Plan& plan) {
       "Remove the saved addresses of the nodes", {}, Remove_Path{saved_nodes_path(host.agent)}});
   plan.begin("max-loss");
   plan_veto_removal(host, plan);
+  plan.begin("follow-fallback");
+  plan.set_repmgr_keys(
+      "Remove primgr from follow_command",
+      {{"follow_command", without_follow_fallback(host.repmgr.conf.value("follow_command"))}});
   plan.begin("event-command");
   remove_event_command(host, plan);
   // repmgrd would run the program that is about to be removed.

@@ -20,7 +20,7 @@ using Key_Values = std::vector<std::pair<std::string, std::string>>;
 
 // Whether a command has a form that --setup writes, whatever its paths and names are.
 bool is_written_by_setup(const std::string& command) {
-  const auto commands = split_commands(command);
+  const auto commands = split_commands(without_follow_fallback(command));
   if (!commands || commands->size() != 1 || commands->front().size() < 4) return false;
   const Strings& words = commands->front();
   const std::string program = std::filesystem::path(words[0]).filename();
@@ -138,6 +138,11 @@ void correct_bindir(const Host& host, Plan& plan) {
   }
 }
 
+std::string with_follow_fallback(const Host& host, const std::string& command) {
+  return without_follow_fallback(command) + " || " +
+         quote_command(host.primgr_command({}, host.agent.program)) + std::string(follow_fallback);
+}
+
 void compare_failover_settings(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   set_missing_keys(
@@ -145,9 +150,31 @@ void compare_failover_settings(const Inputs& inputs, Plan& plan) {
       {{"failover", "automatic"},
        {"promote_command", quote_command(host.repmgr_command({"standby", "promote"}))},
        {"follow_command",
-        quote_command(host.repmgr_command({"standby", "follow", "--upstream-node-id=%n"}))},
+        with_follow_fallback(host, quote_command(host.repmgr_command(
+                                       {"standby", "follow", "--upstream-node-id=%n"})))},
        {"pg_bindir", host.postgres.bindir}});
   correct_bindir(host, plan);
+}
+
+// A bulk load makes it likely that the primary fails in the middle of a WAL record.
+void compare_follow_fallback(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  const std::string command = planned_value(plan, "follow_command");
+  if (command.empty() || inputs.is_witness() || command == with_follow_fallback(host, command))
+    return;
+  const auto parts = split_commands(without_follow_fallback(command));
+  const bool can_append = is_plain_follow(command) && parts && parts->size() == 1 &&
+                          command.find('#') == command.npos && !trimmed(command).ends_with('&');
+  if (can_append) {
+    plan.set_repmgr_keys("Let primgr follow the new primary if repmgr refuses to",
+                         {{"follow_command", with_follow_fallback(host, command)}});
+  } else {
+    plan.note(
+        "repmgr refuses to follow if the primary fails in the middle of a WAL record. To continue "
+        "then, end the follow_command in " +
+        host.repmgr.conf_path + " with `" + std::string(trimmed(with_follow_fallback(host, ""))) +
+        "`.");
+  }
 }
 
 // repmgr checks once a second whether a promotion has finished, and pg_ctl ten times a second. But
@@ -274,6 +301,10 @@ Requirements repmgr_requirements() {
       {"failover-settings", "repmgr.conf has the settings for a failover",
        "repmgr.conf lacks failover, promote_command, follow_command or pg_bindir", Severity::none,
        compare_failover_settings},
+      {"follow-fallback", "a standby follows even if the primary failed in the middle of a record",
+       "after a failure during a bulk load, the new primary could lack its quorum until an "
+       "operator steps in",
+       Severity::warning, compare_follow_fallback},
       {"promote-command", "repmgr notices the end of a promotion without delay",
        "service_promote_command is missing, or does not wait for promote_check_timeout",
        Severity::warning, compare_promote_command},

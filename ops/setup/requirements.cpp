@@ -24,8 +24,7 @@ Login Inputs::primary_login() const {
   const Registered_Node* const node = primary();
   if (!node) throw std::runtime_error("repmgr.nodes lists no active primary");
   if (node == host.row()) return database().superuser;
-  return probes.has_outdated_primary_row ? own_login_at(host, *node)
-                                         : login_by(host, node->conninfo);
+  return probes.has_outdated_primary_row ? login_at(host, *node) : login_by(host, node->conninfo);
 }
 
 const Node_Probe* Inputs::probe_of(const Registered_Node& node) const {

@@ -512,9 +512,15 @@ TEST_CASE("a node that was promoted is not stopped for the end of a record that 
   nodes.promoted(2);
   nodes.writes(2, "Unknown", 1);
   nodes.at(2)["promotedAt"] = "87/F7B1FF88";
-  nodes.at(3)["position"] = "87/F7B20000";
-  CHECK(nodes.next().starts_with("root@n3 "));
   nodes.at(3)["position"] = "87/F7C20000";
+  nodes.at(3)["replication"]["replayedPosition"] = "87/F7B1FF88";
+  CHECK(nodes.next() == "root@n3 primgr --repair follow n2");
+  SUBCASE("replay has gone on") {
+    nodes.at(3)["replication"]["replayedPosition"] = "87/F7B1FFC0";
+  }
+  SUBCASE("replay is paused before a whole record") {
+    nodes.at(3)["replication"]["replayPaused"] = true;
+  }
   CHECK(nodes.next().starts_with("root@n2 primgr --repair stop"));
 }
 

@@ -7,10 +7,6 @@ TEST_SUITE_BEGIN("lab");
 
 namespace {
 
-constexpr const char* hosts_with_quick_failover =
-    "--hosts debian --repmgr-set reconnect_attempts=3 --repmgr-set reconnect_interval=1 "
-    "--repmgr-set monitor_interval_secs=1";
-
 // From now on, the standbys that meet the condition receive nothing.
 void hold_wal_senders(const Repair_Lab& cluster, const std::string& condition,
                       const std::string& primary = "n1") {

@@ -7,10 +7,6 @@ TEST_SUITE_BEGIN("lab");
 
 namespace {
 
-constexpr const char* quick_hosts =
-    "--hosts debian --repmgr-set reconnect_attempts=3 --repmgr-set reconnect_interval=1 "
-    "--repmgr-set monitor_interval_secs=1";
-
 // Root runs both commands on `host`. The rehearsal of n2 must then meet `error`.
 struct Routine_Change {
   const char* host;
@@ -76,7 +72,7 @@ void await_verdict(const Repair_Lab& cluster, const std::string& text, double se
 
 TEST_CASE("the rehearsal meets the error of each routine change, and the timer reports it") {
   if (!hosts_possible("the rehearsal")) return;
-  const Repair_Lab cluster(quick_hosts);
+  const Repair_Lab cluster(hosts_with_quick_failover);
   const Hosts& hosts = cluster.hosts;
   set_up_with_passwords(cluster);
   Ran rehearsed;
@@ -109,7 +105,7 @@ TEST_CASE("the rehearsal meets the error of each routine change, and the timer r
 
 TEST_CASE("--setup follows a moved data directory, and the failover then works") {
   if (!hosts_possible("a moved data directory")) return;
-  const Repair_Lab cluster(quick_hosts);
+  const Repair_Lab cluster(hosts_with_quick_failover);
   for (const std::string& node : cluster.lab.nodes())
     cluster.hosts.must(node, "root", "primgr --setup");
   for (const std::string node : {"n2", "n3"}) {

@@ -10,6 +10,10 @@
 #include "base/file.hpp"
 #include "tests/lab/hosts.hpp"
 
+constexpr const char* hosts_with_quick_failover =
+    "--hosts debian --repmgr-set reconnect_attempts=3 --repmgr-set reconnect_interval=1 "
+    "--repmgr-set monitor_interval_secs=1";
+
 inline bool mentions(const Ran& ran, const std::string& text) {
   return ran.output.find(text) != std::string::npos;
 }

@@ -252,6 +252,10 @@ TEST_CASE("who types what --status prints has a healthy cluster, after a manual 
   play_all(read_scenes(own_scenes, "promoted-without-repmgr"), "--hosts debian");
 }
 
+TEST_CASE("a failover works although the primary has failed in the middle of a WAL record") {
+  play_all(read_scenes(own_scenes, "failure-within-record"), "--hosts debian");
+}
+
 TEST_CASE("an interrupted repair on drawn hosts is completed, and the next failover works") {
   play_all({draw_repair_scene(2, false)}, "");
 }

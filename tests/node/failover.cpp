@@ -339,6 +339,19 @@ TEST_CASE("the estimate includes the delays of every standby that has to follow"
   CHECK(site.outlook().summary.find("--outage 15s") == std::string::npos);
 }
 
+TEST_CASE("the estimate includes the replay of the winner, and of a standby whose vote it needs") {
+  Guarded site;
+  for (const std::size_t lagging : {1U, 2U}) {
+    site.documents[lagging]["replication"]["catchUpSeconds"] = 30;  // it ends while repmgrd waits
+    CHECK(site.promotion().after_crash == 53);
+    site.documents[lagging]["replication"]["catchUpSeconds"] = 100;
+    CHECK(site.promotion().after_crash == 102);
+    CHECK(site.promotion().after_lost_host == 102);
+    CHECK(site.outlook().summary.ends_with("100 s in which a lagging standby replays its WAL."));
+    site.documents[lagging]["replication"]["catchUpSeconds"] = 0;
+  }
+}
+
 TEST_CASE("the estimate says that it cannot know how long an operator's command takes") {
   Guarded site;
   site.documents[2]["repmgr"]["commands"] = {"promote_command"};  // n3 is not promoted

@@ -39,6 +39,18 @@ TEST_CASE("replay delay: how long WAL has been waiting, by this node's clock") {
   CHECK(paused.delay(86'400s, 43'200).value() <= 43'200s + 3min);
 }
 
+TEST_CASE("lag: the time to catch up comes from the speed of replay while it was busy") {
+  Replay_History history;
+  history.add(0s, 1000, 1000);
+  history.add(100s, 9000, 1000);  // a burst after a long idle time
+  CHECK_FALSE(history.time_to_replay(8000));
+  history.add(102s, 9000, 3000);
+  CHECK(history.time_to_replay(6000) == 6s);
+  history.add(110s, 9500, 9400);  // it may have been idle meanwhile
+  CHECK_FALSE(history.time_to_replay(100));
+  CHECK(history.time_to_replay(0) == 0s);
+}
+
 TEST_CASE("lag: what is not known is unbounded, never zero") {
   Replay_History history;
   history.add(0s, 100, 100);

@@ -103,6 +103,8 @@ TEST_CASE("doc/setup.md says of each file whether --remove undoes the change") {
     const auto undoes = [&](const ops::Action& other) {
       const auto* key = std::get_if<ops::Remove_Key>(&other.operation);
       if (key) return std::ranges::count(names, key->key) > 0;
+      if (std::holds_alternative<ops::Set_Keys>(other.operation))
+        return other.requirement == action.requirement;
       return ops::summarize(other.operation).file == ops::summarize(action.operation).file;
     };
     CAPTURE(action.requirement);
