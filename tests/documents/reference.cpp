@@ -260,7 +260,7 @@ struct Situations {
     Facts cut_off = make_facts(make_site(3), true);
     cut_off.replication.known = true;
     Facts unlisted = make_facts({make_node(2, "n2", "primary")});
-    Facts standby = standby_facts(0x2000, 0x1800, 0x1000);
+    Facts standby = standby_facts(0x2000, 0x1800, 0x1800);
     standby.replication.since_commit = 2s;
     standby.notes.slot = "n1_slot";
     Facts denied = standby;

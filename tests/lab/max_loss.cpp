@@ -16,10 +16,12 @@ void hold_wal_senders(const Repair_Lab& cluster, const std::string& condition,
 }
 
 void await_status(const Repair_Lab& cluster, const std::string& text) {
+  std::string status;
   const auto is_shown = [&] {
-    return primgr::one_line(cluster.status().output).find(text) != std::string::npos;
+    status = cluster.status().output;
+    return primgr::one_line(status).find(text) != std::string::npos;
   };
-  REQUIRE_MESSAGE(eventually(60, is_shown), "no \"", text, "\" in:\n", cluster.status().output);
+  REQUIRE_MESSAGE(eventually(60, is_shown), "no \"", text, "\" in:\n", status);
 }
 
 void await_logged_veto(const Repair_Lab& cluster, const std::string& host) {
@@ -146,6 +148,13 @@ TEST_CASE("a loss above --max-loss needs consent, is counted, and can be recover
                                 "string_agg(md5(random()::text), '') FROM generate_series(1, "
                                 "1000); COMMIT; END LOOP; END $$"));
   await_status(cluster, "lacks more WAL than --max-loss allows");
+  // The record of the loss has only what the new primary has heard itself.
+  const primgr::Lsn written =
+      primgr::parse_lsn(lab.sql("n1", "SELECT pg_current_wal_flush_lsn()")).value();
+  REQUIRE(eventually(30, [&] {
+    const primgr::Json heard = primgr::at(lab.node_document("n2"), "primaryPosition");
+    return primgr::parse_lsn(primgr::text_at(heard, "position")) >= written;
+  }));
   lab.run("kill n1");
   await_logged_veto(cluster, "n2");
   // The amount depends on when n1 was last seen.
