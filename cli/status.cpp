@@ -4,7 +4,6 @@
 #include <cmath>
 #include <functional>
 #include <map>
-#include <set>
 #include <utility>
 #include <vector>
 
@@ -173,10 +172,18 @@ std::string site_prefix(const Cluster_Status& cluster, const Site_Status& site) 
   return cluster.sites.size() > 1 ? "Site " + site.name + ": " : "";
 }
 
+// Without a primary, the forecast is of use only if a standby could be the next one.
+bool is_forecast_moot(const Cluster_Status& cluster, const Site_Status& site) {
+  return cluster.real_primary.empty() && site.failover.candidates.empty() &&
+         (std::ranges::any_of(site.nodes, &Cluster_Node::writes) ||
+          std::ranges::none_of(site.nodes, &Cluster_Node::is_standby));
+}
+
 // What a failover would do, and whether the nodes authenticate each other.
 std::string print_notes(const Cluster_Status& cluster, const Terminal& terminal) {
   std::string text;
   for (const Site_Status& site : cluster.sites) {
+    if (is_forecast_moot(cluster, site)) continue;
     const std::string summary = site.failover.summary;
     if (!summary.empty()) text += print_sentence(site_prefix(cluster, site) + summary, terminal);
     if (site.failover.candidates.empty()) continue;  // there would be no failover to describe
@@ -188,42 +195,70 @@ std::string print_notes(const Cluster_Status& cluster, const Terminal& terminal)
   return authentication.empty() ? text : text + print_sentence(authentication, terminal);
 }
 
-// The problems that only repeat that a node is down. That node's own problem has the cause, and the
-// forecast has the consequence.
-std::set<std::string> find_repetitions(const Cluster_Status& cluster) {
-  const std::vector<const Cluster_Node*> nodes = cluster.nodes();
-  const auto says_it_is_down = [&](const std::string& name) {
-    return std::ranges::any_of(nodes, [&](const Cluster_Node* node) {
-      return names_equal(node->row.name, name) && node->is(State::down) && !node->problems.empty();
+// Whether that node's own problem says why it has failed.
+bool reports_failure(const Cluster_Status& cluster, const std::string& name) {
+  return std::ranges::any_of(cluster.nodes(), [&](const Cluster_Node* node) {
+    return names_equal(node->row.name, name) && !node->problems.empty() &&
+           (node->is(State::down) || !node->answered);
+  });
+}
+
+// Whether that node's own problem says why it would not vote for a promoted standby.
+bool reports_hindrance(const Cluster_Status& cluster, const std::string& name) {
+  return reports_failure(cluster, name) ||
+         std::ranges::any_of(cluster.nodes(), [&](const Cluster_Node* node) {
+           return names_equal(node->row.name, name) && !node->problems.empty() &&
+                  (node->replication.paused || (node->writes() && !node->is_primary()));
+         });
+}
+
+// A node's problems, without what only follows from the failure of another node.
+std::vector<std::string> own_problems(const Cluster_Status& cluster, const Cluster_Node& node) {
+  std::vector<std::string> problems = node.problems;
+  if (node.is_standby() && !node.lag.streaming && reports_failure(cluster, node.primary))
+    std::erase(problems, std::string(node.lag.problem));
+  const auto all_voters = [&](const auto& is_meant) {
+    return std::ranges::all_of(node.voters, [&](const Voter& voter) {
+      return !is_meant(voter) || reports_failure(cluster, voter.name);
     });
   };
-  const auto is_explained = [&](const Voter& voter) {
-    return voter.counts || says_it_is_down(voter.name);
-  };
-  std::set<std::string> texts;
-  for (const Cluster_Node* node : nodes) {
-    if (std::ranges::all_of(node->voters, is_explained))
-      texts.insert(describe_missing_votes(node->voters));
-    if (node->failover && !node->failover->missing.empty() &&
-        std::ranges::all_of(node->failover->missing, says_it_is_down, &Missing_Vote::name)) {
-      texts.insert(describe_lack_of_votes(node->row.name, *node->failover));
+  if (all_voters([](const Voter& voter) { return !voter.counts; }))
+    std::erase(problems, describe_missing_votes(node.voters));
+  if (all_voters([](const Voter& voter) { return voter.names.empty(); })) {
+    const std::string checks = describe_checks({node.voters});
+    for (std::string& problem : problems) {
+      if (problem.ends_with(checks)) problem.resize(problem.size() - checks.size());
     }
   }
-  return texts;
+  return problems;
+}
+
+// A site's problems, without the lack of votes whose causes the nodes report. The forecast has the
+// consequence.
+std::vector<std::string> own_problems(const Cluster_Status& cluster, const Site_Status& site) {
+  std::vector<std::string> problems = site.failover.problems;
+  const auto is_explained = [&](const Missing_Vote& vote) {
+    return reports_hindrance(cluster, vote.name);
+  };
+  for (const Cluster_Node& node : site.nodes) {
+    if (node.failover && !node.failover->missing.empty() &&
+        std::ranges::all_of(node.failover->missing, is_explained)) {
+      std::erase(problems, describe_lack_of_votes(node.row.name, *node.failover));
+    }
+  }
+  return problems;
 }
 
 std::string print_problems(const Cluster_Status& cluster, const Terminal& terminal) {
-  const std::set<std::string> repetitions = find_repetitions(cluster);
   std::string text;
   const auto add = [&](const std::string& prefix, const std::vector<std::string>& problems) {
-    for (const std::string& problem : problems) {
-      if (!repetitions.contains(problem)) text += print_sentence(prefix + problem, terminal);
-    }
+    for (const std::string& problem : problems) text += print_sentence(prefix + problem, terminal);
   };
   for (const Site_Status& site : cluster.sites) {
-    for (const Cluster_Node& node : site.nodes) add(node.row.name + ": ", node.problems);
+    for (const Cluster_Node& node : site.nodes)
+      add(node.row.name + ": ", own_problems(cluster, node));
     const std::string prefix = site_prefix(cluster, site);
-    add(prefix.empty() ? "Cluster: " : prefix, site.failover.problems);
+    add(prefix.empty() ? "Cluster: " : prefix, own_problems(cluster, site));
   }
   for (const Balancer_Section& balancer : cluster.balancers) {
     if (!balancer.problem.empty())

@@ -6,6 +6,7 @@
 
 #include <nlohmann/json.hpp>
 
+#include "base/file.hpp"
 #include "base/text.hpp"
 
 using namespace primgr;
@@ -53,6 +54,30 @@ bool has_text(const std::string& text, const std::string& part) {
 }
 
 }  // namespace
+
+TEST_CASE("--status reports a failure once, and no forecast that does not apply") {
+  const auto screen = [](const Json& cluster) {
+    return print_status(read_cluster_status(cluster), {});
+  };
+  Json lost = Json::parse(read_file("tests/golden/cluster-host-lost.json"));
+  CHECK(has_text(screen(lost), "n1: unreachable: timed out"));
+  CHECK_FALSE(has_text(screen(lost), "n1 is not voting"));
+  CHECK_FALSE(has_text(screen(lost), "could not take over"));
+  // Only the other nodes fail to reach n1.
+  Json& n1 = lost["sites"][0]["nodes"][0];
+  n1 = lost["sites"][0]["nodes"][2];
+  n1["name"] = "n1";
+  CHECK(has_text(screen(lost), "n1 is not voting"));
+  CHECK(has_text(screen(lost), "could not take over"));
+
+  Json crashed = Json::parse(read_file("tests/golden/cluster-no-primary.json"));
+  CHECK(has_text(screen(crashed), "If repmgr promotes a standby"));
+  CHECK_FALSE(has_text(screen(crashed), "no WAL receiver"));
+  Json& site = crashed["sites"][0];
+  site["failover"]["candidates"] = Json::array();
+  for (Json& node : site["nodes"]) node["state"] = "Down";
+  CHECK_FALSE(has_text(screen(crashed), "If repmgr promotes a standby"));
+}
 
 TEST_CASE("--status on a terminal: the verdict first, and a warning above its command") {
   CHECK(print_status(read_cluster_status(cluster_after_failover()), eighty_columns) ==
