@@ -12,21 +12,16 @@ std::string auto_conf_path(const Host& host) {
   return host.postgres.data_directory + "/postgresql.auto.conf";
 }
 
-// `quoted`: the rest of a line, from the opening quote on.
-std::string read_quoted_value(std::string_view quoted) {
-  try {
-    std::string_view rest = quoted;
-    std::string value = take_quoted(rest, true);
-    if (trimmed(rest).empty() || trimmed(rest).starts_with('#')) return value;
-  } catch (const Input_Error&) {
-    // It is corrupted, too.
-  }
-  return std::string(quoted.substr(1, quoted.rfind('\'') - 1));
+// `quoted`: the rest of a line, from the opening quote on. None: that is a syntax error.
+std::optional<std::string> read_quoted_value(std::string_view quoted) try {
+  std::string value = take_quoted(quoted, true);
+  if (trimmed(quoted).empty() || trimmed(quoted).starts_with('#')) return value;
+  return std::nullopt;
+} catch (const Input_Error&) {
+  return std::nullopt;
 }
 
-}  // namespace
-
-std::map<std::string, std::string> find_quoted_settings(const std::string& text) {
+std::map<std::string, std::string> find_settings(const std::string& text, bool only_corrupted) {
   std::map<std::string, std::string> settings;
   for (const std::string& line : split(text, '\n')) {
     const std::size_t equals = line.find('=');
@@ -35,10 +30,22 @@ std::map<std::string, std::string> find_quoted_settings(const std::string& text)
     const std::string_view quoted = trimmed(std::string_view(line).substr(equals + 1));
     settings.erase(key);
     if (!is_word(key, "_.") || key == "primary_conninfo" || !quoted.starts_with('\'')) continue;
-    const std::string value = read_quoted_value(quoted);
+    const std::optional<std::string> valid = read_quoted_value(quoted);
+    if (valid && only_corrupted) continue;
+    const std::string value = valid.value_or(std::string(quoted.substr(1, quoted.rfind('\'') - 1)));
     if (value.find_first_of("'\\") != value.npos) settings[key] = value;
   }
   return settings;
+}
+
+}  // namespace
+
+std::map<std::string, std::string> find_quoted_settings(const std::string& text) {
+  return find_settings(text, false);
+}
+
+std::map<std::string, std::string> find_corrupted_settings(const std::string& text) {
+  return find_settings(text, true);
 }
 
 std::string with_quoted_settings(std::string text,

@@ -12,6 +12,8 @@ namespace primgr::ops {
 // The settings of such a file whose values have a quote or a backslash, except primary_conninfo,
 // which repmgr replaces. A line that repmgr has corrupted gives the value that it had before.
 std::map<std::string, std::string> find_quoted_settings(const std::string& text);
+// Those of them whose line is a syntax error.
+std::map<std::string, std::string> find_corrupted_settings(const std::string& text);
 
 // The text with one valid line for each of these settings.
 std::string with_quoted_settings(std::string text,

@@ -8,6 +8,7 @@
 #include "cluster/objections.hpp"
 #include "cluster/situations.hpp"
 #include "cluster/synchronous.hpp"
+#include "ops/host/auto_conf.hpp"
 #include "ops/host/diverged_wal.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/host/replay_conflict.hpp"
@@ -28,7 +29,13 @@ void check_startable(const Host& host, Plan& plan) {
     throw Plan_Error("The data directory " + host.postgres.data_directory +
                      " is empty or has no valid control file. Is its disk mounted?");
   }
-  check_configuration(host, plan);
+  const User& owner = host.postgres.owner;
+  const std::string auto_conf = host.postgres.data_directory + "/postgresql.auto.conf";
+  const auto corrupted = find_corrupted_settings(host.file(owner, auto_conf).text.value_or(""));
+  if (corrupted.empty()) return check_configuration(host, plan);
+  plan.add(Action{"Restore the values that repmgr has corrupted", owner,
+                  Set_Keys{auto_conf, Syntax::repmgr, {corrupted.begin(), corrupted.end()}}});
+  plan.add(Unchecked{"the rest of the configuration, which PostgreSQL cannot read before that"});
 }
 
 void plan_restart(const Repair_Context& context, Plan& plan) {

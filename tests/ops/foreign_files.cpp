@@ -16,6 +16,8 @@ TEST_CASE("a value that repmgr has corrupted in postgresql.auto.conf is restored
   const std::map<std::string, std::string> expected = {{"archive_command", "test -f '%p'"}};
   CHECK(find_quoted_settings(valid) == expected);
   CHECK(find_quoted_settings(corrupted) == expected);
+  CHECK(find_corrupted_settings(valid).empty());
+  CHECK(find_corrupted_settings(corrupted).contains("archive_command"));
   CHECK(with_quoted_settings(corrupted, expected) == valid);
   CHECK(find_quoted_settings("a = 'x\\\\y'\n").at("a") == "x\\y");
   CHECK(find_quoted_settings(valid + "archive_command = 'true'\n").empty());
