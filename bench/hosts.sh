@@ -21,12 +21,16 @@ wait_for() {
 
 seconds_since() { awk "BEGIN { printf \"%.2f\n\", $EPOCHREALTIME - $1 }"; }
 
-# primgr_hosts [OUTAGE]: new hosts with repmgr, primgr and HAProxy, after `--setup` with that outage.
+# primgr_hosts OUTAGE [UP-ARGUMENT]…: new hosts with repmgr, primgr and HAProxy, after `--setup` with that outage, if any.
 primgr_hosts() {
   local host
-  cluster "primgr hosts $1 $EPOCHREALTIME" --hosts debian --ssh
+  cluster "primgr hosts $1 $EPOCHREALTIME" --hosts debian --ssh "${@:2}"
   for host in "${HOSTS[@]}"; do [[ -z $1 ]] || on "$host" root "primgr --setup --outage ${1/,/ --max-loss }"; done
 }
+
+# The directory of PostgreSQL's programs.
+# shellcheck disable=SC2154  # set by cluster
+postgres_bin() { sed -n 's/^PGBIN=//p' <<<"$lab_env"; }
 
 # write_forever PSQL PACE: starts a new client every PACE seconds, whatever became of the earlier
 # ones. Prints the time of each commit and the address of its server.
@@ -40,11 +44,8 @@ write_forever() {
 
 # start_writer PACE: its commits are in $TMP/writer.log, until `stop writer`.
 start_writer() {
-  local bin
-  # shellcheck disable=SC2154  # set by cluster
-  bin=$(sed -n 's/^PGBIN=//p' <<<"$lab_env")
-  wait_for 60 'HAProxy lets clients write' lab write 'CREATE TABLE written (at numeric)' >/dev/null 2>"$TMP/write.log"
-  start writer lab exec -- bash -c "$(declare -f write_forever); write_forever $bin/psql $1"
+  wait_for 60 'HAProxy lets clients write' lab write 'CREATE TABLE IF NOT EXISTS written (at numeric)' >/dev/null 2>"$TMP/write.log"
+  start writer lab exec -- bash -c "$(declare -f write_forever); write_forever $(postgres_bin)/psql $1"
 }
 
 # commits_since TIME: lines of time and address, in order, beginning with the last one before TIME.
@@ -70,9 +71,37 @@ has_commits_since() {
   awk -v since="$1" -v old="10.99.0.${2#n}" '$1 > since && $2 != old { n++ } END { exit n < 20 }' "$TMP/writer.log"
 }
 
+# pg_basebackup streams too, under its own name.
 both_standbys_stream() {
-  [[ $(sql_on "$(current_primary)" "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'") == 2 ]]
+  [[ $(sql_on "$(current_primary)" "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming' AND application_name ~ '^n.\$'") == 2 ]]
 }
+
+have_replayed_all() {
+  [[ $(sql_on "$(current_primary)" "SELECT count(*) FROM pg_stat_replication WHERE pg_current_wal_lsn() - replay_lsn < 1e6") == 2 ]]
+}
+
+# time_until_streaming NAME COMMAND…: adds the time from the start of the command to the file of that name.
+time_until_streaming() {
+  local began=$EPOCHREALTIME
+  "${@:2}" &
+  wait_for 300 "$1: both standbys stream" both_standbys_stream
+  seconds_since "$began" >>"$TMP/$1"
+  wait $! || exit
+}
+
+next_host() { echo "n$((${1#n} % 3 + 1))"; }
+
+# lose_host HOST UNITS: it loses its network, and those units are killed.
+lose_host() {
+  lab cut "$1"
+  on "$1" root "systemctl kill -s KILL ${2% *.timer}; systemctl stop $2"
+  lab kill "$1"
+}
+
+# cluster_json HOST FILTER: that part of /cluster there, by jq.
+cluster_json() { lab exec curl -q -fs --max-time 10 "http://10.99.0.${1#n}:5999/cluster" | jq -r "$2"; }
+
+is_healthy() { [[ $(cluster_json "$(current_primary)" .verdict.health) == healthy ]]; }
 
 # The ticks of all processors so far: those in which they worked, and all of them.
 processor_ticks() { awk '$1 == "cpu" { for (i = 2; i <= 9; i++) all += $i; print all - $5 - $6, all }' /proc/stat; }

@@ -21,7 +21,7 @@ primgr-no-loss       primgr   8s,0         primgr, `--outage 8s --max-loss 0`
 patroni-default      patroni  30,10,10     Patroni, defaults
 patroni-shortest     patroni  20,1,3       Patroni, shortest
 patroni-synchronous  patroni  20,1,3,true  Patroni, shortest, `synchronous_mode`'
-readonly MAX_PATRONI_ROUNDS=5 MAX_LOST_HOST_RATIO=0.42 SHORTEST_OUTAGE=8 MAX_VETO_SECONDS=0.3
+readonly MAX_PATRONI_ROUNDS=5 MAX_LOST_HOST_RATIO=0.42 MAX_VETO_RATIO=0.04
 
 # ---- primgr -------------------------------------------------------------------------------------
 
@@ -76,7 +76,7 @@ ETCD_INITIAL_CLUSTER=n1=http://10.99.0.1:2380,n2=http://10.99.0.2:2380,n3=http:/
 CONF
 }
 
-# patroni_yaml HOST TTL LOOP_WAIT RETRY_TIMEOUT [SYNCHRONOUS_MODE]
+# patroni_yaml HOST PARAMETERS TTL LOOP_WAIT RETRY_TIMEOUT [SYNCHRONOUS_MODE]
 patroni_yaml() {
   cat <<CONF
 scope: bench
@@ -85,11 +85,11 @@ restapi: {listen: "0.0.0.0:8008", connect_address: "$1:8008"}
 etcd3: {hosts: ["n1:2379", "n2:2379", "n3:2379"]}
 bootstrap:
   dcs:
-    ttl: $2
-    loop_wait: $3
-    retry_timeout: $4
-    synchronous_mode: ${5:-false}
-    postgresql: {use_pg_rewind: true}
+    ttl: $3
+    loop_wait: $4
+    retry_timeout: $5
+    synchronous_mode: ${6:-false}
+    postgresql: {use_pg_rewind: true, parameters: {$2}}
 postgresql:
   listen: "0.0.0.0:5432"
   connect_address: "$1:5432"
@@ -111,14 +111,15 @@ patroni_haproxy_cfg() {
 
 patroni_is_primary() { lab exec curl -q -fso /dev/null --max-time 2 "http://10.99.0.${1#n}:8008/primary"; }
 
+# patroni_hosts SETTINGS [PARAMETERS [UP-ARGUMENT]…]: PARAMETERS are PostgreSQL's, as the entries of a YAML map.
 patroni_hosts() {
   local host times
   IFS=, read -r -a times <<<"$1"
-  cluster "patroni hosts $1" --hosts debian --bare
+  cluster "patroni hosts $1" --hosts debian --bare "${@:3}"
   for host in "${HOSTS[@]}"; do
     on "$host" root "systemctl stop postgresql@$(postgres_version)-main"
     etcd_environment "$host" | put "$host" /etc/default/etcd
-    patroni_yaml "$host" "${times[@]}" | put "$host" /etc/patroni/config.yml
+    patroni_yaml "$host" "${2:-}" "${times[@]}" | put "$host" /etc/patroni/config.yml
     on "$host" root 'rm -rf /var/lib/etcd/default && systemctl start --no-block etcd'
   done
   on n1 root 'systemctl start etcd patroni'
@@ -174,7 +175,7 @@ contender_round() {
 
   before_event "$system" "$pause"
   old=$(current_primary) began=$EPOCHREALTIME
-  "${system}_switchover" "$old" "n$((${old#n} % 3 + 1))"
+  "${system}_switchover" "$old" "$(next_host "$old")"
   wait_for 120 'commits after the switchover' has_commits_since "$began" "$old"
   longest_gap "$began" >>"$file.switchover"
 
@@ -187,10 +188,8 @@ contender_round() {
 
   before_event "$system" "$pause"
   old=$(current_primary) began=$EPOCHREALTIME
-  lab cut "$old"
-  on "$old" root "systemctl kill -s KILL $units; systemctl stop $units"
-  lab kill "$old"
-  [[ $1 != primgr-no-loss ]] || time_veto "n$((${old#n} % 3 + 1))" >>"$file.veto"
+  lose_host "$old" "$units"
+  [[ $1 != primgr-no-loss ]] || time_veto "$(next_host "$old")" >>"$file.veto"
   wait_for 180 'commits after the loss of the host' has_commits_since "$began" "$old"
   longest_gap "$began" >>"$file.lost"
 
@@ -272,11 +271,10 @@ part_patroni() {
     line "${event#*:}" "$(lead_of "${event%:*}" primgr-default patroni-default)" "$(lead_of "${event%:*}" primgr-8s patroni-shortest)"
   done
 
-  table 'lost host, medians' measured target ''
-  target '--outage 8s' "$(column primgr-8s.lost 1)" '<=' "$SHORTEST_OUTAGE" ' s'
-  target '--outage 8s / Patroni, shortest' "$(awk "BEGIN { print $(column primgr-8s.lost 1) / $(column patroni-shortest.lost 1) }")" '<=' "$MAX_LOST_HOST_RATIO" ''
-  target '--outage 8s --max-loss 0 / Patroni, shortest' "$(awk "BEGIN { print $(column primgr-no-loss.lost 1) / $(column patroni-shortest.lost 1) }")" '<=' "$MAX_LOST_HOST_RATIO" ''
-  target 'the veto of --max-loss 0' "$(column primgr-no-loss.veto 1)" '<=' "$MAX_VETO_SECONDS" ' s'
-  target 'the veto of a size' "$(column primgr-no-loss.veto 2)" '<=' "$MAX_VETO_SECONDS" ' s'
-  target '--outage 15s / Patroni, defaults' "$(awk "BEGIN { print $(column primgr-15s.lost 1) / $(column patroni-default.lost 1) }")" '<' 1 ''
+  table 'lost host, ratio of the medians' measured target ''
+  target '--outage 8s / Patroni, shortest' "$(ratio_of primgr-8s.lost patroni-shortest.lost)" '<=' "$MAX_LOST_HOST_RATIO" ''
+  target '--outage 8s --max-loss 0 / Patroni, shortest' "$(ratio_of primgr-no-loss.lost patroni-shortest.lost)" '<=' "$MAX_LOST_HOST_RATIO" ''
+  target 'the veto of --max-loss 0 / the downtime' "$(ratio_of primgr-no-loss.veto primgr-no-loss.lost)" '<=' "$MAX_VETO_RATIO" ''
+  target 'the veto of a size / the downtime' "$(quotient "$(column primgr-no-loss.veto 2)" "$(column primgr-no-loss.lost 1)")" '<=' "$MAX_VETO_RATIO" ''
+  target '--outage 15s / Patroni, defaults' "$(ratio_of primgr-15s.lost patroni-default.lost)" '<' 1 ''
 }

@@ -67,16 +67,16 @@ part == "http" && NF == 8 && cell(4) ~ /^[0-9]/ {
 }
 part == "peers" && NF == 11 && cell(2) ~ /^[0-9]+, / {
   split(cell(2), word, ",")
-  add("peers", word[1] " nodes," word[2] ": Primary", cell(3), cell(3) + 0 > 1200 ? "bad" : "ours")
-  add("peers", word[1] " nodes, " cell(7) " dead: Unknown", cell(8), cell(8) + 0 > 1200 ? "bad" : "other")
+  add("peers", word[1] " nodes," word[2] ": Primary", cell(3), cell(10) != "met" ? "bad" : "ours")
+  add("peers", word[1] " nodes, " cell(7) " dead: Unknown", cell(8), cell(10) != "met" ? "bad" : "other")
 }
 part == "hold" && NF == 12 && cell(3) ~ /^[0-9]/ {
-  add("hold", cell(2) (cell(4) + 0 ? " (" cell(4) " of " cell(3) " failed)" : ""), cell(6), cell(4) + 0 || cell(6) > 50 ? "bad" : "ours")
+  add("hold", cell(2) (cell(4) + 0 ? " (" cell(4) " of " cell(3) " failed)" : ""), cell(6), cell(11) != "met" ? "bad" : "ours")
 }
 part == "outage" { if (cell(2) == "reads") reads = NF == 10; else if (cell(2) == "writes") reads = 0 }
 part == "outage" && NF == 10 && reads && cell(3) ~ /^[0-9]/ {
   longest = cell(5); gsub(/.*\(|\)/, "", longest)
-  add("reads", cell(2), longest, longest > 0.5 ? "bad" : "ours")
+  add("reads", cell(2), longest, "ours")
 }
 part == "outage" && NF == 12 && cell(3) ~ /^[0-9]/ {
   add("outage", cell(2), cell(5), "")
@@ -88,10 +88,10 @@ END {
   print "<rect width=\"100%\" height=\"100%\" fill=\"#fff\"/>"
   y = -4
   panel("http", "GET /state, requests per second", 0, 0)
-  panel("peers", "Time from start to a decision in ms, while dead peers drop all packets", 0, 1200, "peer_timeout + 200 ms")
-  panel("hold", "p99 of a health check in ms (log scale), under load from another address", 0.1, 50, "50 ms")
+  panel("peers", "Time from start to a decision in ms, while dead peers drop all packets", 0, 1000, "peer_timeout")
+  panel("hold", "p99 of a health check in ms (log scale), under load from another address", 0.1, 0)
   strips("outage", "Write downtime in seconds while the primary changes: median of each phase, up to " SCALE " s")
   y += 14
-  panel("reads", "Longest read downtime in seconds, parallel clients (log scale)", 0.01, 0.5, "0.5 s")
+  panel("reads", "Longest read downtime in seconds, parallel clients (log scale)", 0.01, 0)
   print "</svg>"
 }

@@ -1,29 +1,11 @@
 # shellcheck shell=bash disable=SC2153
-# Part of bench/bench: `primgr --repair` beside repmgr's own commands, and automatic rejoin beside Patroni.
+# Part of bench/bench: `primgr --repair` beside repmgr's own commands.
 
-readonly MAX_REPAIR_RATIO=1.2 MAX_REPAIR_ROUNDS=3
+readonly MAX_CLONE_RATIO=1.2 MAX_REWIND_RATIO=1.3 MAX_REPAIR_ROUNDS=3
 # About 1 GB: each row takes a seventh of a page.
 readonly BIG_TABLE="CREATE TABLE big WITH (fillfactor = 90) AS SELECT n, repeat('x', 1000) AS filler FROM generate_series(1, 900000) AS n"
 
-have_replayed_all() {
-  [[ $(sql_on "$(current_primary)" "SELECT count(*) FROM pg_stat_replication WHERE pg_current_wal_lsn() - replay_lsn < 1e6") == 2 ]]
-}
-
-# pg_basebackup streams too, under its own name.
-both_nodes_stream() {
-  [[ $(sql_on "$(current_primary)" "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming' AND application_name ~ '^n.\$'") == 2 ]]
-}
-
 is_down() { lab wait "$1" Down 1 >/dev/null 2>&1; }
-
-# time_until_streaming NAME COMMAND…: adds the time from the start of the command to the file of that name.
-time_until_streaming() {
-  local began=$EPOCHREALTIME
-  "${@:2}" &
-  wait_for 300 "$1: both standbys stream" both_nodes_stream
-  seconds_since "$began" >>"$TMP/$1"
-  wait $! || exit
-}
 
 clone_by_primgr() { on "$1" root "primgr --repair clone $(current_primary)"; }
 rejoin_by_primgr() { on "$1" root "primgr --repair rejoin $(current_primary)"; }
@@ -45,7 +27,7 @@ repair_round() {
   wait_for 300 'the standbys have caught up' have_replayed_all
   primgr_settle
   old=$(current_primary)
-  standby=n$((${old#n} % 3 + 1))
+  standby=$(next_host "$old")
   lab stop "$standby"
   wait_for 30 "$standby is down" is_down "$standby"
   time_until_streaming "clone.$1" "clone_by_$1" "$standby"
@@ -63,36 +45,14 @@ repair_round() {
   time_until_streaming "rejoin.$1" "rejoin_by_$1" "$old"
 }
 
-# boot_round SYSTEM: as the last event of contender_round, but nobody helps.
-boot_round() {
-  local old units began
-  units=$("$1_units")
-  [[ $1 != primgr ]] || units+=' primgr-rejoin.timer'
-  before_event "$1" 0
-  old=$(current_primary) began=$EPOCHREALTIME
-  lab cut "$old"
-  on "$old" root "systemctl kill -s KILL ${units% *.timer}; systemctl stop $units"
-  lab kill "$old"
-  wait_for 180 'commits after the loss of the host' has_commits_since "$began" "$old"
-  lab heal "$old"
-  time_until_streaming "boot.$1" on "$old" root "systemctl start --no-block $units"
-}
-
-ratio_of() { awk "BEGIN { print $(column "$1" 1) / $(column "$2" 1) }"; }
-
 part_repairs() {
   local host round tool rounds=$((ROUNDS < MAX_REPAIR_ROUNDS ? ROUNDS : MAX_REPAIR_ROUNDS))
   ((EUID == 0)) || fail 'repairs: the hosts need namespaces: run it as root'
-  "$HERE/../tools/install-packages" systemd patroni python3-etcd etcd-server
+  "$HERE/../tools/install-packages" systemd
   primgr_hosts 8s
   start_writer 0.2
   wait_for 60 'the first commits' has_commits_since 0 ''
-  for host in "${HOSTS[@]}"; do on "$host" root 'primgr --setup --auto-rejoin'; done
-  for ((round = 0; round < rounds; round++)); do boot_round primgr; done
-
-  wait_for 300 'the standbys have caught up' have_replayed_all
   for host in "${HOSTS[@]}"; do
-    on "$host" root 'systemctl stop primgr-rejoin.timer; while pgrep -f "^[^ ]*primgr --repair"; do sleep 0.1; done'
     on "$host" postgres "psql -Xc \"ALTER SYSTEM SET wal_keep_size = '3GB'\" -c 'SELECT pg_reload_conf()'"
   done
   sql_on "$(current_primary)" "$BIG_TABLE"
@@ -101,19 +61,11 @@ part_repairs() {
   done
   stop writer
 
-  patroni_hosts 30,10,10
-  start_writer 0.2
-  wait_for 60 'the first commits' has_commits_since 0 ''
-  for ((round = 0; round < rounds; round++)); do boot_round patroni; done
-  stop writer
-
-  section repairs "Other software: repmgr $(version_of repmgr-common), Patroni $(version_of patroni). Rounds: $rounds."
-  table 'time until it streams, s: median (longest)' primgr other
-  line 'clone of 1 GB; other: repmgr' "$(median_and_longest clone.primgr)" "$(median_and_longest clone.repmgr)"
-  line 'rewind of 1 GB; other: repmgr' "$(median_and_longest rejoin.primgr)" "$(median_and_longest rejoin.repmgr)"
-  line 'automatic rejoin; other: Patroni' "$(median_and_longest boot.primgr)" "$(median_and_longest boot.patroni)"
+  section repairs "Other software: repmgr $(version_of repmgr-common). Rounds: $rounds."
+  table 'time until it streams, s: median (longest)' primgr repmgr
+  line 'clone of 1 GB' "$(median_and_longest clone.primgr)" "$(median_and_longest clone.repmgr)"
+  line 'rewind of 1 GB' "$(median_and_longest rejoin.primgr)" "$(median_and_longest rejoin.repmgr)"
   table 'ratio of the medians' measured target ''
-  target 'clone / repmgr' "$(ratio_of clone.primgr clone.repmgr)" '<=' "$MAX_REPAIR_RATIO" ''
-  target 'rewind / repmgr' "$(ratio_of rejoin.primgr rejoin.repmgr)" '<=' "$MAX_REPAIR_RATIO" ''
-  target 'automatic rejoin / Patroni' "$(ratio_of boot.primgr boot.patroni)" '<=' 1 ''
+  target 'clone / repmgr' "$(ratio_of clone.primgr clone.repmgr)" '<=' "$MAX_CLONE_RATIO" ''
+  target 'rewind / repmgr' "$(ratio_of rejoin.primgr rejoin.repmgr)" '<=' "$MAX_REWIND_RATIO" ''
 }

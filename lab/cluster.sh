@@ -5,7 +5,7 @@
 
 declare -a OPT_NAMES=() OPT_SITES=() OPT_WITNESSES=() OPT_SET=() OPT_REPMGR_SET=() OPT_POSTGRES_SET=()
 OPT_NODES='' OPT_REPMGRD=yes OPT_HAPROXY=yes OPT_WAIT=yes OPT_STATE_FILE='' OPT_TLS='' OPT_SSH='' OPT_PRIMGR_USER='' OPT_HOSTS='' OPT_BARE=''
-OPT_WAL_SEGSIZE='' OPT_SYNCHRONOUS=''
+OPT_WAL_SEGSIZE='' OPT_ON_DISK='' OPT_SYNCHRONOUS=''
 
 parse_up() {
   while (($#)); do
@@ -22,6 +22,7 @@ parse_up() {
       --postgres-set) [[ $2 == *=* ]] || wrong "--postgres-set: '$2' is not 'key = value'"; OPT_POSTGRES_SET+=("$2"); shift ;;
       --hosts) [[ $2 == debian || $2 == redhat ]] || wrong "--hosts: debian or redhat"; OPT_HOSTS=$2; shift ;;
       --bare) OPT_BARE=yes ;;
+      --on-disk) OPT_ON_DISK=yes ;;
       --wal-segsize) [[ $2 =~ ^[1-9][0-9]*$ ]] || wrong "--wal-segsize: '$2' is no number of megabytes"; OPT_WAL_SEGSIZE=$2; shift ;;
       --no-repmgrd) OPT_REPMGRD='' ;;
       --no-haproxy) OPT_HAPROXY='' ;;
@@ -38,6 +39,7 @@ parse_up() {
     shift
   done
   [[ -n $OPT_HOSTS || -z $OPT_WAL_SEGSIZE ]] || wrong '--wal-segsize goes with --hosts'
+  [[ -z $OPT_ON_DISK || ($OPT_HOSTS == debian && -z ${LAB_CACHE:-}) ]] || wrong '--on-disk goes with --hosts debian, and without LAB_CACHE'
   ! is_hosts || postpone_synchronous
 }
 
@@ -179,7 +181,7 @@ describe_lab() {
   read -r _ PRIMARY _ <"$DIR/nodes"
   {
     for name in LAB_NET HUB_NS WRITE_HOST WRITE_PORT READ_PORT PORTS_LINK PGBIN \
-      OPT_REPMGRD OPT_HAPROXY OPT_STATE_FILE OPT_TLS OPT_SSH OPT_PRIMGR_USER OPT_HOSTS OPT_BARE OPT_WAL_SEGSIZE; do
+      OPT_REPMGRD OPT_HAPROXY OPT_STATE_FILE OPT_TLS OPT_SSH OPT_PRIMGR_USER OPT_HOSTS OPT_BARE OPT_WAL_SEGSIZE OPT_ON_DISK; do
       say "$name=${!name}"
     done
     say "OPT_SET=(${OPT_SET[*]@Q}) OPT_REPMGR_SET=(${OPT_REPMGR_SET[*]@Q}) OPT_POSTGRES_SET=(${OPT_POSTGRES_SET[*]@Q})"
@@ -304,6 +306,7 @@ add_to_cache() {
 ##                                       has it. debian: by Debian's packages; redhat: all of a server in its data directory.
 ##                                       --bare: without primgr
 ##     --wal-segsize MB                  with --hosts, instead of 16; other nodes always have 1
+##     --on-disk                         with --hosts debian: /var/lib/postgresql is in the lab's directory, and not in memory
 ##     --no-repmgrd, --no-haproxy        without them
 ##     --no-wait                         not until all is as it should be
 ##     --state-file                      primgr has a state_file

@@ -31,6 +31,7 @@ start_host() {
   local first_pid=$((${ID[$1]:-0} % 6 * 5000 + 300))
   group=$(group_of "$1")
   mkdir -p "$group" "$DIR/hosts"
+  [[ -z $OPT_ON_DISK ]] || install -d -o postgres -g postgres "$DIR/hosts/$1.postgresql"
   (
     close_files
     echo "$BASHPID" >"$group/cgroup.procs"
