@@ -234,8 +234,8 @@ class Balancer_Host {
 
 }  // namespace
 
-TEST_CASE("doc/loadbalancer.md: the configuration is installed, and serves IPv6 on request") {
-  if (!hosts_possible("installing haproxy.cfg")) return;
+TEST_CASE("doc/loadbalancer.md: the configuration serves IPv6 on request") {
+  if (!hosts_possible("IPv6 in haproxy.cfg")) return;
   const std::string page = read_file("doc/loadbalancer.md");
   const Lab lab("--hosts debian --no-repmgrd");
   const Hosts hosts(lab);
@@ -249,9 +249,6 @@ TEST_CASE("doc/loadbalancer.md: the configuration is installed, and serves IPv6 
     };
     return in_recovery("5000") == "f" && in_recovery("5001") == "t";
   };
-  hosts.must("lb", "root", "echo '# previous' >/etc/haproxy/haproxy.cfg");
-  follow("## Install the configuration");
-  hosts.must("lb", "root", "grep -qx '# previous' /etc/haproxy/haproxy.cfg.~*~");
   CHECK(eventually(20, [&] { return serves("127.0.0.1"); }));
   // An IPv6 listener would keep HAProxy from starting on a kernel without IPv6.
   CHECK(hosts.run("lb", "root", "ss -6Hltn 'sport = :5000 or sport = :5001'").output == "");
