@@ -82,6 +82,7 @@ class Robot {
         outcome_.failure = "the commands do not help" + in_parentheses(outcome_.failure);
         break;
       }
+      if (outcome_.commands.empty()) std::cout << indented(status);
       run(command);
     }
     outcome_.lost_rows = cluster_.count_lost_rows();
@@ -187,7 +188,13 @@ Scene_Result play(const Scene& scene, const std::string& options) try {
   };
   if (!scene.is_round_of_campaign && !eventually(30, is_broken))
     return {scene.name, "not played: the fault has no effect"};
-  return judge(scene, Robot(cluster, scene).repair());
+  Scene_Result row = judge(scene, Robot(cluster, scene).repair());
+  if (scene.ends.empty()) return row;
+  for (const std::string& failure : cluster.find_failing_commands()) {
+    row.result = failure + "; " + row.result;
+    row.is_as_expected = false;
+  }
+  return row;
 } catch (const std::runtime_error& error) {
   return {scene.name, "not played: " + primgr::one_line(error.what())};
 } catch (const doctest::detail::TestFailureException&) {
@@ -250,6 +257,27 @@ TEST_CASE("who types what --status prints has a healthy cluster, after a crash")
 
 TEST_CASE("who types what --status prints has a healthy cluster, after a manual promotion") {
   play_all(read_scenes(own_scenes, "promoted-without-repmgr"), "--hosts debian");
+}
+
+TEST_CASE("who types what --status prints has a healthy cluster, after a veto") {
+  play_all(read_scenes(own_scenes, "failover-vetoed"), "--hosts debian");
+}
+
+TEST_CASE("who types what --status prints has a healthy cluster, after a failed rehearsal") {
+  play_all(read_scenes(own_scenes, "rehearsal-fails"), "--hosts debian");
+}
+
+TEST_CASE("who types what --status prints has a healthy cluster, after two promotions at once") {
+  play_all(read_scenes(own_scenes, "both-standbys-promoted"), "--hosts debian");
+}
+
+TEST_CASE("who types what --status prints has a healthy cluster, after the primary has lost WAL") {
+  play_all(read_scenes(own_scenes, "primary-lost-wal"), "--hosts debian");
+}
+
+TEST_CASE(
+    "who types what --status prints has a healthy cluster, after a failover and a full stop") {
+  play_all(read_scenes(own_scenes, "all-stopped-after-failover"), "--hosts debian");
 }
 
 TEST_CASE("a failover works although the primary has failed in the middle of a WAL record") {

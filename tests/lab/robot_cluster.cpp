@@ -218,13 +218,18 @@ std::string Scene_Cluster::find_illness_of(const std::string& node,
              : node + " lacks the last row";
 }
 
-std::string Scene_Cluster::find_remaining_problems() const {
+std::vector<std::string> Scene_Cluster::find_failing_commands() const {
   std::vector<std::string> problems;
   for (const Typed_Command& command : scene_.also) {
     const std::string verb =
         "type " + host_of(command.node) + " " + command.user + " " + shell_word(command.text);
     if (lab_.attempt(verb).status != 0) problems.push_back("this fails: " + command.text);
   }
+  return problems;
+}
+
+std::string Scene_Cluster::find_remaining_problems() const {
+  std::vector<std::string> problems = find_failing_commands();
   const std::vector<std::string> primaries = find_primaries();
   if (primaries.empty()) return "no node is Primary";
   const Ran ran = hosts_.run(primaries[0], "root", "primgr --check-cluster --json");

@@ -37,6 +37,8 @@ class Scene_Cluster {
   // The problems of `primgr --check-cluster` that the scene does not allow, and the commands of
   // `also` that fail; empty: there are none. This takes 12 s.
   std::string find_remaining_problems() const;
+  // Only the commands of `also` that fail.
+  std::vector<std::string> find_failing_commands() const;
   // How many acknowledged rows the primary lacks. None: there is no primary to ask.
   std::optional<std::size_t> count_lost_rows() const;
   // For a round of the campaign, after its repairs: checks what robot_audit.hpp lists, and that
