@@ -1,6 +1,6 @@
 // doc/upgrade.md on Debian's hosts: from the package of a release to this version and back, while
 // clients write and read through HAProxy. OLD_PRIMGR is a checkout of that release, in which
-// `make deb` was run.
+// `make deb` was run. With MAX_LOSS, that release first sets that limit.
 
 #include <doctest/doctest.h>
 
@@ -47,6 +47,12 @@ class Upgrade {
                 R"(sed 's/ 10\.0\.0\./ 10.99.0./' /run/lab/haproxy.cfg >/etc/haproxy/haproxy.cfg)"
                 " && systemctl restart haproxy");
     REQUIRE(eventually(30, [&] { return lab_.metric("n1", "primgr_votes") == 3 && serves(); }));
+    if (const char* const limit = getenv("MAX_LOSS")) {
+      for (const std::string& node : lab_.nodes())
+        hosts_.must(node, "root", "primgr --setup --max-loss " + shell_word(limit));
+      REQUIRE(eventually(
+          60, [&] { return hosts_.run("n1", "root", "primgr --status").status == 0 && serves(); }));
+    }
     lab_.run("write 'CREATE TABLE written (n bigint PRIMARY KEY)'");
     writers_.emplace(lab_.hub());
     reader_.emplace(lab_.hub());
