@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <regex>
 #include <sstream>
 
@@ -78,6 +79,14 @@ std::vector<Command> commands_of(const std::string& page) {
   }
   REQUIRE_FALSE(commands.empty());
   return commands;
+}
+
+Command haproxy_installation() {
+  const std::vector<Command> commands =
+      commands_of(text_below(primgr::read_file("README.md"), "## Install"));
+  const auto found = std::ranges::find(commands, std::vector<std::string>{"lb"}, &Command::hosts);
+  REQUIRE(found != commands.end());
+  return *found;
 }
 
 // ---- the hosts ----------------------------------------------------------------------------------

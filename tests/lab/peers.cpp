@@ -313,9 +313,8 @@ TEST_CASE("--status and /cluster, also while the local database is down") {
   check_metrics_with_promtool(lab);
 
   lab.run("primgr n3 stop");
-  const std::string two = n2.shows("n1: n3 is not voting (");
-  CHECK(two.find("n3: unreachable: connection refused") != std::string::npos);
-  CHECK(two.ends_with("\n0"));
+  n2.shows("2 of 3");
+  CHECK(n2.shows("n3: unreachable: connection refused").ends_with("\n0"));
 
   // n1 needs the vote of n3 again, because n2 does not vote while its server is down.
   lab.run("primgr n3 start");

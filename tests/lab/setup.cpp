@@ -404,11 +404,9 @@ TEST_CASE("--setup works on all hosts at once, with --keep, a package and a seco
 TEST_CASE("every command of doc/setup.md works as it stands, in order, on hosts without primgr") {
   if (!hosts_possible("doc/setup.md")) return;
   std::vector<Command> commands = commands_of(primgr::read_file("doc/setup.md"));
-  // The page links to these before its check of the cluster.
-  const std::vector<Command> haproxy = commands_of(
-      text_below(primgr::read_file("doc/loadbalancer.md"), "## Install the configuration"));
+  // The page links to this one before its check of the cluster.
   commands.insert(std::ranges::find(commands, "primgr --check-cluster", &Command::text),
-                  haproxy.begin(), haproxy.end());
+                  haproxy_installation());
   const Lab lab("--hosts debian --bare --nodes 2 --names n1,n2,w --witness");
   make_package(lab_folder());
   const Hosts hosts(lab);

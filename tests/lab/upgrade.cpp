@@ -73,12 +73,7 @@ class Upgrade {
     step("--setup", [&] {
       for (const std::string& node : lab_.nodes()) hosts_.follow(set_up, node);
     });
-    step("the new haproxy.cfg", [&] {
-      const std::string haproxy = read_file("doc/loadbalancer.md");
-      for (const Command& command :
-           commands_of(text_below(haproxy, "## Install the configuration")))
-        hosts_.follow(command);
-    });
+    step("the new haproxy.cfg", [&] { hosts_.follow(haproxy_installation()); });
     hosts_.must("n1", "root", "primgr --check-cluster");
     step("allow older nodes", [&] {
       hosts_.follow(commands_of(text_below(page, "## Before a downgrade")).at(0), "n1");
