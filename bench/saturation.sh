@@ -42,7 +42,7 @@ part_saturation() {
   changes=$(state_changes) before=$(transactions_so_far) began=$EPOCHREALTIME
   read -r -a ticks < <(processor_ticks)
   for ((i = 0; i < $(nproc); i++)); do start "busy$i" -- timeout "$((seconds + 120))" bash -c 'while :; do :; done'; done
-  repeat_on filler n1 'dd if=/dev/zero of=filler bs=1M count=1024 conv=fsync status=none'
+  repeat_on filler n1 'dd if=/dev/zero of=filler bs=1M count=1024 conv=notrunc,fsync status=none'
   repeat_on checkpoint n1 'psql -Xqc CHECKPOINT && sleep 20'
   repeat_on backup n2 'rm -rf backup && pg_basebackup -h n1 -U repmgr -c fast -D backup'
   watch_verdicts "$seconds" >"$TMP/verdicts"
