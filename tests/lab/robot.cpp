@@ -63,6 +63,7 @@ struct Outcome {
   std::string last_advice;
   std::vector<std::string> commands;
   std::optional<std::size_t> lost_rows;
+  std::vector<std::string> failing_commands;  // of `also`, if the scene does not end healthy
 };
 
 class Robot {
@@ -94,6 +95,7 @@ class Robot {
     }
     if (!outcome_.failure.empty()) std::cout << indented(cluster_.status());
     if (cluster_.had_two_write_servers()) outcome_.failure = "HAProxy had two servers for writes";
+    if (!scene_.ends.empty()) outcome_.failing_commands = cluster_.find_failing_commands();
     return outcome_;
   }
 
@@ -174,6 +176,7 @@ Scene_Result judge(const Scene& scene, const Outcome& outcome) {
   if (!std::regex_search(first, std::regex(scene.begins))) {
     fail("the first command lacks \"" + scene.begins + "\"");
   }
+  for (const std::string& failure : outcome.failing_commands) fail(failure);
   return row;
 }
 
@@ -188,13 +191,7 @@ Scene_Result play(const Scene& scene, const std::string& options) try {
   };
   if (!scene.is_round_of_campaign && !eventually(30, is_broken))
     return {scene.name, "not played: the fault has no effect"};
-  Scene_Result row = judge(scene, Robot(cluster, scene).repair());
-  if (scene.ends.empty()) return row;
-  for (const std::string& failure : cluster.find_failing_commands()) {
-    row.result = failure + "; " + row.result;
-    row.is_as_expected = false;
-  }
-  return row;
+  return judge(scene, Robot(cluster, scene).repair());
 } catch (const std::runtime_error& error) {
   return {scene.name, "not played: " + primgr::one_line(error.what())};
 } catch (const doctest::detail::TestFailureException&) {
@@ -263,7 +260,7 @@ TEST_CASE("who types what --status prints has a healthy cluster, after a veto") 
   play_all(read_scenes(own_scenes, "failover-vetoed"), "--hosts debian");
 }
 
-TEST_CASE("who types what --status prints has a healthy cluster, after a failed rehearsal") {
+TEST_CASE("--status names the error of a failed rehearsal, and advises to correct it") {
   play_all(read_scenes(own_scenes, "rehearsal-fails"), "--hosts debian");
 }
 
