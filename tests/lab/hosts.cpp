@@ -81,9 +81,12 @@ std::vector<Command> commands_of(const std::string& page) {
   return commands;
 }
 
+std::vector<Command> readme_commands() {
+  return commands_of(text_below(primgr::read_file("README.md"), "## Install"));
+}
+
 Command haproxy_installation() {
-  const std::vector<Command> commands =
-      commands_of(text_below(primgr::read_file("README.md"), "## Install"));
+  const std::vector<Command> commands = readme_commands();
   const auto found = std::ranges::find(commands, std::vector<std::string>{"lb"}, &Command::hosts);
   REQUIRE(found != commands.end());
   return *found;

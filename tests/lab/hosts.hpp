@@ -25,7 +25,10 @@ std::string text_below(const std::string& page, const std::string& heading);
 // is one command without a prompt.
 std::vector<Command> commands_of(const std::string& page);
 
-// The command that installs haproxy.cfg. It stands in README.md, and the guides link to it.
+// The commands of the installation in README.md.
+std::vector<Command> readme_commands();
+
+// Of those, the one that installs haproxy.cfg. The guides link to it.
 Command haproxy_installation();
 
 // Whether this machine can make hosts. If not, the test counts as skipped.

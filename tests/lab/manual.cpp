@@ -10,19 +10,11 @@
 
 TEST_SUITE_BEGIN("lab");
 
-namespace {
-
-std::vector<Command> commands_below(const std::string& page, const std::string& heading) {
-  return commands_of(text_below(primgr::read_file(page), heading));
-}
-
-}  // namespace
-
 TEST_CASE("README's installation backs up haproxy.cfg and installs no invalid one") {
   if (!hosts_possible("README's haproxy.cfg")) return;
   const Lab lab("--hosts debian --no-repmgrd");
   const Hosts hosts(lab);
-  const Command install = commands_below("README.md", "## Install").at(1);
+  const Command install = haproxy_installation();
   REQUIRE(install.hosts == std::vector<std::string>{"lb"});
   const auto is_own = [&](const std::string& file) {
     return hosts.run("lb", "root", "grep -qx '# my own' /etc/haproxy/" + file).status == 0;

@@ -117,10 +117,6 @@ class Bare_Hosts {
   const Hosts hosts;
 };
 
-std::vector<Command> readme_commands() {
-  return commands_of(text_below(primgr::read_file("README.md"), "## Install"));
-}
-
 // After repmgr's quickstart and README's commands: a switchover, a crash, and the way back.
 void live_by_readme(const std::string& kind) {
   CAPTURE(kind);
