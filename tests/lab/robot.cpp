@@ -59,11 +59,10 @@ Advice_Shown read_advice(const Scene_Cluster& cluster) {
 }
 
 struct Outcome {
-  std::string failure;  // empty: the cluster is healthy
+  std::string failure;  // empty: the cluster is as healthy as the scene expects
   std::string last_advice;
   std::vector<std::string> commands;
   std::optional<std::size_t> lost_rows;
-  std::vector<std::string> failing_commands;  // of `also`, if the scene does not end healthy
 };
 
 class Robot {
@@ -93,9 +92,8 @@ class Robot {
             return command.ends_with(" --yes");
           }));
     }
-    if (!outcome_.failure.empty()) std::cout << indented(cluster_.status());
+    if (!outcome_.failure.empty() || !scene_.ends.empty()) std::cout << indented(cluster_.status());
     if (cluster_.had_two_write_servers()) outcome_.failure = "HAProxy had two servers for writes";
-    if (!scene_.ends.empty()) outcome_.failing_commands = cluster_.find_failing_commands();
     return outcome_;
   }
 
@@ -122,18 +120,21 @@ class Robot {
 
       if (!advice.starts_with_command && outcome_.failure.empty()) {
         if (cluster_.await_delayed_actions()) continue;
-        outcome_.failure = cluster_.find_remaining_problems();
+        outcome_.failure = find_unexpected_end(advice);
         if (outcome_.failure.empty()) return false;
       }
-      if (!advice.starts_with_command && is_expected_end(advice)) return false;
       if (advice.has_command && unchanged >= patience_for_alternative) return true;
       if (unchanged >= patience) return false;
       std::this_thread::sleep_for(unchanged < 10 ? 1500ms : 4s);
     }
   }
 
-  bool is_expected_end(const Advice_Shown& advice) const {
-    return !scene_.ends.empty() && std::regex_search(advice.text, std::regex(scene_.ends));
+  // For a cluster that serves its clients. Empty: the scene may end here.
+  std::string find_unexpected_end(const Advice_Shown& advice) const {
+    if (scene_.ends.empty()) return cluster_.find_remaining_problems();
+    if (!std::regex_search(advice.text, std::regex(scene_.ends)))
+      return "the advice lacks \"" + scene_.ends + "\"";
+    return primgr::joined(cluster_.find_failing_commands(), "; ");
   }
 
   void run(const std::string& command) {
@@ -162,11 +163,10 @@ struct Scene_Result {
 };
 
 Scene_Result judge(const Scene& scene, const Outcome& outcome) {
-  Scene_Result row{scene.name, "healed", outcome.commands.size(), outcome.lost_rows};
+  Scene_Result row{scene.name, scene.ends.empty() ? "healed" : "left to the operator",
+                   outcome.commands.size(), outcome.lost_rows};
   if (!outcome.failure.empty()) row.result = outcome.failure + ". " + outcome.last_advice;
-  row.is_as_expected = scene.ends.empty()
-                           ? outcome.failure.empty() && outcome.lost_rows.has_value()
-                           : std::regex_search(outcome.last_advice, std::regex(scene.ends));
+  row.is_as_expected = outcome.failure.empty() && outcome.lost_rows.has_value();
   const auto fail = [&](const std::string& why) {
     row.result = why + "; " + row.result;
     row.is_as_expected = false;
@@ -176,7 +176,6 @@ Scene_Result judge(const Scene& scene, const Outcome& outcome) {
   if (!std::regex_search(first, std::regex(scene.begins))) {
     fail("the first command lacks \"" + scene.begins + "\"");
   }
-  for (const std::string& failure : outcome.failing_commands) fail(failure);
   return row;
 }
 

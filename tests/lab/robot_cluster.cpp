@@ -86,7 +86,9 @@ void Scene_Cluster::apply_fault() {
     if (ran.status != 0) std::cout << status() << '\n';
     require_success(action, ran);
   }
-  std::erase_if(remaining_, [&](const std::string& node) { return scene_.lost.contains(node); });
+  std::erase_if(remaining_, [&](const std::string& node) {
+    return scene_.lost.contains(node) || scene_.broken.contains(node);
+  });
 }
 
 Ran Scene_Cluster::act(const std::string& action) {

@@ -68,7 +68,7 @@ class Scene_Cluster {
   const Lab lab_;
   const Hosts hosts_;
   const Haproxy_Watch haproxy_;
-  std::vector<std::string> remaining_;  // the nodes that are not lost
+  std::vector<std::string> remaining_;  // the nodes that are neither lost nor broken
   std::set<int> acknowledged_;
   int last_row_ = 0;
   std::vector<std::future<Ran>> delayed_;

@@ -32,9 +32,9 @@ std::string checked_regex(const std::string& text) try {
 }
 
 bool is_scene_key(const std::string& key) {
-  static const std::set<std::string> keys = {"up",     "lost", "rows",  "allow", "alias",
-                                             "begins", "ends", "fault", "also",  "right",
-                                             "first",  "said", "answer"};
+  static const std::set<std::string> keys = {"up",     "lost",  "rows",   "allow", "alias",
+                                             "begins", "ends",  "broken", "fault", "also",
+                                             "right",  "first", "said",   "answer"};
   return keys.contains(key);
 }
 
@@ -46,8 +46,9 @@ void add_value(Scene& scene, const std::string& key, const std::string& value) {
   if (key == "begins") scene.begins = checked_regex(value);
   if (key == "ends") scene.ends = checked_regex(value);
   if (key == "fault") scene.fault.push_back(value);
-  if (key == "lost") {
-    for (const std::string& node : split_words(value)) scene.lost.insert(node);
+  if (key == "lost" || key == "broken") {
+    std::set<std::string>& nodes = key == "lost" ? scene.lost : scene.broken;
+    for (const std::string& node : split_words(value)) nodes.insert(node);
   }
   if (key == "rows") {
     const auto rows = primgr::whole_number<std::size_t>(value);

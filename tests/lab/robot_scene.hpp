@@ -9,7 +9,9 @@
 //   allow: REGEX     problems that `primgr --check-cluster` may still report in the end
 //   alias: NAME=NODE other names of hosts, as after a node was renamed
 //   begins: REGEX    what the first command must contain
-//   ends: REGEX      no command can heal this cluster, and the last advice must contain this
+//   ends: REGEX      no command can heal this cluster, and the last advice must contain this. That
+//                    takes the place of --check-cluster; the nodes must still serve their clients
+//   broken: NODES    with `ends`: nodes that need not serve any
 //   fault:           what breaks the cluster, one indented line for each action
 //   also:            commands that must succeed in the end, one indented line for each
 //
@@ -60,6 +62,7 @@ struct Scene {
   std::map<std::string, std::string> aliases;
   std::string begins;
   std::string ends;
+  std::set<std::string> broken;
   std::vector<std::string> fault;
   std::vector<Typed_Command> also;
   // The fault may include a repair that completes. In the end, Scene_Cluster::audit() must pass.
