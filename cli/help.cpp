@@ -41,6 +41,7 @@ Commands that repmgr or a timer runs:
   -n, --look              make the daemon probe the database now
   -v, --validate-failover LIMIT
                           veto a promotion that would lose more than LIMIT
+  -W, --switch-wal        after a promotion, skip an incomplete WAL record
 
 Commands that print information:
   -C, --check-config      validate the configuration and print its settings
@@ -183,6 +184,14 @@ otherwise prints why it is vetoed. --setup --max-loss puts it into repmgr's
 failover_validation_command.
 )";
 
+constexpr const char* switch_wal_help = R"(usage: primgr --switch-wal
+
+If this server has a restore_command, and was promoted within a WAL segment that
+the old primary had filled, switches to a new segment and waits for the
+archiver. Without that, the other standbys would keep waiting for the rest of
+the old primary's last record. --setup puts it into service_promote_command.
+)";
+
 constexpr const char* rehearse_help = R"(usage: primgr --rehearse
 
 Tries what a failover or a restart will need of this node, without changing
@@ -246,6 +255,8 @@ std::string help_for(Options::Mode mode) {
       return rehearse_help;
     case Mode::validate_failover:
       return validate_failover_help;
+    case Mode::switch_wal:
+      return switch_wal_help;
     case Mode::check_config:
       return check_config_help;
     case Mode::daemon:

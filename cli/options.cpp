@@ -88,6 +88,7 @@ constexpr Option option_table[] = {
      7},
     {'v', "validate-failover", Mode::validate_failover, nullptr, 7},
     {'e', "rehearse", Mode::rehearse, nullptr, 8},
+    {'W', "switch-wal", Mode::switch_wal, nullptr, 8},
     {'h', "help", &Options::help}};
 
 // Whether this beginning of the option's name stands for it. It does if it did when the option was

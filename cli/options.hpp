@@ -29,6 +29,7 @@ struct Options {
     setup,
     repair,
     validate_failover,
+    switch_wal,
     rehearse,
     version
   } mode = Mode::daemon;

@@ -174,7 +174,11 @@ bool notifies_during_failover(const Repmgr_Settings& settings) {
          });
 }
 
-bool waits_for_promotion(const std::string& command) {
+constexpr const char* before_wal_switch = " || exit; ";
+constexpr const char* wal_switch_arguments = " --switch-wal || true";
+
+bool waits_for_promotion(const std::string& setting) {
+  const std::string command = without_wal_switch(setting);
   const bool is_pg_ctl =
       runs_only(command, "pg_ctl", {"promote"}) || runs_only(command, "pg_ctlcluster", {"promote"});
   return is_pg_ctl && command.find(" -W") == std::string::npos &&
@@ -215,6 +219,16 @@ std::string without_follow_fallback(const std::string& command) {
 
 bool is_plain_follow(const std::string& command) {
   return runs_only(without_follow_fallback(command), "repmgr", {"standby", "follow"});
+}
+
+std::string with_wal_switch(const std::string& command, const std::string& primgr) {
+  return command + before_wal_switch + primgr + wal_switch_arguments;
+}
+
+std::string without_wal_switch(const std::string& command) {
+  return command.ends_with(wal_switch_arguments)
+             ? command.substr(0, command.rfind(before_wal_switch))
+             : command;
 }
 
 Repmgrd_Times read_times(const Repmgr_Settings& settings) {

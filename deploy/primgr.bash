@@ -26,7 +26,7 @@ _primgr() {
         clear-recovery-target clear-apply-delay cancel-queries unlock-nodes allow-writes commit-without-standby
         wait-for-any-standby drop-slots archive-wal --yes --dry-run --json --unattended --config --help'
       ;;
-    *) words='--setup --keep --auto-rejoin --nagios --outage --max-loss --validate-failover --rehearse --dry-run --remove --config --listen --log-level --log-format --once --status --watch --history --check-cluster --url --json --look --lost --found --forget-timeline --drain --undrain --check-config --example-config --repair --yes --unattended --version --help' ;;
+    *) words='--setup --keep --auto-rejoin --nagios --outage --max-loss --validate-failover --switch-wal --rehearse --dry-run --remove --config --listen --log-level --log-format --once --status --watch --history --check-cluster --url --json --look --lost --found --forget-timeline --drain --undrain --check-config --example-config --repair --yes --unattended --version --help' ;;
   esac
   mapfile -t COMPREPLY < <(compgen -W "$words" -- "$word")
 }

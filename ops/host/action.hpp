@@ -162,6 +162,13 @@ struct Wait_For_Streaming {
   Login login, replication;
 };
 
+// Switches the upstream's WAL until it is past `end`, the end of this standby's, and copies the
+// segments since the fork. See partial_record.hpp.
+struct Skip_Partial_Record {
+  Login upstream;
+  Lsn fork, end, segment_size;
+};
+
 // Runs a command of repmgr that rewrites postgresql.auto.conf, and corrects what that corrupts.
 struct Rewrite_Auto_Conf {
   Run_Program run;
@@ -244,7 +251,7 @@ using Operation =
                  End_Replay_Conflicts, Recover_Server, Rewind_Data, Restore_Own_Files,
                  Delete_Old_Data, Take_Base_Backup, Install_Copy, Archive_Wal, Rewrite_Auto_Conf,
                  Edit_Primary_Conninfo, Append_Line, Record_Diverged_Wal, Archive_Kept_Wal,
-                 Raise_Limits>;
+                 Raise_Limits, Skip_Partial_Record>;
 
 template <class Type, class... Types>
 concept One_Of = (std::is_same_v<Type, Types> || ...);

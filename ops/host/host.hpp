@@ -204,8 +204,8 @@ struct Host {
 // std::runtime_error for other failures.
 Host inspect_host(const std::string& config_file);
 
-// The first part of inspect_host(): only primgr.conf, repmgr.conf and the server's owner. It does
-// not wait for the server. Throws Input_Error.
+// The first part of inspect_host(): only primgr.conf, repmgr.conf, and the server's owner and data
+// directory. It does not wait for the server. Throws Input_Error.
 Host inspect_configuration(const std::string& config_file);
 
 // The unit that runs primgr with this primgr.conf, as far as any user can tell.

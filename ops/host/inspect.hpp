@@ -7,7 +7,7 @@
 
 namespace primgr::ops {
 
-// Finds and reads repmgr.conf, and with it the server's owner.
+// Finds and reads repmgr.conf, and with it the server's owner and data directory.
 void inspect_repmgr_conf(Host& host);
 void inspect_postgres(Host& host);
 void inspect_data_directory(Host& host);

@@ -169,7 +169,6 @@ Unit find_server_unit(const Postgres& postgres) {
 
 void inspect_postgres(Host& host) {
   Postgres& postgres = host.postgres;
-  postgres.data_directory = host.repmgr.conf.data_directory;
   while (postgres.data_directory.size() > 1 && postgres.data_directory.ends_with('/')) {
     postgres.data_directory.pop_back();
   }

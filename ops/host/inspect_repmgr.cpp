@@ -174,6 +174,7 @@ void inspect_repmgr_conf(Host& host) {
                       host.agent.config_path);
   }
   check_control(host);
+  host.postgres.data_directory = host.repmgr.conf.data_directory;
   host.repmgr.editor = find_conf_editor(host);
   host.repmgr.database = conninfo_values(local_conninfo(host.repmgr.conf.conninfo))["dbname"];
 }

@@ -21,6 +21,9 @@ void perform(const Host& host, const Remove_Pid_File& remove);
 void perform(const Host& host, const Wait_For_Streaming& wait);
 std::string describe_replay(const Host& host);
 
+// ---- partial_record.cpp
+void perform(const Host& host, const Skip_Partial_Record& skip);
+
 // ---- auto_conf.cpp
 void perform(const Host& host, const Rewrite_Auto_Conf& rewrite);
 void perform(const Host& host, const Edit_Primary_Conninfo& edit);

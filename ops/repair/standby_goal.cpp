@@ -84,6 +84,21 @@ void ensure_data_fit(const Standby_Goal& goal, Plan& plan) {
   }
 }
 
+// A standby may follow with WAL past the fork only if that is the beginning of one record.
+void ensure_no_partial_record(const Standby_Goal& goal, Plan& plan) {
+  const auto& [context, upstream] = goal;
+  const std::optional<Timeline_End> fork = find_fork(context.evidence, upstream.name);
+  const Wal_Segments wal = keeps_running(goal) && fork ? context.host.own_wal() : Wal_Segments();
+  if (wal.empty()) return;
+  const Lsn end = context.evidence.self.wal_end, size = wal.back().end - wal.back().begin;
+  // Within a segment, PostgreSQL gives the record up by itself.
+  if (end / size <= fork->position / size) return;
+  plan.add(Action{"Switch the WAL on " + upstream.name +
+                      " past the old primary's incomplete record, and copy those segments",
+                  context.host.postgres.owner,
+                  Skip_Partial_Record{upstream.login, fork->position, end, size}});
+}
+
 // A clone puts them into the copy before it installs that.
 void ensure_own_files(const Standby_Goal& goal, Plan& plan) {
   if (goal.context.advice.repair != Repair::rejoin) return;
@@ -215,6 +230,7 @@ using Standby_Row = void (*)(const Standby_Goal&, Plan&);
 constexpr Standby_Row standby_rows[] = {
     ensure_valid_slot,            // its slot on the upstream can be used
     ensure_data_fit,              // its data fit the upstream's history
+    ensure_no_partial_record,     // it does not wait for WAL that nobody would write
     ensure_own_files,             // its own configuration and certificates are in place
     ensure_limits,                // max_connections and the like are not below the upstream's
     ensure_listed,                // repmgr.nodes has a row for it

@@ -280,6 +280,18 @@ TEST_CASE("a failover works although the primary has failed in the middle of a W
   play_all(read_scenes(own_scenes, "failure-within-record"), "--hosts debian");
 }
 
+TEST_CASE("a failover works although the standbys have a WAL record up to the end of a segment") {
+  play_all(read_scenes(own_scenes, "failure-at-end-of-segment"), "--hosts debian");
+}
+
+TEST_CASE("a failover works although the archive ends in the middle of a WAL record") {
+  play_all(read_scenes(own_scenes, "archive-ends-within-record"), "--hosts debian");
+}
+
+TEST_CASE("--repair follow attaches a standby that waits for the rest of a long WAL record") {
+  play_all(read_scenes(own_scenes, "archive-ends-within-long-record"), "--hosts debian");
+}
+
 TEST_CASE("an interrupted repair on drawn hosts is completed, and the next failover works") {
   play_all({draw_repair_scene(2, false)}, "");
 }

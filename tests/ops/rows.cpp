@@ -434,7 +434,15 @@ Row_Cases repmgr_cases() {
        "a longer timeout",
        on_primary,
        [](auto& e) { e.set_repmgr_key("promote_check_timeout", "600"); },
-       {"pg_ctl -w -t 600 -D /data promote"}},
+       {"pg_ctl -w -t 600 -D /data promote || exit; /usr/local/bin/primgr --switch-wal || true'"}},
+      {"promote-command",
+       "the administrator's, on a host that reads the archive",
+       on_standby,
+       [](auto& e) {
+         e.set_repmgr_key("service_promote_command", "promote");
+         e.database().settings["restore_command"] = {"cp /archive/%f %p"};
+       },
+       {.remark = "with `|| exit; /usr/local/bin/primgr --switch-wal || true`"}},
       {"promote-command",
        "the administrator's",
        on_primary,

@@ -79,6 +79,12 @@ struct Repair_Scene {
     servers[host.name()].role = Server_Evidence::Role::stopped;
   }
 
+  void receive_partial_record(Lsn end) {
+    servers["n3"].replayed = 0x5000;
+    servers["n3"].wal_end = end;
+    segments = {{"000000010000000000000000", 1, 0, 0x1000000}};
+  }
+
   // As before the promotion of n2.
   void undo_failover() {
     nodes = {};
@@ -250,6 +256,10 @@ std::vector<Plan_Case> standby_cases() {
   using S = Repair_Scene;
   return {
       {Repair::follow, 3, "n2", unchanged, "the timeline of n2 continues that of n3", "Stop"},
+      {Repair::follow, 3, "n2", [](S& s) { s.receive_partial_record(0xFFE000); },
+       "Write primary_conninfo", "Switch the WAL"},
+      {Repair::follow, 3, "n2", [](S& s) { s.receive_partial_record(0x1000000); },
+       "Switch the WAL on n2"},
       {Repair::follow, 3, "n2", [](S& s) { s.servers["n3"].replayed = 0x5001; },
        "rejoin: n3 has WAL that n2 does not have"},
       {Repair::follow, 3, "n2", [](S& s) { s.servers["n3"].timeline = 3; },
