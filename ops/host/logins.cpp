@@ -41,7 +41,10 @@ Login login_by(const Host& host, const std::string& conninfo) {
 }
 
 Login login_at(const Host& host, const Node& address) {
-  Login login = login_by(host, host.repmgr.conf.conninfo);
+  return redirected(login_by(host, host.repmgr.conf.conninfo), address);
+}
+
+Login redirected(Login login, const Node& address) {
   login.conninfo["host"] = address.host.empty() ? address.name : address.host;
   login.conninfo["port"] = std::to_string(address.port);
   login.conninfo.erase("hostaddr");

@@ -24,6 +24,9 @@ Login login_by(const Host& host, const std::string& conninfo);
 // The login at that address, with the user and the secrets of this node's own conninfo.
 Login login_at(const Host& host, const Node& address);
 
+// The same login at another address.
+Login redirected(Login login, const Node& address);
+
 // The WAL receiver's login to a node. repmgr builds it from that node's row.
 Login replication_login(const Host& host, const std::string& conninfo, const std::string& user);
 

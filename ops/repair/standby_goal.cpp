@@ -45,19 +45,14 @@ bool uses_slots(const Host& host) {
   return setting_is_on(host.repmgr.conf.settings, "use_replication_slots");
 }
 
-// Drops this node's slot on the server of that login.
-void add_own_slot_drop(const Standby_Goal& goal, const std::string& description, const Login& login,
+// Drops this node's slot on that server.
+void add_own_slot_drop(const Standby_Goal& goal, const std::string& description, const Node& server,
                        Plan& plan) {
   const Host& host = goal.context.host;
   if (goal.upstream.may_manage_slots)
-    return add_slot_drop(description, login, is_own_slot(host), plan);
-  Login replication = goal.upstream.replication;
-  for (const char* keyword : {"host", "hostaddr", "port"}) {
-    replication.conninfo.erase(keyword);
-    if (login.conninfo.contains(keyword))
-      replication.conninfo[keyword] = login.conninfo.at(keyword);
-  }
-  plan.add(Action{description, login.user,
+    return add_slot_drop(description, login_at(host, server), is_own_slot(host), plan);
+  const Login replication = redirected(goal.upstream.replication, server);
+  plan.add(Action{description, replication.user,
                   Run_Sql{{replication, "DROP_REPLICATION_SLOT " + own_slot(host) + " WAIT"}}});
 }
 
@@ -121,8 +116,8 @@ void ensure_valid_slot(const Standby_Goal& goal, Plan& plan) {
   const bool is_lost =
       has_slot(host, upstream.login, is_own_slot(host) + " AND wal_status = 'lost'");
   if (is_lost)
-    add_own_slot_drop(goal, "Drop this node's invalidated slot on " + upstream.name, upstream.login,
-                      plan);
+    add_own_slot_drop(goal, "Drop this node's invalidated slot on " + upstream.name,
+                      context.evidence.find(upstream.name)->node, plan);
   if (!uses_slots(host) || (!is_lost && has_slot(host, upstream.login, is_own_slot(host)))) return;
   plan.add(Action{"Create this node's slot on " + upstream.name, upstream.login.user,
                   Run_Sql{slot_creation(upstream.replication, own_slot(host))}});
@@ -201,9 +196,8 @@ void ensure_no_stale_slots(const Standby_Goal& goal, Plan& plan) {
   const Host& host = goal.context.host;
   for (const Server_Evidence& other : goal.context.evidence.others) {
     if (other.role != Server_Evidence::Role::standby) continue;
-    const Login login = login_at(host, other.node);
-    if (!has_slot(host, login, is_own_slot(host))) continue;
-    add_own_slot_drop(goal, "Drop this node's slot on " + other.node.name, login, plan);
+    if (!has_slot(host, login_at(host, other.node), is_own_slot(host))) continue;
+    add_own_slot_drop(goal, "Drop this node's slot on " + other.node.name, other.node, plan);
   }
   if (!uses_slots(host)) return;
   add_slot_drop("Drop the slots of nodes that no longer follow this one", local_login(host),
