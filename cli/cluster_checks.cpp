@@ -6,6 +6,7 @@
 #include <set>
 
 #include "base/text.hpp"
+#include "cli/shared_texts.hpp"
 #include "cluster/diagnosis.hpp"
 #include "cluster/doubts.hpp"
 
@@ -25,24 +26,6 @@ void add_check(Findings& findings, const char* name, const std::string& what,
 void add_prefixed(Texts& texts, const Texts& more, const std::string& prefix) {
   for (const std::string& text : more) texts.push_back(prefix + text);
 }
-
-// Each text once, after the names of all nodes that share it.
-class Shared_Texts {
- public:
-  void add(const std::string& node, const std::string& text) {
-    if (!nodes_.contains(text)) order_.push_back(text);
-    nodes_[text].push_back(node);
-  }
-  Texts all() const {
-    Texts texts;
-    for (const std::string& text : order_) texts.push_back(joined(nodes_.at(text)) + ": " + text);
-    return texts;
-  }
-
- private:
-  Texts order_;
-  std::map<std::string, Texts> nodes_;
-};
 
 // What the nodes report of themselves and of each other.
 void check_nodes(const Cluster_Status& cluster, Findings& findings) {

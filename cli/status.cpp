@@ -9,6 +9,7 @@
 
 #include "base/text.hpp"
 #include "base/time.hpp"
+#include "cli/shared_texts.hpp"
 #include "cli/table.hpp"
 
 namespace primgr {
@@ -174,9 +175,16 @@ std::string site_prefix(const Cluster_Status& cluster, const Site_Status& site) 
 
 // Without a primary, the forecast is of use only if a standby could be the next one.
 bool is_forecast_moot(const Cluster_Status& cluster, const Site_Status& site) {
+  if (!site.failover.veto.empty()) return true;
   return cluster.real_primary.empty() && site.failover.candidates.empty() &&
          (std::ranges::any_of(site.nodes, &Cluster_Node::writes) ||
           std::ranges::none_of(site.nodes, &Cluster_Node::is_standby));
+}
+
+// Whether a standby that would get a quorum would be promoted, unless that is vetoed.
+bool has_successor(const Site_Failover& failover) {
+  return failover.works ? !failover.candidates.empty()
+                        : std::ranges::count(failover.candidates, failover.promotes) > 0;
 }
 
 // What a failover would do, and whether the nodes authenticate each other.
@@ -186,7 +194,7 @@ std::string print_notes(const Cluster_Status& cluster, const Terminal& terminal)
     if (is_forecast_moot(cluster, site)) continue;
     const std::string summary = site.failover.summary;
     if (!summary.empty()) text += print_sentence(site_prefix(cluster, site) + summary, terminal);
-    if (site.failover.candidates.empty()) continue;  // there would be no failover to describe
+    if (!has_successor(site.failover)) continue;  // there would be no failover to describe
     for (const std::string& sentence : {site.failover.loss, site.failover.unrehearsed}) {
       if (!sentence.empty()) text += print_sentence(sentence, terminal);
     }
@@ -255,8 +263,12 @@ std::string print_problems(const Cluster_Status& cluster, const Terminal& termin
     for (const std::string& problem : problems) text += print_sentence(prefix + problem, terminal);
   };
   for (const Site_Status& site : cluster.sites) {
-    for (const Cluster_Node& node : site.nodes)
-      add(node.row.name + ": ", own_problems(cluster, node));
+    Shared_Texts of_nodes;
+    for (const Cluster_Node& node : site.nodes) {
+      for (const std::string& problem : own_problems(cluster, node))
+        of_nodes.add(node.row.name, problem);
+    }
+    add("", of_nodes.all());
     const std::string prefix = site_prefix(cluster, site);
     add(prefix.empty() ? "Cluster: " : prefix, own_problems(cluster, site));
   }

@@ -1,5 +1,6 @@
 #include "cluster/assessment.hpp"
 
+#include <algorithm>
 #include <set>
 #include <utility>
 
@@ -25,14 +26,25 @@ std::vector<Node_Status> nodes_to_diagnose(const std::vector<Cluster_Node>& memb
   return nodes;
 }
 
+// The standby that repmgrd elects, or else the best one that would get a quorum. May be null.
+const Node_Status* find_successor(const Cluster_View& view, const Outlook& outlook) {
+  if (!view.promotion.by.empty()) return view.find(view.promotion.by);
+  const Node_Status* best = view.best_standby();
+  const std::vector<std::string>& able = outlook.candidates;
+  if (!best || std::ranges::count(able, best->row.name) > 0) return best;
+  const auto other = std::ranges::find_if(view.standbys, [&](const Node_Status* standby) {
+    return std::ranges::count(able, standby->row.name) > 0;
+  });
+  return other == view.standbys.end() ? best : *other;
+}
+
 void add_loss(const Cluster_View& view, const std::string& site, Site_Failover& failover) {
   if (!view.last || view.last->row.site != site) return;
   const Promotion& promotion = view.promotion;
   if (!promotion.veto.empty()) {
     failover.veto = "primgr vetoes the promotion of " + promotion.by + ": " + promotion.veto + ".";
   }
-  const Node_Status* candidate =
-      promotion.by.empty() ? view.best_standby() : view.find(promotion.by);
+  const Node_Status* candidate = find_successor(view, failover);
   if (!view.primary || !candidate) return;
   const Loss_Forecast forecast = foresee_loss(view.all, *view.primary, *candidate);
   failover.loss = forecast.sentence;

@@ -196,7 +196,7 @@ std::vector<std::string> find_problems(const Report& report) {
                        (listed.empty() ? "any host" : listed) + " as repmgr.nodes says");
   }
   problems.insert(problems.end(), report.answering_lost.begin(), report.answering_lost.end());
-  if (!report.nodes_problem.empty()) {
+  if (!report.nodes_problem.empty() && state != State::down) {
     problems.push_back(
         describe_old_list(report.nodes_problem, report.nodes_age.value_or(Time::zero())));
   }

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <map>
 
 #include "base/text.hpp"
 #include "config/repmgrd_times.hpp"
@@ -263,14 +264,17 @@ void compare_repmgrd_service(const Inputs& inputs, Plan& plan) {
   if (repmgrd.pid ? needs_restart : is_wanted) plan.restart_repmgrd(has_unit);
 }
 
-void report_failed_command(const Inputs& inputs, const Command_Probe& probe, Plan& plan) {
+// The commands of repmgr.conf that fail for one reason.
+void report_failed_commands(const Inputs& inputs, const Strings& keys, const std::string& reason,
+                            Plan& plan) {
   const Host& host = inputs.host;
-  const std::string failure = "The user " + host.postgres.owner.name + " cannot run " + probe.key +
-                              " of " + host.repmgr.conf_path + ": " + probe.reason + ".";
-  if (is_outdated(inputs, probe.key)) {
+  const std::string failure = "The user " + host.postgres.owner.name + " cannot run " +
+                              joined(keys) + " of " + host.repmgr.conf_path + ": " + reason + ".";
+  if (std::ranges::any_of(keys, [&](const std::string& key) { return is_outdated(inputs, key); })) {
     plan.add(Task{.description = failure, .commands = {setup_command(host)}});
   } else {
-    plan.add(Task{failure + " Correct the setting, or remove it and run `" +
+    plan.add(Task{failure + " Correct that, or remove the " +
+                  (keys.size() == 1 ? "setting" : "settings") + " and run `" +
                   setup_command(host).text + "`."});
   }
 }
@@ -290,14 +294,16 @@ void compare_commands(const Inputs& inputs, Plan& plan) {
                   ". If logrotate creates that file, let it do so for " + owner + "."});
   }
   if (has_action(plan, "sudo-rule")) return;  // the commands were tried without that rule
+  std::map<std::string, Strings> failed;      // by reason
   for (const Command_Probe& probe : probes.commands) {
     if (planned_value(plan, probe.key) != host.repmgr.conf.value(probe.key)) continue;
     if (probe.verdict == Command_Probe::Verdict::unknown) {
       plan.add(Unchecked{probe.key + ": " + probe.reason});
     } else if (probe.verdict == Command_Probe::Verdict::fails) {
-      report_failed_command(inputs, probe, plan);
+      failed[probe.reason].push_back(probe.key);
     }
   }
+  for (const auto& [reason, keys] : failed) report_failed_commands(inputs, keys, reason, plan);
 }
 
 }  // namespace

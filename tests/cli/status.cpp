@@ -79,6 +79,32 @@ TEST_CASE("--status reports a failure once, and no forecast that does not apply"
   CHECK_FALSE(has_text(screen(crashed), "If repmgr promotes a standby"));
 }
 
+TEST_CASE("--status prints a problem that several nodes have once") {
+  Json cluster = cluster_after_failover();
+  cluster["sites"][0]["nodes"][2]["problems"] = {"unreachable: timed out", "its own"};
+  CHECK(has_text(print_status(read_cluster_status(cluster), {}),
+                 "\n\nn1, n3: unreachable: timed out\nn3: its own\n\n"));
+}
+
+TEST_CASE(
+    "--status describes no failover that is vetoed, and no loss if nobody would be promoted") {
+  Json cluster = cluster_after_failover();
+  Json& failover = cluster["sites"][0]["failover"];
+  const auto shows = [&](const char* text) {
+    return has_text(print_status(read_cluster_status(cluster), {}), text);
+  };
+  failover = {
+      {"summary", "The forecast."}, {"loss", "The loss."}, {"candidates", {"n3"}}, {"works", true}};
+  CHECK(shows("The loss."));
+  failover["works"] = false;
+  CHECK_FALSE(shows("The loss."));
+  // The loss may be the reason why it does not work.
+  failover["promotes"] = "n3";
+  CHECK(shows("The forecast.\nThe loss."));
+  failover["veto"] = "primgr vetoes the promotion of n3.";
+  CHECK_FALSE(shows("The forecast."));
+}
+
 TEST_CASE("--status on a terminal: the verdict first, and a warning above its command") {
   CHECK(print_status(read_cluster_status(cluster_after_failover()), eighty_columns) ==
         R"(DEGRADED: n2 accepts writes, but one more failure could stop them.

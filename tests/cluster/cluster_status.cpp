@@ -64,6 +64,16 @@ TEST_CASE("the nodes of a recorded answer lead to the same verdict, steps and fo
   }
 }
 
+TEST_CASE("the loss of a manual failover is that of a standby which can take over") {
+  std::vector<Cluster_Node> members =
+      read_cluster_status(recorded_answer("healthy")).sites.at(0).nodes;
+  for (Cluster_Node& node : members) node.conf.automatic = false;
+  const auto loss = [&] { return assess_cluster("n1", members, {}).sites.at(0).failover.loss; };
+  CHECK(loss().find("n2") != std::string::npos);
+  members.at(1).failover.value().counted = 1;
+  CHECK(loss().find("n3") != std::string::npos);
+}
+
 TEST_CASE("the fields that only a newer peer knows are passed on") {
   const Json document = {{"state", "Standby"}, {"votes", {{"weight", 2}}}, {"future", {1, 2}}};
   const Cluster_Node peer = make_cluster_node({1, "n1"}, document, {});

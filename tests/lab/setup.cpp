@@ -255,7 +255,9 @@ TEST_CASE("--setup converges with the standbys first, and when it is killed at e
   const Ran checked = hosts.run("n2", "root", "primgr --check-cluster");
   CAPTURE(checked.output);
   CHECK(checked.status == 2);
-  CHECK(count(checked.output, "cannot run service_restart_command") == 1);
+  CHECK(count(checked.output,
+              "cannot run service_start_command, service_stop_command, service_restart_command") ==
+        1);
   CHECK(count(checked.output, "pg_hba.conf:1 refuses the role primgr") == 1);
 }
 

@@ -156,6 +156,10 @@ TEST_CASE("an old list of nodes is a problem") {
   CHECK(find_problems(report) ==
         std::vector<std::string>{"repmgr.nodes cannot be used (locked): primgr still uses the rows "
                                  "that it read 1 min 15 s ago"});
+  // The reason why the node is Down explains that too.
+  report.decision.state = State::down;
+  report.decision.reason = "it refuses the login";
+  CHECK(find_problems(report) == std::vector<std::string>{"it refuses the login"});
 }
 
 TEST_SUITE_END();

@@ -502,6 +502,14 @@ Row_Cases repmgr_cases() {
        },
        {.task = "cannot run follow_command"}},
       {"commands",
+       "two fail for one reason",
+       on_primary,
+       [](auto& e) {
+         e.probes.commands = {{"promote_command", Verdict::fails, "missing"},
+                              {"follow_command", Verdict::fails, "missing"}};
+       },
+       {.task = "cannot run promote_command, follow_command of"}},
+      {"commands",
        "one needs a shell",
        on_primary,
        [](auto& e) {
