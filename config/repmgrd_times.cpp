@@ -21,9 +21,15 @@ namespace primgr {
 // winner sleeps for promote_delay and runs promote_command, which tries the old primary once more.
 // The other standbys poll once a second for the winner's notification, follow it, and vote.
 //
-// repmgrd reads further settings, which do not change that sequence: always_promote,
-// async_query_timeout, child_nodes_check_interval, connection_check_query, replication_type,
-// repmgrd_exit_on_inactive_node, repmgrd_pid_file, witness_sync_interval and others.
+// repmgrd reads further settings, which do not change that sequence:
+// - degraded_monitoring_timeout and election_rerun_interval apply only after a failed election.
+// - async_query_timeout and connection_check_query matter only for a server that hangs.
+// - repmgrd_standby_startup_timeout and promote_check_timeout limit waits that normally end at
+//   once.
+// - child_nodes_check_interval and child_nodes_disconnect_timeout only delay their command.
+// - always_promote applies only to a standby that has no upstream node in repmgr.nodes.
+// - monitoring_history, witness_sync_interval and log_* concern the time before a failure.
+// - replication_type, repmgrd_pid_file and repmgrd_exit_on_inactive_node apply at the start.
 
 namespace {
 
