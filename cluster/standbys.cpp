@@ -25,9 +25,11 @@ Advice cancel_queries(const Node_Status& standby) {
 
 // Makes a standby continue to replay WAL.
 Advices resume_replay(const Cluster_View& view, const Node_Status& node) {
-  if (view.is_delayed_on_purpose(node)) return {};
+  // An operator may have stopped such a standby, to read what was deleted on the primary.
+  const bool may_be_intended = view.is_delayed_on_purpose(node);
   // Resuming at a recovery target would promote the standby.
   if (const std::string& target = node.notes.recovery_target; !target.empty()) {
+    if (may_be_intended) return {};
     return {Advice(Repair::clear_recovery_target, node, "{node} stopped replaying at its {value}.")
                 .with_value(target)};
   }
@@ -35,10 +37,15 @@ Advices resume_replay(const Cluster_View& view, const Node_Status& node) {
   // Resuming with too low a limit would shut the server down.
   if (const std::string setting = view.last ? find_lower_limit(node, *view.last) : "";
       !setting.empty()) {
-    return {Advice(Repair::raise_limits, node, *view.last,
-                   "{node} cannot replay WAL, because its {value} is lower than on {other}.")
-                .with_value(setting)};
+    Advice raise = Advice(Repair::raise_limits, node, *view.last,
+                          "{node} cannot replay WAL, because its {value} is lower than on {other}.")
+                       .with_value(setting);
+    if (!may_be_intended) return {raise};
+    return {
+        std::move(raise).with_warning("The restart resumes replay. If you have paused {node} to "
+                                      "read earlier data, save them first.")};
   }
+  if (may_be_intended) return {};
   return {{Repair::resume_replay, node, "WAL replay is paused on {node}."}};
 }
 
@@ -265,7 +272,10 @@ Advices detached_node(const Cluster_View& view) {
 
 Advices no_reads(const Cluster_View& view) {
   for (const Node_Status& node : view.all) {
-    if (view.is_delayed_on_purpose(node)) continue;
+    if (view.is_delayed_on_purpose(node)) {
+      if (Advices advices = resume_replay(view, node); !advices.empty()) return advices;
+      continue;
+    }
     if (node.is_standby() && !node.clients_blocked.empty()) return admit_clients(node);
     if (node.replication.paused) return resume_replay(view, node);
     if (node.notes.replay_blocked && node.lag.delay > 10s) return {cancel_queries(node)};

@@ -92,11 +92,6 @@ std::string without_follow_fallback(const std::string& command);
 // Whether the command runs only `repmgr standby follow`, apart from that fallback.
 bool is_plain_follow(const std::string& command);
 
-// Appends `primgr --switch-wal` to a service_promote_command, whose exit status stays as it was.
-// `primgr`: the program and its options, quoted for a shell.
-std::string with_wal_switch(const std::string& command, const std::string& primgr);
-std::string without_wal_switch(const std::string& command);
-
 // The times with which the loss of the primary's host stops writes for about `outage` at most.
 // None: `outage` is shorter than shortest_outage.
 std::optional<Repmgrd_Times> times_for(Time outage);

@@ -111,9 +111,6 @@ void plan_removal(const Host& host, Plan& plan) {
   plan.set_repmgr_keys(
       "Remove primgr from follow_command",
       {{"follow_command", without_follow_fallback(host.repmgr.conf.value("follow_command"))}});
-  plan.set_repmgr_keys("Remove primgr from service_promote_command",
-                       {{"service_promote_command",
-                         without_wal_switch(host.repmgr.conf.value("service_promote_command"))}});
   plan.begin("event-command");
   remove_event_command(host, plan);
   // repmgrd would run the program that is about to be removed.

@@ -400,6 +400,8 @@ TEST_CASE("a standby that does not replay") {
     replication["applyDelaySeconds"] = 3600;
     nodes.at(1)["nodes"][2]["site"] = "late";
     CHECK(nodes.next() == "");
+    nodes.at(3)["standbyLimits"] = "100 8 10 0 64";
+    CHECK(nodes.next() == "root@n3 primgr --repair raise-limits n1");
     replication["recoveryTarget"] = "recovery_target_time";
     CHECK(nodes.next() == "");
     replication["replayBlocked"] = true;  // by the dump that saves what was deleted

@@ -134,18 +134,6 @@ TEST_CASE("a setting whose effect cannot be computed is named, and the times are
   CHECK(read_times(set_up_with(8s, later_events)).unknowns().empty());
 }
 
-TEST_CASE("the switch of the WAL changes neither the result of a promotion nor the estimate") {
-  CHECK(shell(with_wal_switch("true", "false")).status == 0);
-  CHECK(shell(with_wal_switch("true", "echo")).output == "--switch-wal");
-  const Ran failed = shell(with_wal_switch("(exit 3)", "echo"));
-  CHECK(failed.status == 3);
-  CHECK(failed.output.empty());
-
-  const std::string command = with_wal_switch("pg_ctl -w promote", "primgr -c /etc/primgr/a.conf");
-  CHECK(without_wal_switch(command) == "pg_ctl -w promote");
-  CHECK(read_times(set_up_with(8s, {{"service_promote_command", command}})).unknowns().empty());
-}
-
 TEST_CASE("--setup says how long a failover takes, what triggers one, and which network it needs") {
   const std::string shortest = describe_failover(set_up_with(8s));
   CHECK(shortest.find("about 2 s after a crash, and for 8 s if") != std::string::npos);
