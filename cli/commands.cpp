@@ -43,12 +43,12 @@ int run_look(const Options& options) {
                  " of this host (check that primgr runs, and that this is its configuration)"));
 }
 
-int run_switch_wal(const Options& options) {
+int run_prepare_follow(const Options& options) {
   const ops::Host host = ops::inspect_configuration(options.config_file);
   try {
-    ops::switch_wal_after_promotion(host);
+    ops::prepare_follow(host, options.followed_node);
   } catch (const std::runtime_error& error) {
-    throw std::runtime_error("--switch-wal: " + ops::without_passwords(error.what()));
+    throw std::runtime_error("--prepare-follow: " + ops::without_passwords(error.what()));
   }
   return 0;
 }
@@ -61,7 +61,7 @@ int run_command(const Options& options, const char* httplib_version) {
   if (mode == Mode::look) return run_look(options);
   if (mode == Mode::repair) return run_repair(options);
   if (mode == Mode::validate_failover) return run_validate_failover(options);
-  if (mode == Mode::switch_wal) return run_switch_wal(options);
+  if (mode == Mode::prepare_follow) return run_prepare_follow(options);
   if (mode == Mode::rehearse) return run_rehearse(options);
   if (mode == Mode::example_config) return print_result(example_file);
   if (mode == Mode::version) {

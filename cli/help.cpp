@@ -40,7 +40,7 @@ Commands that repmgr or a timer runs:
   -n, --look              make the daemon probe the database now
   -v, --validate-failover LIMIT
                           veto a promotion that would lose more than LIMIT
-  -W, --switch-wal        after a promotion, skip an incomplete WAL record
+  -P, --prepare-follow ID skip an incomplete WAL record after a failover
 
 Commands that print information:
   -C, --check-config      validate the configuration and print its settings
@@ -183,12 +183,12 @@ otherwise prints why it is vetoed. --setup --max-loss puts it into repmgr's
 failover_validation_command.
 )";
 
-constexpr const char* switch_wal_help = R"(usage: primgr --switch-wal
+constexpr const char* prepare_follow_help = R"(usage: primgr --prepare-follow ID
 
-If this server has a restore_command, and was promoted within a WAL segment that
-the old primary had filled, switches to a new segment and waits for the
-archiver. Without that, the other standbys would keep waiting for the rest of
-the old primary's last record. --setup puts it into service_promote_command.
+If this standby has an incomplete WAL record of the old primary from the
+archive, switches the WAL on the new primary, whose node_id is ID, and copies
+the segments since its promotion. Otherwise it does nothing. --setup puts it
+into repmgr's follow_command.
 )";
 
 constexpr const char* rehearse_help = R"(usage: primgr --rehearse
@@ -254,8 +254,8 @@ std::string help_for(Options::Mode mode) {
       return rehearse_help;
     case Mode::validate_failover:
       return validate_failover_help;
-    case Mode::switch_wal:
-      return switch_wal_help;
+    case Mode::prepare_follow:
+      return prepare_follow_help;
     case Mode::check_config:
       return check_config_help;
     case Mode::daemon:

@@ -88,7 +88,7 @@ constexpr Option option_table[] = {
      7},
     {'v', "validate-failover", Mode::validate_failover, nullptr, 7},
     {'e', "rehearse", Mode::rehearse, nullptr, 8},
-    {'W', "switch-wal", Mode::switch_wal, nullptr, 8},
+    {'P', "prepare-follow", Mode::prepare_follow, nullptr, 8},
     {'h', "help", &Options::help}};
 
 // Whether this beginning of the option's name stands for it. It does if it did when the option was
@@ -251,6 +251,11 @@ Options parse_options(int argc, char** argv) {
     if (optind == argc) throw Input_Error("--validate-failover needs the value of --max-loss");
     options.validated_limit = argv[optind++];
     with_context("--validate-failover: ", [&] { parse_loss_limit(options.validated_limit); });
+  }
+  if (options.mode == Mode::prepare_follow) {
+    options.followed_node = optind < argc ? whole_number(argv[optind++]).value_or(0) : 0;
+    if (options.followed_node <= 0)
+      throw Input_Error("--prepare-follow needs the node_id of the new primary");
   }
   while (options.mode == Mode::lost && optind < argc) {
     if (options.lost.emplace_back(argv[optind++]).empty()) {

@@ -29,7 +29,7 @@ struct Options {
     setup,
     repair,
     validate_failover,
-    switch_wal,
+    prepare_follow,
     rehearse,
     version
   } mode = Mode::daemon;
@@ -50,6 +50,7 @@ struct Options {
   std::string outage;                    // with --setup; empty: leaves repmgr's times as they are
   std::string max_loss;                  // with --setup; empty: leaves the limit as it is
   std::string validated_limit;           // of --validate-failover
+  int followed_node = 0;                 // of --prepare-follow: a node_id
   std::string repair;                    // of --repair: its name; empty: whichever is due
   std::string repair_target;             // the node that the repair names; empty: none
   bool auto_rejoin = false;              // with --setup

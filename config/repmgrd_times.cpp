@@ -180,11 +180,10 @@ bool notifies_during_failover(const Repmgr_Settings& settings) {
          });
 }
 
-constexpr const char* before_wal_switch = " || exit; ";
-constexpr const char* wal_switch_arguments = " --switch-wal || true";
+constexpr const char* follow_preparation = " --prepare-follow %n; ";
+constexpr const char* follow_fallback = " --repair follow --unattended";
 
-bool waits_for_promotion(const std::string& setting) {
-  const std::string command = without_wal_switch(setting);
+bool waits_for_promotion(const std::string& command) {
   const bool is_pg_ctl =
       runs_only(command, "pg_ctl", {"promote"}) || runs_only(command, "pg_ctlcluster", {"promote"});
   return is_pg_ctl && command.find(" -W") == std::string::npos &&
@@ -219,22 +218,20 @@ std::vector<std::string> operator_commands(const Repmgr_Settings& settings) {
 
 }  // namespace
 
-std::string without_follow_fallback(const std::string& command) {
+std::string with_follow_fallback(const std::string& command, const std::string& primgr) {
+  return primgr + follow_preparation + without_follow_fallback(command) + " || " + primgr +
+         follow_fallback;
+}
+
+std::string without_follow_fallback(std::string command) {
+  const std::size_t at = command.find(follow_preparation);
+  if (at != command.npos && runs_only(command.substr(0, at), "primgr", {}))
+    command.erase(0, at + std::string_view(follow_preparation).size());
   return command.ends_with(follow_fallback) ? command.substr(0, command.rfind(" || ")) : command;
 }
 
 bool is_plain_follow(const std::string& command) {
   return runs_only(without_follow_fallback(command), "repmgr", {"standby", "follow"});
-}
-
-std::string with_wal_switch(const std::string& command, const std::string& primgr) {
-  return command + before_wal_switch + primgr + wal_switch_arguments;
-}
-
-std::string without_wal_switch(const std::string& command) {
-  return command.ends_with(wal_switch_arguments)
-             ? command.substr(0, command.rfind(before_wal_switch))
-             : command;
 }
 
 Repmgrd_Times read_times(const Repmgr_Settings& settings) {

@@ -86,10 +86,11 @@ Repmgrd_Times read_times(const Repmgr_Settings& settings);
 // None: there is no child_nodes_disconnect_command.
 std::optional<Child_Node_Limits> read_child_node_limits(const Repmgr_Settings& settings);
 
-// --setup appends ` || primgr` with these arguments to a plain follow_command.
-constexpr std::string_view follow_fallback = " --repair follow --unattended";
-std::string without_follow_fallback(const std::string& command);
-// Whether the command runs only `repmgr standby follow`, apart from that fallback.
+// --setup runs primgr before a plain follow_command, and again if that fails. `primgr`: the program
+// and its options, quoted for a shell.
+std::string with_follow_fallback(const std::string& command, const std::string& primgr);
+std::string without_follow_fallback(std::string command);
+// Whether the command runs only `repmgr standby follow`, apart from those additions.
 bool is_plain_follow(const std::string& command);
 
 // The times with which the loss of the primary's host stops writes for about `outage` at most.

@@ -6,6 +6,8 @@
 
 #include <fstream>
 #include <memory>
+#include <thread>
+#include <utility>
 
 #include "base/file.hpp"
 #include "ops/host/logins.hpp"
@@ -64,8 +66,7 @@ void copy_segment(const Host& host, const Login& primary, const Wal_Segment& seg
     fs::permissions(copy, fs::status(directory).permissions() & fs::perms(0640));
     fs::rename(copy, directory / segment.name);
     // As the WAL receiver does, so that the segment is not archived again after a promotion.
-    const auto& database = host.postgres.database;
-    if (database && database->setting("archive_mode") != "always")
+    if (run_query({local_login(host), "SHOW archive_mode"}) != Rows{{"always"}})
       file = std::ofstream(directory / "archive_status" / (segment.name + ".done"));
   }
   fs::remove(copy);
@@ -73,33 +74,73 @@ void copy_segment(const Host& host, const Login& primary, const Wal_Segment& seg
     throw std::runtime_error("cannot write " + copy.string() + ". Is the disk full?");
 }
 
+// Where that server was promoted, if that was within a complete segment of an earlier timeline.
+// Only a complete segment has a status file.
+std::optional<Lsn> find_fork_in_complete_segment(const Login& primary) {
+  const Rows rows = run_query({primary, R"(
+SELECT fork FROM pg_last_wal_replay_lsn() AS fork, pg_walfile_name(fork) AS own
+WHERE EXISTS (SELECT FROM pg_ls_archive_statusdir() WHERE left(name, 8) < left(own, 8)
+  AND substr(name, 9) IN (substr(own, 9) || '.done', substr(own, 9) || '.ready')))"});
+  return rows.empty() ? std::nullopt : parse_lsn(rows.front().at(0));
+}
+
+Lsn query_position(const Login& login, const std::string& function) {
+  return parse_lsn(run_query({login, "SELECT " + function}).at(0).at(0)).value_or(0);
+}
+
+// Returns where replay stands when it has reached the fork, or has stopped before it.
+Lsn await_replay(const Login& standby, Lsn fork) {
+  // The standby tries the archive every wal_retrieve_retry_interval, by default 5 s.
+  constexpr Time longest_standstill = 8s;
+  Lsn replayed = 0;
+  const auto advances = [&] {
+    const Lsn before = std::exchange(replayed, query_position(standby, "pg_last_wal_replay_lsn()"));
+    return replayed > before;
+  };
+  while (holds_within(longest_standstill, advances) && replayed < fork)
+    std::this_thread::sleep_for(100ms);
+  return replayed;
+}
+
 }  // namespace
 
-void switch_wal_after_promotion(const Host& host) {
-  const Login login = local_login(host);
-  const std::string reads_archive =
-      "SELECT NOT pg_is_in_recovery() AND current_setting('restore_command') <> ''";
-  if (run_query({login, reads_archive}) != Rows{{"t"}}) return;
-  // Only a complete segment has a status file.
-  const Rows switched = run_query({login, R"(
-SELECT present, pg_switch_wal() FROM pg_walfile_name(pg_current_wal_insert_lsn()) AS present
-WHERE EXISTS (SELECT FROM pg_ls_archive_statusdir() WHERE left(name, 8) < left(present, 8)
-  AND substr(name, 9) IN (substr(present, 9) || '.done', substr(present, 9) || '.ready')))"});
-  if (switched.empty()) return;
-  // repmgr's record of the promotion follows, and is the WAL that the standbys find next.
-  const std::string& name = switched.front().at(0);
-  const Query waiting{
-      login, "SELECT 1 FROM pg_ls_archive_statusdir() WHERE name = $1", {name + ".ready"}};
-  if (holds_within(15s, [&] { return run_query(waiting).empty(); })) return;
-  throw std::runtime_error(name +
-                           " has not been archived, so a standby that needs it may stop. See "
-                           "archive_command, and primgr --status");
+std::optional<Skip_Partial_Record> find_partial_record(const Host& host, const Login& primary,
+                                                       Lsn fork, Lsn received) {
+  const Wal_Segments wal = host.own_wal();
+  if (wal.empty()) return std::nullopt;
+  const Wal_Segment& last = wal.back();
+  const std::string status = host.postgres.data_directory + "/pg_wal/archive_status/" + last.name;
+  const bool is_complete = host.file(host.postgres.owner, status + ".done").exists ||
+                           host.file(host.postgres.owner, status + ".ready").exists;
+  const Lsn size = last.end - last.begin,
+            end = std::max(received, is_complete ? last.end : last.begin);
+  if (end / size <= fork / size) return std::nullopt;
+  return Skip_Partial_Record{primary, fork, end, size};
+}
+
+void prepare_follow(const Host& host, int node_id) {
+  const Login own = login_by(host, host.repmgr.conf.conninfo);
+  // Replay that is held back could stand at the fork although complete records follow.
+  const Rows rows = run_query(
+      {own,
+       "SELECT conninfo FROM repmgr.nodes WHERE node_id = $1 AND "
+       "current_setting('restore_command') <> ''"
+       " AND current_setting('recovery_min_apply_delay') = '0' AND NOT pg_is_wal_replay_paused()",
+       {std::to_string(node_id)}});
+  if (rows.empty()) return;
+  const Login primary = login_by(host, rows.front().at(0));
+  const std::optional<Lsn> fork = find_fork_in_complete_segment(primary);
+  if (!fork || await_replay(own, *fork) != *fork) return;
+  // Streamed WAL may have acknowledged commits. repmgr refuses then, and the fallback judges it.
+  const Lsn received = query_position(own, "pg_last_wal_receive_lsn()");
+  if (received > *fork) return;
+  if (const auto skip = find_partial_record(host, primary, *fork, received)) perform(host, *skip);
 }
 
 // One segment at a time, because the standby may turn back as soon as the next one has a record.
 void perform(const Host& host, const Skip_Partial_Record& skip) {
   const Lsn size = skip.segment_size;
-  for (Lsn begin = skip.fork - skip.fork % size; begin <= skip.end; begin += size) {
+  for (Lsn begin = skip.fork - skip.fork % size; begin < skip.end; begin += size) {
     const auto segment = segment_named(complete_segment(skip.upstream, begin + size), size);
     if (!segment || segment->begin != begin)
       throw std::runtime_error("the primary has no WAL segment at " + print_lsn(begin));

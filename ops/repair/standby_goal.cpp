@@ -2,6 +2,7 @@
 
 #include "config/repmgrd_times.hpp"
 #include "ops/host/logins.hpp"
+#include "ops/host/partial_record.hpp"
 #include "ops/host/server_settings.hpp"
 #include "ops/repair/server_steps.hpp"
 
@@ -79,19 +80,16 @@ void ensure_data_fit(const Standby_Goal& goal, Plan& plan) {
   }
 }
 
-// A standby may follow with WAL past the fork only if that is the beginning of one record.
 void ensure_no_partial_record(const Standby_Goal& goal, Plan& plan) {
   const auto& [context, upstream] = goal;
+  const Server_Evidence& self = context.evidence.self;
   const std::optional<Timeline_End> fork = find_fork(context.evidence, upstream.name);
-  const Wal_Segments wal = keeps_running(goal) && fork ? context.host.own_wal() : Wal_Segments();
-  if (wal.empty()) return;
-  const Lsn end = context.evidence.self.wal_end, size = wal.back().end - wal.back().begin;
-  // Within a segment, PostgreSQL gives the record up by itself.
-  if (end / size <= fork->position / size) return;
+  if (!keeps_running(goal) || !fork || self.replayed != fork->position) return;
+  const auto skip = find_partial_record(context.host, upstream.login, fork->position, self.wal_end);
+  if (!skip) return;
   plan.add(Action{"Switch the WAL on " + upstream.name +
                       " past the old primary's incomplete record, and copy those segments",
-                  context.host.postgres.owner,
-                  Skip_Partial_Record{upstream.login, fork->position, end, size}});
+                  context.host.postgres.owner, *skip});
 }
 
 // A clone puts them into the copy before it installs that.

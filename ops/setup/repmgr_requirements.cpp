@@ -21,7 +21,7 @@ using Key_Values = std::vector<std::pair<std::string, std::string>>;
 
 // Whether a command has a form that --setup writes, whatever its paths and names are.
 bool is_written_by_setup(const std::string& command) {
-  const auto commands = split_commands(without_wal_switch(without_follow_fallback(command)));
+  const auto commands = split_commands(without_follow_fallback(command));
   if (!commands || commands->size() != 1 || commands->front().size() < 4) return false;
   const Strings& words = commands->front();
   const std::string program = std::filesystem::path(words[0]).filename();
@@ -139,13 +139,9 @@ void correct_bindir(const Host& host, Plan& plan) {
   }
 }
 
-std::string installed_primgr(const Host& host) {
-  return quote_command(host.primgr_command({}, host.agent.program));
-}
-
 std::string with_follow_fallback(const Host& host, const std::string& command) {
-  return without_follow_fallback(command) + " || " + installed_primgr(host) +
-         std::string(follow_fallback);
+  return primgr::with_follow_fallback(command,
+                                      quote_command(host.primgr_command({}, host.agent.program)));
 }
 
 void compare_failover_settings(const Inputs& inputs, Plan& plan) {
@@ -175,10 +171,9 @@ void compare_follow_fallback(const Inputs& inputs, Plan& plan) {
                          {{"follow_command", with_follow_fallback(host, command)}});
   } else {
     plan.note(
-        "repmgr refuses to follow if the primary fails in the middle of a WAL record. To continue "
-        "then, end the follow_command in " +
-        host.repmgr.conf_path + " with `" + std::string(trimmed(with_follow_fallback(host, ""))) +
-        "`.");
+        "repmgr cannot follow if the primary fails in the middle of a WAL record. To continue "
+        "then, give the follow_command in " +
+        host.repmgr.conf_path + " the form `" + with_follow_fallback(host, "YOUR_COMMAND") + "`.");
   }
 }
 
@@ -189,26 +184,16 @@ void compare_promote_command(const Inputs& inputs, Plan& plan) {
   const Repmgr_Conf& conf = host.repmgr.conf;
   const std::string start = quote_command({host.postgres.bindir + "/pg_ctl", "-w"});
   const std::string end = quote_command({"-D", conf.data_directory, "promote"});
-  const std::string setting = conf.value("service_promote_command");
-  const std::string present = without_wal_switch(setting);
+  const std::string present = conf.value("service_promote_command");
   const bool is_ours = present == start + " " + end ||
                        (present.starts_with(start + " -t ") && present.ends_with(end));
-  if (!is_ours && !is_to_be_set(inputs, "service_promote_command")) {
-    if (setting != present || inputs.database().setting("restore_command").empty()) return;
-    plan.note(
-        "The other standbys cannot follow this node if the archive ends in the middle of a WAL "
-        "record. To prevent that, end the service_promote_command in " +
-        host.repmgr.conf_path + " with `" +
-        std::string(trimmed(with_wal_switch("", installed_primgr(host)))) + "`.");
-    return;
-  }
+  if (!is_ours && !is_to_be_set(inputs, "service_promote_command")) return;
   constexpr int default_timeout = 60;  // of both repmgr and pg_ctl
   const int timeout = conf.number("promote_check_timeout", default_timeout);
   const std::string option =
       timeout == default_timeout ? " " : " -t " + std::to_string(timeout) + " ";
-  plan.set_repmgr_keys(
-      "Promote with pg_ctl, which notices the end of a promotion sooner",
-      {{"service_promote_command", with_wal_switch(start + option + end, installed_primgr(host))}});
+  plan.set_repmgr_keys("Promote with pg_ctl, which notices the end of a promotion sooner",
+                       {{"service_promote_command", start + option + end}});
 }
 
 void compare_ssh_and_log(const Inputs& inputs, Plan& plan) {
@@ -326,8 +311,7 @@ Requirements repmgr_requirements() {
        "operator steps in",
        Severity::warning, compare_follow_fallback},
       {"promote-command", "repmgr notices the end of a promotion without delay",
-       "service_promote_command is missing, does not wait for promote_check_timeout, or lacks "
-       "primgr --switch-wal",
+       "service_promote_command is missing, or does not wait for promote_check_timeout",
        Severity::warning, compare_promote_command},
       {"ssh-and-log", "ssh has timeouts, and repmgrd has a log file",
        "a switchover could hang, and a failover would not be logged", Severity::none,

@@ -32,6 +32,7 @@ Options parse(std::vector<std::string> words) {
 
 TEST_CASE("the command line") {
   CHECK(parse({}).mode == Options::Mode::daemon);
+  CHECK(parse({"--prepare-follow", "2"}).followed_node == 2);
   CHECK(parse({"--once"}).subject == "state");
   CHECK(parse({"--once", "primary", "--json"}).json);
   CHECK(parse({"--json", "--once", "real-primary"}).subject == "real-primary");
@@ -55,6 +56,8 @@ TEST_CASE("the command line") {
                                              {"--look", "--once"},
                                              {"--look", "--json"},
                                              {"--look", "x"},
+                                             {"--prepare-follow"},
+                                             {"--prepare-follow", "%n"},
                                              {"--lost", "--look"},
                                              {"--lost", "n2", "--found"},
                                              {"--lost", ""},

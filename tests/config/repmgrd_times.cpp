@@ -134,6 +134,18 @@ TEST_CASE("a setting whose effect cannot be computed is named, and the times are
   CHECK(read_times(set_up_with(8s, later_events)).unknowns().empty());
 }
 
+TEST_CASE("what --setup adds to follow_command can be removed, and does no harm if primgr fails") {
+  CHECK(shell(with_follow_fallback("true", "false")).status == 0);
+  CHECK(shell(with_follow_fallback("false", "false")).status == 1);
+
+  const std::string primgr = "/usr/bin/primgr --config /etc/primgr/a.conf";
+  const std::string command = with_follow_fallback("repmgr standby follow", primgr);
+  CHECK(with_follow_fallback(command, primgr) == command);
+  CHECK(without_follow_fallback(command) == "repmgr standby follow");
+  CHECK(without_follow_fallback("notify; " + command).starts_with("notify; "));
+  CHECK(read_times(set_up_with(8s, {{"follow_command", command}})).unknowns().empty());
+}
+
 TEST_CASE("--setup says how long a failover takes, what triggers one, and which network it needs") {
   const std::string shortest = describe_failover(set_up_with(8s));
   CHECK(shortest.find("about 2 s after a crash, and for 8 s if") != std::string::npos);

@@ -260,6 +260,15 @@ std::vector<Plan_Case> standby_cases() {
        "Write primary_conninfo", "Switch the WAL"},
       {Repair::follow, 3, "n2", [](S& s) { s.receive_partial_record(0x1000000); },
        "Switch the WAL on n2"},
+      {Repair::follow, 3, "n2",
+       [](S& s) {
+         s.receive_partial_record(0x5000);
+         s.example
+             .files[s.postgres.data_directory + "/pg_wal/archive_status/" + s.segments[0].name +
+                    ".done"]
+             .exists = true;
+       },
+       "Switch the WAL on n2"},
       {Repair::follow, 3, "n2", [](S& s) { s.servers["n3"].replayed = 0x5001; },
        "rejoin: n3 has WAL that n2 does not have"},
       {Repair::follow, 3, "n2", [](S& s) { s.servers["n3"].timeline = 3; },
