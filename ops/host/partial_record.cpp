@@ -104,7 +104,7 @@ Lsn await_replay(const Login& standby, Lsn fork) {
 
 }  // namespace
 
-std::optional<Skip_Partial_Record> find_partial_record(const Host& host, const Login& primary,
+std::optional<Skip_Partial_Record> plan_partial_record(const Host& host, const Login& primary,
                                                        Lsn fork, Lsn received) {
   const Wal_Segments wal = host.own_wal();
   if (wal.empty()) return std::nullopt;
@@ -134,7 +134,7 @@ void prepare_follow(const Host& host, int node_id) {
   // Streamed WAL may have acknowledged commits. repmgr refuses then, and the fallback judges it.
   const Lsn received = query_position(own, "pg_last_wal_receive_lsn()");
   if (received > *fork) return;
-  if (const auto skip = find_partial_record(host, primary, *fork, received)) perform(host, *skip);
+  if (const auto skip = plan_partial_record(host, primary, *fork, received)) perform(host, *skip);
 }
 
 // One segment at a time, because the standby may turn back as soon as the next one has a record.

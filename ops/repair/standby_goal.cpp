@@ -85,7 +85,7 @@ void ensure_no_partial_record(const Standby_Goal& goal, Plan& plan) {
   const Server_Evidence& self = context.evidence.self;
   const std::optional<Timeline_End> fork = find_fork(context.evidence, upstream.name);
   if (!keeps_running(goal) || !fork || self.replayed != fork->position) return;
-  const auto skip = find_partial_record(context.host, upstream.login, fork->position, self.wal_end);
+  const auto skip = plan_partial_record(context.host, upstream.login, fork->position, self.wal_end);
   if (!skip) return;
   plan.add(Action{"Switch the WAL on " + upstream.name +
                       " past the old primary's incomplete record, and copy those segments",
