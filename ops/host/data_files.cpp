@@ -126,8 +126,7 @@ fs::path nearest_existing(fs::path path) {
 }
 
 void move_entry(const fs::path& entry, const fs::path& directory) {
-  const fs::path target = directory / entry.filename(),
-                 incomplete = directory / "primgr-incomplete";
+  const fs::path target = directory / entry.filename(), incomplete = directory / incomplete_name;
   fs::remove_all(target);
   std::error_code on_another_file_system;
   fs::rename(entry, target, on_another_file_system);
@@ -137,7 +136,7 @@ void move_entry(const fs::path& entry, const fs::path& directory) {
   flush_file_system(directory);
   fs::rename(incomplete, target);
   flush_file_system(directory);
-  const fs::path removed = entry.parent_path() / "primgr-incomplete";
+  const fs::path removed = entry.parent_path() / incomplete_name;
   fs::remove_all(removed);
   fs::rename(entry, removed);
   fs::remove_all(removed);

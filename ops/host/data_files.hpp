@@ -13,6 +13,9 @@
 
 namespace primgr::ops {
 
+// The name of a file or directory until all of it is written or removed.
+constexpr const char* incomplete_name = "primgr-incomplete";
+
 // The entries of a directory, but for those of the file system and of primgr itself.
 std::vector<std::filesystem::path> contents_of(const std::filesystem::path& directory);
 

@@ -182,7 +182,7 @@ fs::path home_outside(const Data_Areas& areas) {
 void keep_wal(const fs::path& wal, const std::vector<std::string>& names,
               const Overwritten_Wal& overwritten, const fs::path& directory) {
   create_private_directory(directory);
-  const fs::path incomplete = directory / "primgr-incomplete";
+  const fs::path incomplete = directory / incomplete_name;
   for (const std::string& name : names) {
     fs::remove(incomplete);
     std::error_code cannot_link = std::make_error_code(std::errc::operation_not_permitted);

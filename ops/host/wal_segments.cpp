@@ -50,7 +50,7 @@ void remove_wal_after(const std::filesystem::path& directory, int timeline, Lsn 
   namespace fs = std::filesystem;
   for (const Wal_Segment& segment : read_wal_segments(directory)) {
     if (segment.timeline < timeline || segment.end <= position) continue;
-    const fs::path file = directory / segment.name, cut = directory / "primgr-incomplete";
+    const fs::path file = directory / segment.name, cut = directory / incomplete_name;
     fs::remove(directory / "archive_status" / (segment.name + ".ready"));
     if (segment.begin >= position) {
       fs::remove(file);
