@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/file.hpp"
+#include "ops/host/data_files.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/host/perform.hpp"
 
@@ -55,7 +56,7 @@ std::string fetch_wal(const Login& primary, const std::string& name, Lsn offset,
 void copy_segment(const Host& host, const Login& primary, const Wal_Segment& segment) {
   namespace fs = std::filesystem;
   const fs::path directory = host.postgres.data_directory + "/pg_wal";
-  const fs::path copy = directory / "primgr-incomplete";
+  const fs::path copy = directory / incomplete_name;
   const Lsn size = segment.end - segment.begin, part = std::min<Lsn>(size, 4 << 20);
   std::ofstream file(copy, std::ios::binary);
   for (Lsn offset = 0; file && offset < size; offset += part)
@@ -76,12 +77,18 @@ void copy_segment(const Host& host, const Login& primary, const Wal_Segment& seg
 
 // Where that server was promoted, if that was within a complete segment of an earlier timeline.
 // Only a complete segment has a status file.
-std::optional<Lsn> find_fork_in_complete_segment(const Login& primary) {
+std::optional<Timeline_End> find_fork_in_complete_segment(const Login& primary) {
   const Rows rows = run_query({primary, R"(
-SELECT fork FROM pg_last_wal_replay_lsn() AS fork, pg_walfile_name(fork) AS own
-WHERE EXISTS (SELECT FROM pg_ls_archive_statusdir() WHERE left(name, 8) < left(own, 8)
-  AND substr(name, 9) IN (substr(own, 9) || '.done', substr(own, 9) || '.ready')))"});
-  return rows.empty() ? std::nullopt : parse_lsn(rows.front().at(0));
+SELECT left(name, 8), fork
+FROM pg_last_wal_replay_lsn() AS fork, pg_walfile_name(fork) AS own, pg_ls_archive_statusdir()
+WHERE left(name, 8) < left(own, 8)
+  AND substr(name, 9) IN (substr(own, 9) || '.done', substr(own, 9) || '.ready')
+ORDER BY name DESC)"});
+  if (rows.empty()) return std::nullopt;
+  const auto timeline = whole_number(rows.front().at(0), 16);
+  const auto position = parse_lsn(rows.front().at(1));
+  if (!timeline || !position) return std::nullopt;
+  return Timeline_End{*timeline, *position};
 }
 
 Lsn query_position(const Login& login, const std::string& function) {
@@ -105,17 +112,19 @@ Lsn await_replay(const Login& standby, Lsn fork) {
 }  // namespace
 
 std::optional<Skip_Partial_Record> plan_partial_record(const Host& host, const Login& primary,
-                                                       Lsn fork, Lsn received) {
-  const Wal_Segments wal = host.own_wal();
+                                                       Timeline_End fork, Lsn received) {
+  Wal_Segments wal = host.own_wal();
+  // An interrupted run may have copied some segments of the new timeline.
+  std::erase_if(wal, [&](const Wal_Segment& segment) { return segment.timeline > fork.timeline; });
   if (wal.empty()) return std::nullopt;
   const Wal_Segment& last = wal.back();
   const std::string status = host.postgres.data_directory + "/pg_wal/archive_status/" + last.name;
-  const bool is_complete = host.file(host.postgres.owner, status + ".done").exists ||
+  const bool is_complete = received >= last.end ||
+                           host.file(host.postgres.owner, status + ".done").exists ||
                            host.file(host.postgres.owner, status + ".ready").exists;
-  const Lsn size = last.end - last.begin,
-            end = std::max(received, is_complete ? last.end : last.begin);
-  if (end / size <= fork / size) return std::nullopt;
-  return Skip_Partial_Record{primary, fork, end, size};
+  const Lsn size = last.end - last.begin, end = is_complete ? last.end : last.begin;
+  if (end <= fork.position) return std::nullopt;
+  return Skip_Partial_Record{primary, fork.position, end, size};
 }
 
 void prepare_follow(const Host& host, int node_id) {
@@ -129,11 +138,11 @@ void prepare_follow(const Host& host, int node_id) {
        {std::to_string(node_id)}});
   if (rows.empty()) return;
   const Login primary = login_by(host, rows.front().at(0));
-  const std::optional<Lsn> fork = find_fork_in_complete_segment(primary);
-  if (!fork || await_replay(own, *fork) != *fork) return;
+  const std::optional<Timeline_End> fork = find_fork_in_complete_segment(primary);
+  if (!fork || await_replay(own, fork->position) != fork->position) return;
   // Streamed WAL may have acknowledged commits. repmgr refuses then, and the fallback judges it.
   const Lsn received = query_position(own, "pg_last_wal_receive_lsn()");
-  if (received > *fork) return;
+  if (received > fork->position) return;
   if (const auto skip = plan_partial_record(host, primary, *fork, received)) perform(host, *skip);
 }
 

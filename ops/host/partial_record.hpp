@@ -14,6 +14,7 @@
 
 #include <optional>
 
+#include "cluster/evidence.hpp"
 #include "ops/host/action.hpp"
 #include "ops/host/host.hpp"
 
@@ -22,7 +23,7 @@ namespace primgr::ops {
 // None: the standby's WAL ends within the segment of the fork, where PostgreSQL gives the record up
 // by itself. REQUIRES: its replay stands at the fork, so that it has no commit after it.
 std::optional<Skip_Partial_Record> plan_partial_record(const Host& host, const Login& primary,
-                                                       Lsn fork, Lsn received);
+                                                       Timeline_End fork, Lsn received);
 
 // Skips such a record if this standby has it from the archive, before `repmgr standby follow` to
 // that node. That WAL does not count as received, so repmgr reports success, and the fallback of

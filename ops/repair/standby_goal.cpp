@@ -1,5 +1,7 @@
 #include "ops/repair/standby_goal.hpp"
 
+#include <algorithm>
+
 #include "config/repmgrd_times.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/host/partial_record.hpp"
@@ -83,9 +85,12 @@ void ensure_data_fit(const Standby_Goal& goal, Plan& plan) {
 void ensure_no_partial_record(const Standby_Goal& goal, Plan& plan) {
   const auto& [context, upstream] = goal;
   const Server_Evidence& self = context.evidence.self;
-  const std::optional<Timeline_End> fork = find_fork(context.evidence, upstream.name);
-  if (!keeps_running(goal) || !fork || self.replayed != fork->position) return;
-  const auto skip = plan_partial_record(context.host, upstream.login, fork->position, self.wal_end);
+  const auto& forks = context.evidence.find(upstream.name)->ancestors;
+  if (!keeps_running(goal) || !forks) return;
+  // Not find_fork(): after an interruption, this node's newest WAL is on the upstream's timeline.
+  const auto fork = std::ranges::find(*forks, self.replayed, &Timeline_End::position);
+  if (fork == forks->end()) return;
+  const auto skip = plan_partial_record(context.host, upstream.login, *fork, self.wal_end);
   if (!skip) return;
   plan.add(Action{"Switch the WAL on " + upstream.name +
                       " past the old primary's incomplete record, and copy those segments",
