@@ -324,7 +324,8 @@ verb_install() {
     for host in $prompt; do
       say "root@$host# $command"
       # --check-cluster is content when HAProxy has checked the nodes.
-      eventually on_host "$host" root "$command" >>"$DIR/lab.log" 2>&1 || fail "$host: this failed: $command"
+      eventually on_host "$host" root "$command" >>"$DIR/lab.log" 2>&1 ||
+        fail "$host: this failed: $command"$'\n'"$(tail -n 50 "$DIR/lab.log")"
     done
   done < <(readme_commands)
 }
