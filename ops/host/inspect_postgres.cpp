@@ -150,10 +150,8 @@ bool starts_postgres(const Unit& unit) {
 }
 
 Unit find_server_unit(const Postgres& postgres) {
-  if (postgres.pid != 0) {
-    const Unit running = unit_of_process(postgres.pid);
-    if (running.main_pid == postgres.pid && starts_postgres(running)) return running;
-  }
+  Unit running = postgres.pid != 0 ? unit_of_process(postgres.pid) : Unit();
+  if (running.main_pid == postgres.pid && starts_postgres(running)) return running;
   const std::string version = std::to_string(postgres.version);
   std::string name;
   if (!postgres.debian_cluster.empty()) {
@@ -161,7 +159,7 @@ Unit find_server_unit(const Postgres& postgres) {
   } else if (postgres.data_directory == "/var/lib/pgsql/" + version + "/data") {
     name = "postgresql-" + version;
   }
-  const Unit packaged = inspect_unit(name);
+  const Unit packaged = running.name == name ? running : inspect_unit(name);
   return packaged.exists ? packaged : Unit();
 }
 

@@ -64,6 +64,7 @@ Unit inspect_unit(const std::string& name) {
                   "--property=LoadState,ActiveState,UnitFileState,MainPID,User,ExecStart,Restart",
                   full_unit_name(name)});
   if (!shown.succeeded()) {
+    if (geteuid() != 0) return {.name = name, .is_unknown = true};
     throw std::runtime_error("systemctl cannot show the unit " + name + ": " + shown.error + ": " +
                              one_line(shown.output));
   }
@@ -91,7 +92,10 @@ Unit unit_of_process(int pid) {
   for (std::string line; has_systemd() && std::getline(groups, line);) {
     // The first service is the system's. Those below it are named by whoever runs that service.
     for (const std::string& part : split(line, '/')) {
-      if (part.ends_with(suffix)) return inspect_unit(part.substr(0, part.size() - suffix.size()));
+      if (!part.ends_with(suffix)) continue;
+      Unit unit = inspect_unit(part.substr(0, part.size() - suffix.size()));
+      if (unit.is_unknown) unit.exists = unit.active = true;  // the process proves that much
+      return unit;
     }
   }
   return {};

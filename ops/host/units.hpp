@@ -14,6 +14,8 @@ struct Unit {
   std::string user = {};     // User=; empty: root
   std::string command = {};  // ExecStart=, as `systemctl show` prints it
   bool restarts = false;     // after a failure
+  // This user cannot ask systemd. All but root need D-Bus for that, which a minimal host lacks.
+  bool is_unknown = false;
 };
 
 // Whether systemd runs this host.

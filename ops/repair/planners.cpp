@@ -207,6 +207,7 @@ void plan_unpause_repmgrd(const Repair_Context& context, Plan& plan) {
 
 void plan_restart_repmgrd(const Repair_Context& context, Plan& plan) {
   const Host& host = context.host;
+  if (host.repmgrd.unit.is_unknown) throw Plan_Error("Only root can restart the unit of repmgrd.");
   if (!host.repmgrd.unit.exists) {
     throw Plan_Error("repmgrd has no systemd unit on " + host.name() +
                      ". primgr --setup creates one.");

@@ -91,6 +91,8 @@ bool plan_new_unit(const Host& host, Plan& plan) {
 
 void plan_repmgrd_restart(const Host& host, Plan& plan) {
   const Repmgrd& repmgrd = host.repmgrd;
+  if (repmgrd.unit.is_unknown)
+    return plan.add(Unchecked{"only root can inspect its unit on this host"});
   if (!host.has_systemd || repmgrd.origin == Repmgrd::Origin::none || repmgrd.unit.restarts) return;
   const std::string restart =
       "[Unit]\nStartLimitIntervalSec=0\n\n[Service]\nRestart=on-failure\nRestartSec=5s\n";

@@ -31,6 +31,10 @@ bool Timer_Units::install(const std::string& service_text, const std::string& ti
 
 bool Timer_Units::start(Plan& plan) const {
   if (timer.enabled && timer.active) return false;
+  if (timer.is_unknown) {
+    plan.add(Unchecked{"only root can inspect the timer on this host"});
+    return false;
+  }
   return plan.add(Action{
       "Start the timer, now and at each boot", {}, Control_Unit{{"enable", "--now"}, timer.name}});
 }

@@ -442,6 +442,8 @@ std::vector<Plan_Case> repmgr_and_agent_cases() {
       {Repair::restart_repmgrd, 2, "", [](S& s) { s.host.repmgrd.is_stray = true; }, "kill 77"},
       {Repair::restart_repmgrd, 2, "", [](S& s) { s.host.repmgrd.unit.exists = false; },
        "refused: repmgrd has no systemd unit"},
+      {Repair::restart_repmgrd, 2, "", [](S& s) { s.host.repmgrd.unit = {.is_unknown = true}; },
+       "refused: Only root"},
       {Repair::enable_failover, 3, "", [](S& s) { s.example.set_repmgr_key("failover", "manual"); },
        "failover = 'automatic'\n1. Restart repmgrd"},
       {Repair::enable_failover, 3, "", [](S& s) { s.example.set_repmgr_key("follow_command", ""); },
