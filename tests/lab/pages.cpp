@@ -218,8 +218,17 @@ TEST_CASE("a site is lost and comes back, by the commands of doc/multisite.md") 
   CHECK(lab.answers("e1", 200));
   CHECK(eventually(20, [&] { return lab.attempt("write 'SELECT 1'").status != 0; }));
   for (const Command& command : commands_of(text_below(page, "### East is back"))) {
-    hosts.follow(command);
+    if (command.hosts.front() != "e3") {
+      hosts.follow(command);
+      continue;
+    }
+    // repmgrd on the witness may be faster.
+    const Ran ran = hosts.run("e3", command.user, command.text);
+    CAPTURE(ran.output);
+    CHECK((ran.status == 0 || ran.output.find("does not need this repair") != ran.output.npos));
   }
+  CHECK(eventually(
+      20, [&] { return hosts.run("e3", "root", "primgr --once primary").output == "w1"; }));
   CHECK(eventually(20, [&] { return lab.server("write") == "w1"; }));
   for (const char* node : {"e1", "e2", "w2"}) CHECK(lab.answers(node, 202));
   CHECK(eventually(20, [&] { return lab.metric("w1", "primgr_votes") == 2; }));
