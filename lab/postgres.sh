@@ -64,12 +64,14 @@ pause_postgres() {
   eventually all_stopped "$1" || fail "PostgreSQL of $1 does not stop by SIGSTOP"
 }
 
+# Succeeds if no process was forked meanwhile. Their states do not tell: a backend that has just ended remains a zombie
+# as long as the postmaster is stopped.
 all_stopped() {
-  local pid missed=
-  for pid in $(postgres_pids "$1"); do
-    stopped "$pid" || { missed=yes; kill -s STOP "$pid" 2>/dev/null; }
-  done
-  [[ -z $missed ]]
+  local pids
+  pids=$(postgres_pids "$1")
+  # shellcheck disable=SC2086
+  kill -s STOP $pids 2>/dev/null
+  [[ $(postgres_pids "$1") == "$pids" ]]
 }
 
 resume_postgres() {
