@@ -99,8 +99,8 @@ bool hosts_possible(const char* test) {
   const Ran ran = shell(
       "exec 2>&1; command -v systemctl pg_createcluster unshare >/dev/null ||"
       " { echo 'needs Debian and systemd'; exit 1; };"
-      " unshare --mount --cgroup sh -c 'mount -t cgroup2 cgroup2 /sys/fs/cgroup && mount -t tmpfs "
-      "tmpfs /run &&"
+      " unshare --mount --cgroup sh -c 'mount -t tmpfs tmpfs /sys/fs/cgroup &&"
+      " mount -t cgroup2 cgroup2 /sys/fs/cgroup && mount -t tmpfs tmpfs /run &&"
       " mkdir /run/upper /run/work &&"
       " mount -t overlay -o lowerdir=/etc,upperdir=/run/upper,workdir=/run/work overlay /etc'");
   if (ran.status != 0) skipped.push_back(std::string(test) + ": no hosts here: " + ran.output);
