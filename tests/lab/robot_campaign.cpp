@@ -136,7 +136,9 @@ std::vector<Ingredient> host_traits() {
         std::string("root@@*") + restart_repmgrd,
         "postgres@@*$ sed -i '/^host.*replication.*repmgr/{p;s/repmgr/streamer/g}' $(psql "
         "-XAtc 'SHOW hba_file') && psql -Xc 'SELECT pg_reload_conf()'"},
-       {"postgres@@1$ psql -XAtc 'SHOW primary_conninfo' | grep -q user=streamer"}},
+       // After some faults, @1 remains the primary.
+       {"postgres@@1$ psql -XAtc \"SELECT NOT pg_is_in_recovery() OR "
+        "current_setting('primary_conninfo') ~ 'user=streamer'\" | grep -qx t"}},
       {"passwords",
        "",
        {("postgres@@1$ psql -XAtc \"SELECT format('ALTER ROLE %I PASSWORD %L;', rolname, 'a:b c') "
