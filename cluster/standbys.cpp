@@ -246,8 +246,13 @@ Advices reattach(const Cluster_View& view, const Node_Status& node) {
   // while it replays what it already has.
   const bool replays = node.replication.paused || node.lag.delay > 0s ||
                        node.time_in_state < node.replication.apply_delay;
+  // With a restore_command, it never streams as long as the archive is ahead of its replay.
+  // Its data are then about as old as its delay.
+  const Time margin = std::min<Time>(node.replication.apply_delay / 2, 1min);
+  const bool keeps_up = node.row.upstream == primary.row.id && node.lag.stale &&
+                        std::chrono::abs(*node.lag.stale - node.replication.apply_delay) <= margin;
   const bool is_on_course =
-      (node.lag.streaming || replays) && !has_wal_past_promotion(node, primary);
+      (node.lag.streaming || replays || keeps_up) && !has_wal_past_promotion(node, primary);
   if (view.is_delayed_on_purpose(node) && is_on_course) return {};
   const bool is_cut_off = node.is_standby() && !is_attached(node, primary) && !node.lag.streaming;
   if (node.is_up() && names_as_primary(node, primary) && !is_cut_off) return {};
