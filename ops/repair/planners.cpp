@@ -122,6 +122,21 @@ void plan_switchover(const Repair_Context& context, Plan& plan) {
 
 // ---- repmgr.nodes, repmgr.conf and repmgrd
 
+// `repmgr witness register` gives a standby without an upstream the primary among the rows that it
+// has copied so far. If there is none yet, the copy is rolled back, but repmgr reports success.
+void add_missing_upstreams(const Node_Status& primary, const Login& login, Plan& plan) {
+  const auto lacks_upstream = [](const Node& row) {
+    return row.type == "standby" && row.upstream == 0;
+  };
+  if (std::ranges::none_of(primary.nodes, lacks_upstream)) return;
+  const std::string sql =
+      "SET synchronous_commit = local;\nUPDATE repmgr.nodes SET upstream_node_id = " +
+      std::to_string(primary.row.id) + " WHERE type = 'standby' AND upstream_node_id IS NULL";
+  plan.add(Action{"Record " + primary.row.name + " as the upstream of standbys that have none",
+                  {},
+                  Run_Sql{{login, sql}}});
+}
+
 void plan_register(const Repair_Context& context, Plan& plan) {
   const Host& host = context.host;
   const Advice& advice = context.advice;
@@ -143,6 +158,7 @@ void plan_register(const Repair_Context& context, Plan& plan) {
     const Node_Status* primary = advice.other != advice.on ? advice.other : context.view.primary;
     if (!primary) throw Plan_Error("A witness can only be registered with a primary.");
     const Login login = login_to(context, *primary);
+    add_missing_upstreams(*primary, login, plan);
     arguments = {"-d", conninfo_argument(login), "witness", "register", "--force"};
     environment = environment_of(login);
   }
