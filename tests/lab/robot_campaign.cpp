@@ -137,8 +137,8 @@ std::vector<Ingredient> host_traits() {
         "postgres@@*$ sed -i '/^host.*replication.*repmgr/{p;s/repmgr/streamer/g}' $(psql "
         "-XAtc 'SHOW hba_file') && psql -Xc 'SELECT pg_reload_conf()'"},
        // After some faults, @1 remains the primary.
-       {"postgres@@1$ psql -XAtc \"SELECT NOT pg_is_in_recovery() OR "
-        "current_setting('primary_conninfo') ~ 'user=streamer'\" | grep -qx t"}},
+       {"postgres@@1$ psql -XAtc \"SELECT setting ~ 'user=streamer' OR (setting = '' AND NOT "
+        "pg_is_in_recovery()) FROM pg_settings WHERE name = 'primary_conninfo'\" | grep -qx t"}},
       {"passwords",
        "",
        {("postgres@@1$ psql -XAtc \"SELECT format('ALTER ROLE %I PASSWORD %L;', rolname, 'a:b c') "
