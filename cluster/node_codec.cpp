@@ -200,7 +200,8 @@ void fields(Fields& f, Node_Status& status) {
     r.shown("staleBy", to_string(lag.rule))("replayPaused", replication.paused);
     r("replayBlocked", notes.replay_blocked)("recoveryTarget", notes.recovery_target);
     r("promotionPending", notes.promotion_pending)("promotionWaitsFor", notes.promotion_waits_for);
-    r("applyDelaySeconds", replication.apply_delay).reason("problem", "cause", lag.problem);
+    r("applyDelaySeconds", replication.apply_delay)("replayOnSchedule", notes.replay_on_schedule);
+    r.reason("problem", "cause", lag.problem);
   });
   f.known("standbys", replication.known, replication.standbys);
   f("loadBalancers", status.balancers)("cacheAgeSeconds", status.cache_age);

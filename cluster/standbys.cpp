@@ -242,17 +242,12 @@ Advices reattach(const Cluster_View& view, const Node_Status& node) {
   const Node_Status& primary = *view.primary;
   if (&node == &primary || !node.answered || is_needed_writer(node, primary)) return {};
   if (node.writes()) return demote(node, primary);
-  // A delayed standby names the old primary until it has replayed the change, and receives nothing
-  // while it replays what it already has.
-  const bool replays = node.replication.paused || node.lag.delay > 0s ||
-                       node.time_in_state < node.replication.apply_delay;
-  // With a restore_command, it never streams as long as the archive is ahead of its replay.
-  // Its data are then about as old as its delay.
-  const Time margin = std::min<Time>(node.replication.apply_delay / 2, 1min);
-  const bool keeps_up = node.row.upstream == primary.row.id && node.lag.stale &&
-                        std::chrono::abs(*node.lag.stale - node.replication.apply_delay) <= margin;
+  // A delayed standby names the old primary until it has replayed the change, and does not start to
+  // stream while it has other WAL to replay.
+  const bool has_wal = node.notes.replay_on_schedule || node.lag.delay > 0s ||
+                       node.replication.paused || node.notes.replay_blocked;
   const bool is_on_course =
-      (node.lag.streaming || replays || keeps_up) && !has_wal_past_promotion(node, primary);
+      (node.lag.streaming || has_wal) && !has_wal_past_promotion(node, primary);
   if (view.is_delayed_on_purpose(node) && is_on_course) return {};
   const bool is_cut_off = node.is_standby() && !is_attached(node, primary) && !node.lag.streaming;
   if (node.is_up() && names_as_primary(node, primary) && !is_cut_off) return {};

@@ -281,10 +281,14 @@ const Database::Statement Database::statements[] = {
      " current_setting('superuser_reserved_connections')::int -"
      " coalesce(current_setting('reserved_connections', true)::int, 0), 0), waits_for_wal,"
      " CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END, "
-     " {opted out}"
+     " {opted out}, pg_is_in_recovery() AND delay > '0' AND (waits_for_delay OR"
+     " clock_timestamp() - pg_last_xact_replay_timestamp() - delay BETWEEN '-1 s' AND '5 s'),"
+     " current_setting('restore_command') <> ''"
      " FROM (SELECT count(*) FILTER (WHERE backend_type = 'client backend'),"
-     " bool_or(wait_event ~* '^wal(init)?(write|sync)$') FROM pg_stat_activity)"
-     " AS activity (clients, waits_for_wal)",
+     " bool_or(wait_event ~* '^wal(init)?(write|sync)$'),"
+     " bool_or(wait_event = 'RecoveryApplyDelay') FROM pg_stat_activity)"
+     " AS activity (clients, waits_for_wal, waits_for_delay),"
+     " CAST(current_setting('recovery_min_apply_delay') AS interval) AS delay",
      [](Database& database, Result& result) {
        Server_Notes read;
        std::string slots, slot_details;
@@ -295,7 +299,7 @@ const Database::Statement Database::statements[] = {
                        read.rewindable, read.repmgrd_connected, read.slot, slots,
                        read.read_only_database, read.repmgrd_registered, read.synchronous_commit,
                        slot_details, read.free_connections, read.waits_for_wal, flushed,
-                       read.opted_out);
+                       read.opted_out, read.replay_on_schedule, read.has_restore_command);
        read.read_at = result.asked_at;
        if (PQntuples(result.rows) > 0) database.note_commit_wait(read, flushed);
        read.slot_details = read_slot_details(slot_details);

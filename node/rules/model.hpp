@@ -206,6 +206,10 @@ struct Server_Notes {
   std::optional<Commit_Wait> commit_wait = {};  // none in recovery
   // Whose synchronous_commit is weaker than `on`: "the database shop". Empty: nobody's.
   std::string opted_out = {};
+  // A delayed standby waits until its next commit is due, or has just replayed one that was due.
+  // PostgreSQL starts no WAL receiver as long as it finds such WAL in pg_wal or in the archive.
+  bool replay_on_schedule = false;
+  bool has_restore_command = false;
 };
 
 constexpr const char* standby_limits[] = {"max_connections", "max_worker_processes",

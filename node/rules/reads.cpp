@@ -171,7 +171,7 @@ Lag measure_lag(const Facts& facts, const Replay_History& history) {
   }
   Lag lag{.known = true, .streaming = r.status == "streaming"};
   if (!r.receiving) {
-    lag.problem = "it has no WAL receiver, so it receives no new WAL";
+    lag.problem = "it has no WAL receiver, so it is not streaming";
   } else if (!lag.streaming) {
     lag.problem = Reason("its WAL receiver is " + r.status + ", not streaming");
   } else if (!r.sender_lsn || !r.position) {

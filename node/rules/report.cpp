@@ -34,7 +34,10 @@ void add_primary_problems(const Report& report, std::vector<std::string>& proble
 }
 
 void add_standby_problems(const Report& report, std::vector<std::string>& problems) {
-  if (!report.lag.problem.empty()) problems.push_back(report.lag.problem);
+  const bool keeps_up_from_archive = report.lag.known && !report.replication.receiving &&
+                                     report.notes.replay_on_schedule &&
+                                     report.notes.has_restore_command;
+  if (!report.lag.problem.empty() && !keeps_up_from_archive) problems.push_back(report.lag.problem);
   if (report.notes.promotion_pending == true) {
     problems.push_back("its promotion is pending, and waits for " +
                        report.notes.promotion_waits_for);

@@ -122,8 +122,10 @@ void plan_switchover(const Repair_Context& context, Plan& plan) {
 
 // ---- repmgr.nodes, repmgr.conf and repmgrd
 
-// `repmgr witness register` gives a standby without an upstream the primary among the rows that it
-// has copied so far. If there is none yet, the copy is rolled back, but repmgr reports success.
+// When repmgrd finds that its old primary has become a standby, it changes the type in the row, but
+// sets no upstream. `repmgr witness register` gives a standby without an upstream the primary among
+// the rows that it has copied so far. If there is none yet, the copy is rolled back, but repmgr
+// reports success.
 void add_missing_upstreams(const Node_Status& primary, const Login& login, Plan& plan) {
   const auto lacks_upstream = [](const Node& row) {
     return row.type == "standby" && row.upstream == 0;

@@ -626,25 +626,13 @@ TEST_CASE("a standby that is late on purpose keeps its delay after a failover") 
   CHECK(nodes.next() == "");
   nodes.at(1)["standbys"].erase(1);
   nodes.at(3)["replication"]["streaming"] = false;
-  CHECK(nodes.next() == "");  // it replays what it has
-  nodes.at(3)["stateSeconds"] = 4000;
   CHECK(nodes.next() == "root@n3 primgr --repair follow n1");
-}
-
-TEST_CASE("a delayed standby that keeps up from the archive does not have to stream") {
-  Nodes nodes;
-  nodes.at(1)["nodes"][2]["site"] = "late";
-  nodes.at(1)["standbys"].erase(1);
-  nodes.at(3)["stateSeconds"] = 9000;
-  auto& replication = nodes.at(3)["replication"];
-  replication["applyDelaySeconds"] = 3600;
-  replication["streaming"] = false;
-  replication["staleSeconds"] = 3604;
-  CHECK(nodes.next() == "");
-  replication["staleSeconds"] = 4000;
-  CHECK(nodes.next() == "root@n3 primgr --repair follow n1");
-  replication["staleSeconds"] = nullptr;
-  CHECK(nodes.next() == "root@n3 primgr --repair follow n1");
+  for (const char* has_wal : {"replayOnSchedule", "replayPaused", "replayBlocked"}) {
+    CAPTURE(has_wal);
+    nodes.at(3)["replication"][has_wal] = true;
+    CHECK(nodes.next() == "");
+    nodes.at(3)["replication"][has_wal] = false;
+  }
 }
 
 TEST_CASE("nobody is told to start a host that was declared lost") {

@@ -211,7 +211,11 @@ std::string Scene_Cluster::find_illness_of(const std::string& node,
     return lab_.attempt("psql " + where + " -d postgres -qAtc " + shell_word(query)).output == "1";
   };
   // In a cascade, its upstream is a standby. The last row shows that it leads to the primary.
-  if (!has_row(node, "SELECT 1 FROM pg_stat_wal_receiver WHERE status = 'streaming'")) {
+  // A delayed standby stays with the archive as long as that is ahead of it.
+  const bool may_restore = is_delayed_on_purpose &&
+                           has_row(node, "SELECT 1 WHERE current_setting('restore_command') <> ''");
+  if (!may_restore &&
+      !has_row(node, "SELECT 1 FROM pg_stat_wal_receiver WHERE status = 'streaming'")) {
     return node + " does not stream";
   }
   const std::string last = "SELECT 1 FROM robot WHERE n = " + std::to_string(last_row_);

@@ -113,6 +113,20 @@ TEST_CASE("a standby that reads from an archive alone is fresh again soon after 
   INFO(lab.ask("n3", "/replica?delay=20s").body);
   CHECK(lab.sql("n3", "SELECT timeline_id FROM pg_control_checkpoint()") == "1");
   CHECK(lab.sql("n3", "SELECT count(*) FROM pg_stat_wal_receiver") == "0");
+
+  // Not streaming is a problem, unless the standby holds back WAL from the archive on purpose.
+  const auto has_problems = [&] {
+    return !primgr::list_at(lab.node_document("n3"), "problems").empty();
+  };
+  CHECK(has_problems());
+  lab.sql("n3", "ALTER SYSTEM SET recovery_min_apply_delay = '1h'");
+  lab.sql("n3", "SELECT pg_reload_conf()");
+  lab.sql("n2", "CREATE TABLE held_back ()");
+  lab.sql("n2", "SELECT pg_switch_wal()");
+  CHECK(eventually(30, [&] { return !has_problems(); }));
+  lab.sql("n3", "ALTER SYSTEM SET recovery_min_apply_delay = '1ms'");
+  lab.sql("n3", "SELECT pg_reload_conf()");
+  CHECK(eventually(30, has_problems));
 }
 
 TEST_SUITE_END();

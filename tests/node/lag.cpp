@@ -115,7 +115,7 @@ TEST_CASE("without a WAL receiver what was received counts, and how stale the da
   const auto problem = [&](std::optional<Time> stale, std::optional<Lsn> bytes,
                            std::optional<Time> delay) {
     Lag lag = measure_lag(facts, history);
-    CHECK(lag.problem == "it has no WAL receiver, so it receives no new WAL");
+    CHECK(lag.problem == "it has no WAL receiver, so it is not streaming");
     CHECK_FALSE(lag.streaming);
     CHECK_FALSE(lag.receive);
     lag.stale = stale;
@@ -128,7 +128,7 @@ TEST_CASE("without a WAL receiver what was received counts, and how stale the da
   CHECK(problem(10s, 500, 10s).empty());
   CHECK(problem(11s, 500, 10s) ==
         "its data may be 11000 ms old, more than 10000 ms: n1 does not answer; it has no WAL "
-        "receiver, so it receives no new WAL");
+        "receiver, so it is not streaming");
   // Where nothing bounds it: 10 s. No bound is shorter than what is known of a healthy primary.
   CHECK(problem(10s, std::nullopt, std::nullopt).empty());
   CHECK_FALSE(problem(11s, 500, std::nullopt).empty());
@@ -136,10 +136,10 @@ TEST_CASE("without a WAL receiver what was received counts, and how stale the da
   CHECK(problem(4s, std::nullopt, 1s).empty());
   CHECK(problem(5s, std::nullopt, 1s) ==
         "its data may be 5000 ms old, more than 4000 ms: n1 does not answer; it has no WAL "
-        "receiver, so it receives no new WAL");
+        "receiver, so it is not streaming");
   CHECK(problem(std::nullopt, std::nullopt, 24h) ==
         "the age of its data is not known: n1 does not answer; it has no WAL receiver, "
-        "so it receives no new WAL");
+        "so it is not streaming");
   // All of that is replayed; and a server that has streamed nothing since its start.
   facts.replication.position = 600;
   CHECK(problem(4s, 0, 0s).empty());

@@ -38,6 +38,18 @@ TEST_CASE("each problem of a node is listed, and a healthy node has none") {
   world.look(facts);
   CHECK(problems() == Problems{"its WAL receiver is waiting, not streaming", "replay is paused"});
 
+  // A delayed standby does not stream while it has WAL to replay. Only an archive gives it more.
+  facts.replication.paused = facts.replication.receiving = false;
+  facts.replication.status = "";
+  for (const bool is_on_schedule : {false, true}) {
+    for (const bool restores : {false, true}) {
+      facts.notes.replay_on_schedule = is_on_schedule;
+      facts.notes.has_restore_command = restores;
+      world.look(facts);
+      CHECK(problems().empty() == (is_on_schedule && restores));
+    }
+  }
+
   // A witness is Unknown, and has no problem.
   auto nodes = make_site(3);
   nodes[0].type = "witness";
