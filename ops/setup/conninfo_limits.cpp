@@ -60,6 +60,31 @@ Action set_limits_in_row(const Inputs& inputs, const Registered_Node& node,
           {Follow_Up::restart_repmgrd}};
 }
 
+// repmgrd connects with the row that this node's own database has when it starts, and keeps that
+// connection. So the row has to arrive there first.
+void update_local_row(const Inputs& inputs, const Registered_Node& node,
+                      const std::string& conninfo, Plan& plan) {
+  const Database_Facts& database = inputs.database();
+  const std::string id = std::to_string(node.id);
+  if (inputs.is_witness()) {
+    constexpr const char* sql = "UPDATE repmgr.nodes SET conninfo = $2 WHERE node_id = $1";
+    plan.add(Action{"Copy the conninfo of " + node.name + " to this witness",
+                    inputs.host.postgres.owner,
+                    Run_Sql{{database.superuser, sql, {id, conninfo}}},
+                    {Follow_Up::restart_repmgrd}});
+  } else if (database.setting("recovery_min_apply_delay") == "0") {
+    constexpr const char* sql = "SELECT conninfo <> $2 FROM repmgr.nodes WHERE node_id = $1";
+    plan.add(
+        Action{"Wait until this standby has the new conninfo of " + node.name,
+               inputs.host.postgres.owner,
+               Wait_For_Sql{
+                   {database.superuser, sql, {id, node.conninfo}},
+                   30s,
+                   "This standby has not replayed the change. primgr --status shows why it lags."},
+               {Follow_Up::restart_repmgrd}});
+  }
+}
+
 Run_Program register_command(const Inputs& inputs) {
   const Host& host = inputs.host;
   const Database_Facts& database = inputs.database();
@@ -118,6 +143,9 @@ void compare_upstream_limits(const Inputs& inputs, Plan& plan) {
   const std::string& registered = inputs.registered_conninfo(*upstream);
   const std::string wanted = with_limits(inputs, registered).value_or(registered);
   if (wanted != registered) plan.add(set_limits_in_row(inputs, *upstream, wanted));
+  const std::string& local = upstream->conninfo;
+  if (local != wanted && without_limits(local) == without_limits(wanted))
+    update_local_row(inputs, *upstream, wanted, plan);
 }
 
 void compare_registration(const Inputs& inputs, Plan& plan) {

@@ -127,10 +127,17 @@ TEST_CASE("--setup follows a moved data directory, and the failover then works")
   }));
 }
 
-TEST_CASE("--setup on a witness gets past an old password in its copy of repmgr.nodes") {
+TEST_CASE("--setup on a witness gets past old timeouts and passwords in its copy of repmgr.nodes") {
   if (!hosts_possible("an old password on a witness")) return;
-  const Repair_Lab cluster("--hosts debian --nodes 2 --witness --names n1,n2,w");
+  const Repair_Lab cluster(
+      "--hosts debian --nodes 2 --witness --names n1,n2,w --repmgr-set witness_sync_interval=3600");
   const Lab& lab = cluster.lab;
+  // By default, the first keepalive of repmgrd's connection would be due in 120 minutes.
+  CHECK(eventually(20, [&] {
+    const Ran sockets = cluster.hosts.run("w", "root", "ss -Htno dst n1:5432");
+    return mentions(sockets, "keepalive") && !mentions(sockets, "min");
+  }));
+
   lab.sql("n1", "ALTER ROLE repmgr PASSWORD 'new'");
   lab.sql("n1", "UPDATE repmgr.nodes SET conninfo = conninfo || ' password=new'");
   lab.sql("w", "UPDATE repmgr.nodes SET conninfo = conninfo || ' password=old'");

@@ -669,6 +669,19 @@ Row_Cases conninfo_cases() {
        [](auto& e) { e.register_conninfo(1, "host=n1"); },
        {"keepalives for n1 in repmgr.nodes"}},
       {"upstream-limits",
+       "not replayed yet",
+       on_standby,
+       [](auto& e) { e.database().nodes[0].conninfo = "host=n1"; },
+       {"Wait until this standby has the new conninfo of n1"}},
+      {"upstream-limits",
+       "not replayed by a delayed standby",
+       on_standby,
+       [](auto& e) {
+         e.database().nodes[0].conninfo = "host=n1";
+         e.database().settings["recovery_min_apply_delay"] = {"3600000"};
+       },
+       {}},
+      {"upstream-limits",
        "no primary",
        on_standby,
        [](auto& e) {
