@@ -1,8 +1,11 @@
 #include "ops/host/auto_conf.hpp"
 
+#include <filesystem>
+
 #include "base/error.hpp"
 #include "base/text.hpp"
 #include "ops/host/perform.hpp"
+#include "ops/host/process.hpp"
 
 namespace primgr::ops {
 
@@ -60,7 +63,11 @@ void perform(const Host& host, const Rewrite_Auto_Conf& rewrite) {
   const User& owner = host.postgres.owner;
   const std::string path = auto_conf_path(host);
   const auto settings = find_quoted_settings(host.file(owner, path).text.value_or(""));
+  // libpq reports version 0 for a broken connection. repmgr then writes the settings as for
+  // PostgreSQL 11, into a file with which no later version starts.
+  const std::string recovery_conf = host.postgres.data_directory + "/recovery.conf";
   const auto restore = [&] {
+    do_as(owner, [&] { std::filesystem::remove(recovery_conf); });
     if (settings.empty()) return;
     replace_file(owner, path,
                  [&](const std::string& text) { return with_quoted_settings(text, settings); });
@@ -68,6 +75,8 @@ void perform(const Host& host, const Rewrite_Auto_Conf& rewrite) {
   restore();  // repmgr cannot read what it has corrupted earlier
   try {
     perform(owner, rewrite.run);
+    if (host.file(owner, recovery_conf).exists)
+      throw std::runtime_error("repmgr lost its connection to the upstream node");
   } catch (const std::runtime_error&) {
     restore();
     throw;

@@ -1,13 +1,42 @@
 // What primgr reads of the files and listings of other programs.
 
 #include <doctest/doctest.h>
+#include <unistd.h>
+
+#include <filesystem>
+#include <fstream>
 
 #include "ops/host/auto_conf.hpp"
+#include "ops/host/perform.hpp"
 #include "ops/setup/sudo_rules.hpp"
+#include "tests/state_folder.hpp"
 
 using namespace primgr::ops;
 
 TEST_SUITE_BEGIN("setup");
+
+TEST_CASE("a recovery.conf that repmgr writes is removed, and fails the step") {
+  const State_Folder data;
+  const std::string path = data.path("recovery.conf");
+  Host host;
+  host.postgres.owner = user_with_id(geteuid());
+  host.postgres.data_directory = data.folder;
+  host.file = inspect_file;
+  const auto rewrite = [&](const std::string& script) {
+    perform(host, Rewrite_Auto_Conf{{{"sh", "-c", script, path}}});
+  };
+  SUBCASE("repmgr reports success") {
+    CHECK_THROWS(rewrite("touch $0"));
+  }
+  SUBCASE("repmgr fails") {
+    CHECK_THROWS(rewrite("touch $0; false"));
+  }
+  SUBCASE("an interrupted repair has left it") {
+    std::ofstream(path) << "standby_mode = 'on'\n";
+    CHECK_NOTHROW(rewrite("true"));
+  }
+  CHECK_FALSE(std::filesystem::exists(path));
+}
 
 TEST_CASE("a value that repmgr has corrupted in postgresql.auto.conf is restored") {
   const std::string others = "primary_conninfo = 'password=''a'''\nwork_mem = '4MB'\n";
