@@ -11,8 +11,7 @@ Advices archive_has_gap(const Cluster_View& view) {
     if (gap->kept_in.empty()) {
       return or_else(
           {{Repair::by_hand, node,
-            "Take a new base backup: {node} had no room to keep the WAL that the archive "
-            "lacks."}},
+            "Take a new base backup: {node} no longer has the WAL that the archive lacks."}},
           "When that backup is complete",
           {{Repair::archive_wal, node, "Record that the gap no longer matters."}});
     }

@@ -40,7 +40,7 @@ struct Discarded_Commits : Diverged_Commits {
 // WAL that the archive needs, and that a repair could not archive before it replaced the data.
 struct Archive_Gap {
   std::string first_file = {};
-  std::string kept_in = {};  // empty: there was no room to keep it
+  std::string kept_in = {};  // empty: there was no room to keep it, or it is damaged
 
   // A clause for the problems of the node.
   std::string describe() const;

@@ -138,8 +138,8 @@ Operation_Summary describe(const Remove_Pid_File& remove) {
 Operation_Summary describe(
     const One_Of<Stop_Server, Wait_For_Streaming, End_Replay_Conflicts, Restore_Own_Files,
                  Delete_Old_Data, Install_Copy, Archive_Wal, Edit_Primary_Conninfo,
-                 Record_Diverged_Wal, Archive_Kept_Wal, Raise_Limits,
-                 Skip_Partial_Record> auto& /*procedure*/) {
+                 Record_Diverged_Wal, Archive_Kept_Wal, Raise_Limits, Skip_Partial_Record,
+                 Unshare_Kept_Wal> auto& /*procedure*/) {
   return {"procedure"};
 }
 

@@ -194,8 +194,8 @@ struct Recover_Server {
 struct Archive_Wal {
   std::string command;  // empty: there is none
   Timeline_End fork;
-  std::string keep;  // empty: there is no room
-  Overwritten_Wal overwritten;
+  std::string keep;             // empty: there is no room
+  std::set<std::string> moved;  // as in Keep_Request
 };
 
 // Runs archive_command for what Archive_Wal has kept, and removes it and the record of the gap.
@@ -203,12 +203,16 @@ struct Archive_Kept_Wal {
   std::string command, directory;
 };
 
+// See unshare_kept_wal().
+struct Unshare_Kept_Wal {
+  std::string directory;
+};
+
 // Counts the commits after the fork, and records their loss for --history.
 struct Record_Diverged_Wal {
   Timeline_End fork;
   std::string kept_in;  // empty: their WAL is deleted
-  // For keeping the WAL in that directory. None: a later action moves it there, or deletes it.
-  std::optional<Overwritten_Wal> overwritten;
+  bool copies;          // false: a later action moves the WAL there, or deletes it
   // The plan's count, if the server was stopped already and so could commit no more.
   Diverged_Commits counted;
 };
@@ -251,7 +255,7 @@ using Operation =
                  End_Replay_Conflicts, Recover_Server, Rewind_Data, Restore_Own_Files,
                  Delete_Old_Data, Take_Base_Backup, Install_Copy, Archive_Wal, Rewrite_Auto_Conf,
                  Edit_Primary_Conninfo, Append_Line, Record_Diverged_Wal, Archive_Kept_Wal,
-                 Raise_Limits, Skip_Partial_Record>;
+                 Raise_Limits, Skip_Partial_Record, Unshare_Kept_Wal>;
 
 template <class Type, class... Types>
 concept One_Of = (std::is_same_v<Type, Types> || ...);

@@ -68,6 +68,11 @@ void perform(const User& /*root*/, const Remove_Path& remove) {
   remove_path(remove.path);
 }
 
+void perform(const User& user, const Unshare_Kept_Wal& unshare) {
+  do_as(
+      user, [&] { unshare_kept_wal(unshare.directory); }, tree_limit);
+}
+
 void perform(const User& /*of the login*/, const Run_Sql& run) {
   run_query(run.query, run.limit);
 }

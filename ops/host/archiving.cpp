@@ -30,6 +30,20 @@ Program_Result archive_file(const Host& host, const std::string& command, const 
                      {"env", "-C", host.postgres.data_directory, "sh", "-c", filled}, {}, 1min);
 }
 
+// Returns the names of the damaged segments, the oldest first. Call it as the server's owner.
+Strings set_damaged_aside(const Host& host, const fs::path& directory) {
+  unshare_kept_wal(directory);
+  const std::string& system_identifier = host.postgres.data.control.value().system_identifier;
+  Strings names;
+  for (const fs::path& file : contents_of(directory)) {
+    if (!is_damaged_segment(file, system_identifier)) continue;
+    names.push_back(file.filename());
+    fs::rename(file, file.string() + ".damaged");
+  }
+  std::ranges::sort(names);
+  return names;
+}
+
 }  // namespace
 
 void perform(const Host& host, const Archive_Wal& archive) {
@@ -45,19 +59,25 @@ void perform(const Host& host, const Archive_Wal& archive) {
     left.erase(left.begin());
   }
   if (left.empty()) return;
-  if (!archive.keep.empty()) {
-    do_as(
-        owner, [&] { keep_wal(data + "/pg_wal", left, archive.overwritten, archive.keep); },
-        tree_limit);
-  }
+  // The record comes first, because a repeated repair no longer finds the files that were moved.
   change_repair_record(host, [&](Repair_Record& record) {
     if (!record.archive_gap) record.archive_gap = {left.front(), archive.keep};
     if (archive.keep.empty()) record.archive_gap->kept_in.clear();
   });
+  if (archive.keep.empty()) return;
+  do_as(
+      owner, [&] { keep_wal(data + "/pg_wal", left, archive.keep, archive.moved); }, tree_limit);
 }
 
 void perform(const Host& host, const Archive_Kept_Wal& archive) {
   const User& owner = host.postgres.owner;
+  const Strings damaged = call_as(
+      owner, [&] { return set_damaged_aside(host, archive.directory); }, tree_limit);
+  if (!damaged.empty()) {
+    change_repair_record(host, [&](Repair_Record& record) {
+      record.archive_gap = {damaged.front(), ""};
+    });
+  }
   const auto list = [&] {
     Strings names;
     for (const fs::path& file : contents_of(archive.directory)) {
@@ -76,6 +96,10 @@ void perform(const Host& host, const Archive_Kept_Wal& archive) {
                     last_lines(result.output));
     }
     do_as(owner, [&] { fs::remove(file); });
+  }
+  if (!damaged.empty()) {
+    throw Plan_Error("The kept WAL in " + archive.directory + " is damaged, so " + damaged.front() +
+                     " was not archived. Take a new base backup.");
   }
   do_as(owner, [&] {
     std::error_code has_other_files;

@@ -27,7 +27,7 @@ void flush_file_system(const std::filesystem::path& directory);
 void create_private_directory(const std::filesystem::path& directory);
 bool is_writable(const std::filesystem::path& directory);
 bool is_within(const std::filesystem::path& path, const std::filesystem::path& directory);
-// Whether a file can be renamed or linked from one directory to the other. Neither need exist yet.
+// Whether a file can be renamed from one directory to the other. Neither need exist yet.
 bool are_on_one_file_system(const std::filesystem::path& path, const std::filesystem::path& other);
 // The path itself, or else the first of its parents that exists.
 std::filesystem::path nearest_existing(std::filesystem::path path);

@@ -188,7 +188,7 @@ void perform(const Host& host, const Record_Diverged_Wal& record) {
   if (const auto control = commits.count ? std::nullopt : read_control_data(host))
     commits = count_diverged_commits(host, segments, *control, fork);
   if (commits.are_none()) return;
-  if (record.overwritten) {
+  if (record.copies) {
     const auto keep = [&] {
       const std::string wal = host.postgres.data_directory + "/pg_wal";
       Strings names;
@@ -198,7 +198,7 @@ void perform(const Host& host, const Record_Diverged_Wal& record) {
       for (const std::filesystem::path& file : contents_of(wal)) {
         if (file.extension() == ".history") names.push_back(file.filename());
       }
-      keep_wal(wal, names, *record.overwritten, record.kept_in);
+      keep_wal(wal, names, record.kept_in);
       return Strings();
     };
     const std::string error = call_all({{host.postgres.owner, keep}}, tree_limit).front().error;

@@ -10,6 +10,7 @@
 #include "base/text.hpp"
 #include "ops/host/process.hpp"
 #include "ops/host/rewind_files.hpp"
+#include "ops/host/wal_segments.hpp"
 
 namespace primgr::ops {
 
@@ -34,7 +35,7 @@ bool needs_spare_home(const Data_Areas& areas) {
          !is_usable(parent_of(areas.front().directory), areas);
 }
 
-// The place where an earlier run has begun, else the first one to which `source` can be linked.
+// The place where an earlier run has begun, else the first one on the file system of `source`.
 fs::path choose_place(std::vector<fs::path> places, const fs::path& source,
                       const Data_Areas& areas) {
   std::erase_if(places, [&](const fs::path& place) {
@@ -146,17 +147,49 @@ std::string find_lack_of_space(const Data_Areas& areas, const Keep_Request& requ
   const fs::path wal = areas.front().directory / "pg_wal";
   for (const auto& [directory, names] : request.wal) {
     const fs::path place = survey.wal_places.at(directory);
-    const bool can_link = are_on_one_file_system(place, wal);
+    const bool can_rename = are_on_one_file_system(place, wal);
     for (const std::string& name : names) {
       std::error_code is_gone;
       const std::uintmax_t size = fs::file_size(wal / name, is_gone);
-      const bool is_linked = can_link && (directory.empty() || !request.overwritten.has(name));
-      // Deleting a file that has another link frees nothing.
-      const bool takes_room = is_linked ? deletes_old : !fs::exists(place / name);
+      const bool is_renamed = can_rename && request.moved.contains(name);
+      // A file that has left the old data is not freed with them.
+      const bool takes_room = is_renamed ? deletes_old : !fs::exists(place / name);
       if (!is_gone && takes_room) room.take_with_reserve(place, size);
     }
   }
   return room.find_lack();
+}
+
+// ---- kept WAL
+
+void replace_with_copy(const fs::path& source, const fs::path& target) {
+  const fs::path incomplete = target.parent_path() / incomplete_name;
+  fs::remove(incomplete);
+  fs::copy_file(source, incomplete);
+  // The target may be the only intact file of that name.
+  if (fs::exists(target)) flush_file_system(target.parent_path());
+  fs::rename(incomplete, target);
+}
+
+std::vector<fs::path> find_shared_files(const fs::path& directory) {
+  std::vector<fs::path> files = contents_of(directory);
+  std::erase_if(files, [](const fs::path& file) {
+    return !fs::is_regular_file(file) || fs::hard_link_count(file) == 1;
+  });
+  return files;
+}
+
+Kept_Directory inspect_kept(const fs::path& directory) {
+  Kept_Directory kept{directory, size_of_tree(directory)};
+  const std::string name = directory.filename();
+  const bool has_wal = name.starts_with(diverged_prefix) || name.starts_with(unarchived_prefix);
+  if (!has_wal || !is_writable(directory)) return kept;
+  kept.is_shared = !find_shared_files(directory).empty();
+  for (const fs::path& file : contents_of(directory)) {
+    if (is_damaged_segment(file)) kept.damaged.push_back(file.filename());
+  }
+  std::ranges::sort(kept.damaged);
+  return kept;
 }
 
 }  // namespace
@@ -179,18 +212,38 @@ fs::path home_outside(const Data_Areas& areas) {
   return home && is_usable(home, areas) ? home : spare_home(geteuid());
 }
 
-void keep_wal(const fs::path& wal, const std::vector<std::string>& names,
-              const Overwritten_Wal& overwritten, const fs::path& directory) {
+void keep_wal(const fs::path& wal, const std::vector<std::string>& names, const fs::path& directory,
+              const std::set<std::string>& moved) {
   create_private_directory(directory);
-  const fs::path incomplete = directory / incomplete_name;
   for (const std::string& name : names) {
-    fs::remove(incomplete);
-    std::error_code cannot_link = std::make_error_code(std::errc::operation_not_permitted);
-    if (!overwritten.has(name)) fs::create_hard_link(wal / name, incomplete, cannot_link);
-    if (cannot_link) fs::copy_file(wal / name, incomplete);
-    fs::rename(incomplete, directory / name);
+    if (moved.contains(name)) {
+      move_entry(wal / name, directory);
+    } else {
+      replace_with_copy(wal / name, directory / name);
+    }
   }
-  fs::remove(incomplete);  // rename(2) does nothing if both are links to one file
+  flush_file_system(directory);
+}
+
+// If the server begins to overwrite a file meanwhile, the copy may have a part of the new WAL
+// behind the old header. The server writes the header first, so the original shows that.
+void unshare_kept_wal(const fs::path& directory) {
+  const std::vector<fs::path> files = find_shared_files(directory);
+  if (files.empty()) return;
+  Room room;
+  for (const fs::path& file : files) room.take_with_reserve(directory, fs::file_size(file));
+  if (const std::string lack = room.find_lack(); !lack.empty()) {
+    throw std::runtime_error(lack + ". Free that space, or move " + directory.string() +
+                             " to another file system");
+  }
+  const fs::path copy = directory / incomplete_name;
+  for (const fs::path& file : files) {
+    fs::remove(copy);
+    fs::copy_file(file, copy);
+    if (is_damaged_segment(file)) fs::copy_file(file, copy, fs::copy_options::overwrite_existing);
+    flush_file_system(directory);
+    fs::rename(copy, file);
+  }
   flush_file_system(directory);
 }
 
@@ -220,7 +273,7 @@ std::vector<Kept_Directory> find_kept_directories(const Data_Areas& areas) {
     std::error_code unreadable;
     for (const auto& entry : fs::directory_iterator(parent, unreadable)) {
       if (describe_kept(entry.path().filename()).empty() || !entry.is_directory()) continue;
-      found.push_back({entry.path(), size_of_tree(entry)});
+      found.push_back(inspect_kept(entry));
     }
   }
   std::ranges::sort(found, {}, &Kept_Directory::path);
@@ -249,14 +302,19 @@ Area_Survey survey_areas(const User& owner, const Data_Areas& areas, const Keep_
 std::vector<Kept_Directory> list_kept_directories(const User& owner, const Data_Areas& areas) {
   const auto list = [&] {
     Strings found;
-    for (const auto& [path, size] : find_kept_directories(areas))
-      found.insert(found.end(), {path, std::to_string(size)});
+    for (const auto& [path, size, is_shared, damaged] : find_kept_directories(areas)) {
+      found.insert(found.end(),
+                   {path, std::to_string(size), is_shared ? "yes" : "", joined(damaged, " ")});
+    }
     return found;
   };
   const Strings found = call_as(owner, list, 1min);
   std::vector<Kept_Directory> directories;
-  for (std::size_t i = 0; i + 1 < found.size(); i += 2)
-    directories.push_back({found[i], whole_number<std::uintmax_t>(found[i + 1]).value_or(0)});
+  for (std::size_t i = 0; i + 3 < found.size(); i += 4) {
+    directories.push_back({found[i], whole_number<std::uintmax_t>(found[i + 1]).value_or(0),
+                           !found[i + 2].empty(),
+                           found[i + 3].empty() ? Strings() : split(found[i + 3], ' ')});
+  }
   return directories;
 }
 

@@ -4,7 +4,9 @@
 // - It lies outside the server's directories, where no rewind deletes it and no backup copies it:
 //   in the owner's home, or beside those directories, and on their file system if possible.
 // - Its name follows from what is kept, so a repeated repair continues in the same place.
-// - WAL is linked instead of copied where that is safe, and the room for the rest is checked first.
+// - It is moved or copied, and never linked: PostgreSQL recycles the files in pg_wal, and
+// overwrites
+//   them in place. The room is checked first.
 //
 // Call all of this as the server's owner, unless a function says otherwise. Everything throws
 // std::filesystem::filesystem_error.
@@ -34,27 +36,23 @@ std::filesystem::path spare_home(uid_t owner);
 // The owner's home, or else spare_home().
 std::filesystem::path home_outside(const Data_Areas& areas);
 
-// The files in pg_wal that the next step may overwrite in place. A link to one of them would not
-// keep its contents. The default is none.
-struct Overwritten_Wal {
-  std::set<std::string> names = {};
-  std::string from = "~";  // and all names from this one on
-
-  bool has(const std::string& name) const { return name >= from || names.contains(name); }
-};
-
-// Links or copies files of pg_wal into a directory, durably. Files that are there are replaced.
+// Copies files of pg_wal into a directory, durably, but moves those that are also in `moved`. Files
+// that are there are replaced.
 void keep_wal(const std::filesystem::path& wal, const std::vector<std::string>& names,
-              const Overwritten_Wal& overwritten, const std::filesystem::path& directory);
+              const std::filesystem::path& directory, const std::set<std::string>& moved = {});
+
+// Replaces the hard links that version 2.5.0 has left in a directory of kept WAL with copies.
+// Throws std::runtime_error if there is no room for them.
+void unshare_kept_wal(const std::filesystem::path& directory);
 
 // What a rewind or a clone has to find room for, besides Data_Area::needed.
 struct Keep_Request {
   bool moves_old_data = false;
   std::string stamp = {};  // names the old data, if they do not tell when they were last started
   // The files of pg_wal, by the name of their directory. The empty name is that of a rewind's work
-  // directory, to which all files may be linked.
+  // directory.
   std::map<std::string, std::vector<std::string>> wal = {};
-  Overwritten_Wal overwritten = {};
+  std::set<std::string> moved = {};  // of these files, the ones that need not stay in pg_wal
 };
 
 // If the areas are unusable, the rest is empty.
@@ -71,6 +69,9 @@ Area_Survey survey_files(const Data_Areas& areas, const Keep_Request& request);
 struct Kept_Directory {
   std::string path = {};
   std::uintmax_t size = 0;
+  // Of kept WAL:
+  bool is_shared = false;                 // see unshare_kept_wal()
+  std::vector<std::string> damaged = {};  // see is_damaged_segment()
 };
 
 // Also those that version 2.4.0 has left within the areas.

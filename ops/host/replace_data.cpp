@@ -73,12 +73,11 @@ void perform(const Host& host, const Rewind_Data& rewind) {
   const std::string& data = host.postgres.data_directory;
   const Strings before = with_stopped_server(host, [&](const Rewind_Files& files) {
     files.set_own_files_aside(host.stamp);
-    // Where the source has such a segment too, pg_rewind writes the same bytes to it.
     Strings needed;
     for (const Wal_Segment& segment : read_wal_segments(data + "/pg_wal")) {
       if (rewind.needs(segment)) needed.push_back(segment.name);
     }
-    keep_wal(data + "/pg_wal", needed, {}, files.wal_directory());
+    keep_wal(data + "/pg_wal", needed, files.wal_directory());
     // pg_rewind asks `postgres -C` for this one setting.
     if (!rewind.restore_command.empty()) {
       std::ofstream(data + "/postgresql.conf")

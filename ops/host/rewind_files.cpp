@@ -114,9 +114,8 @@ void Rewind_Files::put_own_files_back() const {
   if (!are_files_aside() || !fs::exists(work_)) return;
   for (const fs::path& entry : contents_of(work_ / "files")) move_entry(entry, data_);
   for (const fs::path& segment : contents_of(wal_directory())) {
-    // pg_rewind has emptied a file that its source removed during the copy.
-    const bool is_needed = fs::exists(data_ / "pg_wal") && fs::file_size(segment) > 0 &&
-                           !fs::exists(data_ / "pg_wal" / segment.filename());
+    const bool is_needed =
+        fs::exists(data_ / "pg_wal") && !fs::exists(data_ / "pg_wal" / segment.filename());
     if (is_needed) move_entry(segment, data_ / "pg_wal");
   }
   for (const char* logs : {"log", "pg_log"}) {  // of version 2.3.0

@@ -1,8 +1,9 @@
 #include "ops/host/wal_segments.hpp"
 
 #include <algorithm>
-#include <cstring>
+#include <cstdint>
 #include <fstream>
+#include <utility>
 
 #include "ops/host/data_files.hpp"
 #include "ops/host/process.hpp"
@@ -11,15 +12,20 @@ namespace primgr::ops {
 
 namespace {
 
-// The position that the header of the first page gives. It is 0 in a preallocated segment, and an
-// earlier one in a recycled segment.
-Lsn read_page_address(const std::filesystem::path& file) {
-  constexpr std::size_t offset = 8;
-  char header[offset + sizeof(Lsn)] = {};
-  std::ifstream(file, std::ios::binary).read(header, sizeof header);
-  Lsn address = 0;
-  std::memcpy(&address, header + offset, sizeof address);
-  return address;
+// PostgreSQL's XLogLongPageHeaderData, with which each segment begins.
+struct Segment_Header {
+  std::uint16_t magic = 0, info = 0;
+  std::uint32_t timeline = 0;  // an earlier one in the first segment of a timeline
+  Lsn address = 0;             // 0 in a preallocated segment, and an earlier one in a recycled one
+  std::uint32_t remaining_length = 0;
+  std::uint64_t system_identifier = 0;
+  std::uint32_t segment_size = 0, page_size = 0;
+};
+
+Segment_Header read_header(const std::filesystem::path& file) {
+  Segment_Header header;
+  std::ifstream(file, std::ios::binary).read(reinterpret_cast<char*>(&header), sizeof header);
+  return header;
 }
 
 }  // namespace
@@ -35,6 +41,18 @@ std::optional<Wal_Segment> segment_named(const std::string& name, Lsn size) {
   if (!timeline || !high || !number || size == 0) return std::nullopt;
   const Lsn begin = (*high << 32) + *number * size;
   return Wal_Segment{name, *timeline, begin, begin + size};
+}
+
+bool is_damaged_segment(const std::filesystem::path& file, const std::string& system_identifier) {
+  const Segment_Header header = read_header(file);
+  const auto segment = segment_named(file.filename(), std::max<Lsn>(header.segment_size, 1));
+  if (!segment) return false;
+  std::error_code is_no_file;
+  const bool is_of_cluster =
+      system_identifier.empty() || system_identifier == std::to_string(header.system_identifier);
+  return !is_of_cluster || header.address != segment->begin || header.timeline == 0 ||
+         std::cmp_greater(header.timeline, segment->timeline) ||
+         header.segment_size != std::filesystem::file_size(file, is_no_file);
 }
 
 bool have_wal(const Wal_Segments& segments, Lsn from, Lsn to) {
@@ -56,7 +74,7 @@ void remove_wal_after(const std::filesystem::path& directory, int timeline, Lsn 
       fs::remove(file);
       continue;
     }
-    // The file may have a link among the kept WAL, so it is not changed in place.
+    // An interruption must not leave a segment of the wrong size.
     fs::copy_file(file, cut, fs::copy_options::overwrite_existing);
     fs::resize_file(cut, position - segment.begin);
     fs::resize_file(cut, segment.end - segment.begin);
@@ -72,7 +90,7 @@ Wal_Segments read_wal_segments(const std::filesystem::path& directory) {
     std::error_code is_gone;  // a running server may have recycled it
     const std::uintmax_t size = std::filesystem::file_size(file, is_gone);
     const auto segment = is_gone ? std::nullopt : segment_named(file.filename(), size);
-    if (segment && read_page_address(file) == segment->begin) segments.push_back(*segment);
+    if (segment && read_header(file).address == segment->begin) segments.push_back(*segment);
   }
   std::ranges::sort(segments, {}, &Wal_Segment::name);
   return segments;

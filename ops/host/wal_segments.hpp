@@ -26,6 +26,11 @@ using Wal_Segments = std::vector<Wal_Segment>;
 // later use, are left out. Call it as the server's owner. Throws std::filesystem::filesystem_error.
 Wal_Segments read_wal_segments(const std::filesystem::path& directory);
 
+// Whether a file has the name of a segment, but not that segment's header or size. With a
+// `system_identifier`, the header must also be of that cluster. Call it as the file's owner.
+bool is_damaged_segment(const std::filesystem::path& file,
+                        const std::string& system_identifier = {});
+
 // Whether the segments have all WAL from one position to the other, on whichever timeline.
 bool have_wal(const Wal_Segments& segments, Lsn from, Lsn to);
 

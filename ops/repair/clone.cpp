@@ -107,7 +107,7 @@ void fit_data_by_clone(const Standby_Goal& goal, Plan& plan) {
   Data_Areas areas = find_data_areas(host, upstream);
   add_sizes(host, upstream, areas, plan);
   if (has_own_configuration(host)) check_configuration(host, plan);
-  const Wal_Keeping wal(context, {});
+  const Wal_Keeping wal(context);
   Area_Survey survey = check_data_areas(host, upstream, areas, for_clone(wal.request(true)), plan);
 
   std::string old_places;

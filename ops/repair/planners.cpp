@@ -482,6 +482,11 @@ void plan_archive_wal(const Repair_Context& context, Plan& plan) {
     throw Plan_Error("This server has no archive_command. Copy the files in " + gap->kept_in +
                      " to the archive by other means, and delete that directory.");
   }
+  if (!host.postgres.data.control) {
+    throw Plan_Error(
+        "The data directory has no valid control file, so the kept WAL cannot be "
+        "compared with this cluster. Repair this node first.");
+  }
   if (!is_kept) {
     plan.warnings.emplace_back(
         "The missing WAL is no longer on this host. Unless you have archived it yourself, only a "

@@ -4,8 +4,6 @@
 // primgr runs pg_rewind itself rather than through `repmgr node rejoin`, which starts the server
 // with the other node's configuration and certificates, and cannot resume after an interruption.
 
-#include <cstdio>
-
 #include "base/text.hpp"
 #include "cluster/objections.hpp"
 #include "ops/host/diverged_wal.hpp"
@@ -55,29 +53,17 @@ std::string find_listing_error(const Host& host, const Upstream& upstream) {
       .error;
 }
 
-// pg_rewind deletes the files that the source lacks, and writes the others in place. A primary
-// creates files only on its own timeline.
-Overwritten_Wal overwritten_by_rewind(const Rewind_Source& source, const Upstream& upstream) {
-  if (!source.wal) return {.from = ""};
-  char timeline[16];
-  std::snprintf(timeline, sizeof timeline, "%08X", static_cast<unsigned>(upstream.timeline));
-  Overwritten_Wal overwritten{.from = timeline};
-  for (const Wal_Segment& segment : *source.wal) overwritten.names.insert(segment.name);
-  return overwritten;
-}
-
 void require_for_rewind(bool holds, const std::string& otherwise) {
   if (!holds) fall_back_to(Repair::clone, "pg_rewind cannot be used, because " + otherwise + ".");
 }
 
 // Recovery starts at the redo point of the last common checkpoint, which is far before the fork on
 // a busy server. Either node may have the WAL up to the fork, and the source must have the rest.
-// `redo` is 0 if it is not known.
 void check_wal_for_recovery(const Standby_Goal& goal, const Wal_Keeping& own,
-                            const Rewind_Source& source, Lsn redo, Plan& plan) {
+                            const Rewind_Source& source, Plan& plan) {
   const std::string &name = goal.context.host.name(), &other = goal.upstream.name;
   if (!own.fork() || !source.wal) return;
-  const Lsn fork = own.fork()->position;
+  const Lsn fork = own.fork()->position, redo = own.redo();
   require_for_rewind(have_wal(*source.wal, fork, fork + 1),
                      other + " no longer has the WAL since its promotion");
   require_for_rewind(!is_partly_recycled(own.segments(), *own.fork()),
@@ -143,14 +129,11 @@ void add_rewind(const Standby_Goal& goal, const Control_Data& control, Plan& pla
   const Host& host = context.host;
   const Data_Facts& data = host.postgres.data;
   const Rewind_Source source = ask_source(host, upstream, plan);
-  const Wal_Keeping wal(context, overwritten_by_rewind(source, upstream));
-  Lsn redo = 0;
-  if (wal.fork())
-    redo = find_common_redo_point(host, wal.segments(), control, *wal.fork()).value_or(0);
+  const Wal_Keeping wal(context);
   const std::string restore_command =
       data.has_files_aside ? "" : read_server_setting(host, "restore_command");
   const Rewind_Data rewind{rewind_command(host, upstream, restore_command), restore_command,
-                           wal.fork(), redo};
+                           wal.fork(), wal.redo()};
 
   Data_Areas areas = find_data_areas(host, upstream);
   for (Data_Area& area : areas) area.needed = room_for_rewind;
@@ -167,7 +150,7 @@ void add_rewind(const Standby_Goal& goal, const Control_Data& control, Plan& pla
   require_for_rewind(unlisted.empty(),
                      "the files of " + upstream.name + " cannot be listed: " + unlisted);
   require_for_rewind(source.has_full_pages, "full_page_writes is off on " + upstream.name);
-  if (restore_command.empty()) check_wal_for_recovery(goal, wal, source, redo, plan);
+  if (restore_command.empty()) check_wal_for_recovery(goal, wal, source, plan);
   require_for_rewind(survey.lack_beside.empty(), survey.lack_beside);
   plan.checks.emplace_back("pg_rewind can be used");
   plan.loss = Loss::last_commits;

@@ -1,7 +1,5 @@
 #include "ops/repair/wal_keeping.hpp"
 
-#include <utility>
-
 #include "base/text.hpp"
 #include "cluster/objections.hpp"
 #include "ops/host/diverged_wal.hpp"
@@ -23,8 +21,7 @@ void note_abandoned_timeline(const Repair_Context& context, int own, Plan& plan)
 
 }  // namespace
 
-Wal_Keeping::Wal_Keeping(const Repair_Context& context, Overwritten_Wal overwritten)
-    : context_(context), overwritten_(std::move(overwritten)) {
+Wal_Keeping::Wal_Keeping(const Repair_Context& context) : context_(context) {
   const Evidence& evidence = context.evidence;
   // After a rewind, whether or not it has finished, pg_wal has the files of the source.
   if (!evidence.control || evidence.has_interrupted_rewind) return;
@@ -32,6 +29,7 @@ Wal_Keeping::Wal_Keeping(const Repair_Context& context, Overwritten_Wal overwrit
   fork_ = find_fork(evidence, context.advice.other->row.name);
   if (!fork_) return;
   commits_ = count_diverged_commits(context.host, segments_, *evidence.control, *fork_);
+  redo_ = find_common_redo_point(context.host, segments_, *evidence.control, *fork_).value_or(0);
   may_archive_ = may_archive(context.view, context.advice, evidence);
 }
 
@@ -44,8 +42,18 @@ std::string Wal_Keeping::unarchived_name() const {
   return unarchived_prefix + context_.evidence.control->system_identifier;
 }
 
+// Neither pg_rewind nor any recovery reads these segments again. After a long failure of the
+// archive, they may fill most of the disk.
+std::set<std::string> Wal_Keeping::names_before_redo() const {
+  std::set<std::string> names;
+  for (const Wal_Segment& segment : segments_) {
+    if (segment.end <= redo_) names.insert(segment.name);
+  }
+  return names;
+}
+
 Keep_Request Wal_Keeping::request(bool has_old_data) const {
-  Keep_Request request{.stamp = context_.host.stamp, .overwritten = overwritten_};
+  Keep_Request request{.stamp = context_.host.stamp, .moved = names_before_redo()};
   if (may_archive_) {
     request.wal[unarchived_name()] =
         without_diverged(context_.host.postgres.data.unarchived, segments_, *fork_);
@@ -91,8 +99,7 @@ void Wal_Keeping::add_loss_record(const std::string& kept_in, bool is_moved, Pla
       keeps ? "Keep the WAL of any commits that are discarded in " + kept_in
             : "Record the commits that are discarded",
       host.postgres.owner,
-      Record_Diverged_Wal{*fork_, kept_in, keeps ? std::optional(overwritten_) : std::nullopt,
-                          is_running ? Diverged_Commits() : commits_}});
+      Record_Diverged_Wal{*fork_, kept_in, keeps, is_running ? Diverged_Commits() : commits_}});
   if (!host.is_root) plan.note("--history shows the loss only after a repair by root.");
 }
 
@@ -116,7 +123,7 @@ void Wal_Keeping::add_actions(const Area_Survey& survey, const std::string& old_
   if (!may_archive_ || (command.empty() && host.postgres.data.unarchived.empty())) return;
   const std::string keep = place_of(unarchived_name());
   plan.add(Action{"Archive the WAL from before the failover that waits for the archiver",
-                  host.postgres.owner, Archive_Wal{command, *fork_, keep, overwritten_}});
+                  host.postgres.owner, Archive_Wal{command, *fork_, keep, names_before_redo()}});
   if (keep.empty()) {
     plan.warnings.emplace_back(
         "WAL that cannot be archived is deleted, which leaves a gap in the archive.");

@@ -11,12 +11,14 @@ namespace primgr::ops {
 
 class Wal_Keeping {
  public:
-  // Reads pg_wal. `overwritten`: by the step that changes the data.
-  Wal_Keeping(const Repair_Context& context, Overwritten_Wal overwritten);
+  // Reads pg_wal.
+  explicit Wal_Keeping(const Repair_Context& context);
 
   const Wal_Segments& segments() const { return segments_; }
   // None: it is not known where the histories part.
   const std::optional<Timeline_End>& fork() const { return fork_; }
+  // As find_common_redo_point(). 0: it is not known.
+  Lsn redo() const { return redo_; }
 
   // The WAL that needs room. `has_old_data`: the diverged WAL stays within the old data.
   Keep_Request request(bool has_old_data) const;
@@ -30,11 +32,12 @@ class Wal_Keeping {
   void add_loss_record(const std::string& kept_in, bool is_moved, Plan& plan) const;
   std::string diverged_name() const;
   std::string unarchived_name() const;
+  std::set<std::string> names_before_redo() const;
 
   const Repair_Context& context_;
-  Overwritten_Wal overwritten_;
   Wal_Segments segments_;
   std::optional<Timeline_End> fork_;
+  Lsn redo_ = 0;
   Diverged_Commits commits_;
   bool may_archive_ = false;
 };

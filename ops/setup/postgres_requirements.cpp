@@ -68,7 +68,17 @@ void compare_kept_files(const Inputs& inputs, Plan& plan) {
   Data_Areas areas = {{Data_Area::Kind::data, data}, {Data_Area::Kind::wal, data / "pg_wal"}};
   for (const std::string& tablespace : postgres.tablespaces)
     areas.push_back({Data_Area::Kind::tablespace, tablespace});
-  for (const auto& [path, size] : inputs.host.kept(postgres.owner, areas)) {
+  for (const auto& [path, size, is_shared, damaged] : inputs.host.kept(postgres.owner, areas)) {
+    if (is_shared) {
+      plan.add(Action{"Replace the hard links in " + path + " with copies", postgres.owner,
+                      Unshare_Kept_Wal{path}});
+    }
+    if (!damaged.empty()) {
+      plan.warnings.push_back("The kept WAL in " + path +
+                              " is damaged. These segments have been "
+                              "overwritten, and cannot be replayed or archived: " +
+                              joined(damaged) + ".");
+    }
     plan.note("A repair has kept " + describe_kept(std::filesystem::path(path).filename()) +
               " in " + path + " (" + describe_size(static_cast<double>(size)) +
               "). Delete that directory when it is no longer needed.");
@@ -243,7 +253,8 @@ Requirements postgres_requirements() {
       {"rewindable", "nothing prevents a rewind", "an old primary would have to be cloned",
        Severity::warning, compare_rewindable},
       {"kept-files", "no repair has left files that take up disk space",
-       "old data or WAL take up disk space", Severity::warning, compare_kept_files},
+       "kept WAL is still linked to files in pg_wal, which PostgreSQL will overwrite",
+       Severity::warning, compare_kept_files},
       {"wal-keep-size", "wal_keep_size is set",
        "wal_keep_size is not set, so the WAL that pg_rewind needs may be removed at the next "
        "checkpoint",

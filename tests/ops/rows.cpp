@@ -563,6 +563,14 @@ Row_Cases max_loss_cases() {
          e.kept_directories = {{"/data.primgr-old-1", 48 << 20}};
        },
        {.remark = "the data from before a clone in /data.primgr-old-1 (48 MB)"}},
+      {"kept-files",
+       "2.5.0 has linked WAL, of which a part is overwritten",
+       on_standby,
+       [](auto& e) {
+         e.kept_directories = {{"/primgr-diverged-1", 0, true, {"0001"}}};
+       },
+       {"Replace the hard links in /primgr-diverged-1", "",
+        "cannot be replayed or archived: 0001"}},
       {"kept-files", "nothing was kept", on_standby, [](auto& /*e*/) {}, {}},
       {synchronous,
        "a database does not wait",

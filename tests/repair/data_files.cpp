@@ -59,10 +59,16 @@ struct Server_Files {
     for (std::size_t i = 0; i < areas.size(); ++i) areas[i].old_place = survey.old_places[i];
     primgr::ops::install_copy(areas);
   }
-  // A file of 64 bytes, whose header has that position.
+  // A file of 64 bytes, whose header has that position, timeline 1 and the system identifier 7. An
+  // existing file is overwritten in place, as PostgreSQL does it.
   void put_segment(const std::string& name, primgr::Lsn address) const {
     std::string bytes(64, 'w');
+    const std::uint32_t timeline = 1, size = 64;
+    const std::uint64_t system_identifier = 7;
+    std::memcpy(&bytes[4], &timeline, sizeof timeline);
     std::memcpy(&bytes[8], &address, sizeof address);
+    std::memcpy(&bytes[24], &system_identifier, sizeof system_identifier);
+    std::memcpy(&bytes[32], &size, sizeof size);
     put(wal / name, bytes);
   }
   // The contents that a server would find in that data directory, in each of the three areas.
@@ -226,32 +232,70 @@ TEST_CASE_FIXTURE(Server_Files,
   // A repair continues where an earlier one has begun.
   fs::create_directory(root / "primgr-diverged-1");
   CHECK(survey().wal_places.at("primgr-diverged-1") == root / "primgr-diverged-1");
-  CHECK(survey().lack_beside == "");
-  request.overwritten.names = {"segment"};
   CHECK(survey().lack_beside != "");
+  request.moved = {"segment"};
+  CHECK(survey().lack_beside == "");
 
-  request = {true, "1", request.wal};
+  request = {true, "1", request.wal, request.moved};
   areas[0].needed = fs::space(root).available / 10 * 15;
   CHECK(survey().lack_in_place != "");
   request.wal.clear();
   CHECK(survey().lack_in_place == "");
 }
 
-TEST_CASE_FIXTURE(Server_Files, "kept WAL is a link unless the next step would write to it") {
+TEST_CASE_FIXTURE(Server_Files, "kept WAL is unchanged when the server recycles its segments") {
+  const fs::path kept = root / "primgr-diverged-1";
   put(wal / "other", "old");
-  for (int run = 0; run < 2; ++run)
-    primgr::ops::keep_wal(wal, {"segment", "other"}, {{"other"}}, root / "primgr-diverged-1");
-  CHECK(fs::equivalent(wal / "segment", root / "primgr-diverged-1/segment"));
-  put(wal / "other", "overwritten");
-  CHECK(read_file(root / "primgr-diverged-1/other") == "old");
+  primgr::ops::keep_wal(wal, {"segment", "other"}, kept);
+  primgr::ops::keep_wal(wal, {"segment", "other"}, kept, {"other"});
+  CHECK_FALSE(fs::exists(wal / "other"));
+  fs::rename(wal / "segment", wal / "recycled");
+  put(wal / "recycled", "overwritten");
+  CHECK(read_file(kept / "segment") == "old");
+  CHECK(read_file(kept / "other") == "old");
 
   put(data / "primgr-old-1/base", "of version 2.4.0");
   std::vector<std::string> inventory;
-  for (const auto& [path, size] : primgr::ops::find_kept_directories(areas)) {
+  for (const auto& [path, size, is_shared, damaged] : primgr::ops::find_kept_directories(areas)) {
     if (path.starts_with(root.string()))
       inventory.push_back(fs::relative(path, root).string() + " " + std::to_string(size));
   }
   CHECK(primgr::joined(inventory) == "primgr-diverged-1 6, volume/primgr-old-1 16");
+}
+
+TEST_CASE_FIXTURE(Server_Files, "WAL that 2.5.0 has linked is copied, and its damage is found") {
+  const fs::path kept = root / "primgr-unarchived-7";
+  const std::string first = "000000010000000000000001", second = "000000010000000000000002";
+  fs::create_directory(kept);
+  put_segment(first, 64);
+  put_segment(second, 128);
+  for (const std::string& name : {first, second}) fs::create_hard_link(wal / name, kept / name);
+  const auto inspect = [&] {
+    const auto found = primgr::ops::find_kept_directories(areas);
+    const auto own = std::ranges::find(found, kept.string(), &primgr::ops::Kept_Directory::path);
+    REQUIRE(own != found.end());
+    return *own;
+  };
+  put_segment(first, 640);
+  CHECK(inspect().is_shared);
+  primgr::ops::unshare_kept_wal(kept);
+  put_segment(second, 704);
+  CHECK_FALSE(inspect().is_shared);
+  CHECK(inspect().damaged == std::vector{first});
+}
+
+TEST_CASE_FIXTURE(Server_Files, "a segment's header must agree with its name, size and cluster") {
+  using primgr::ops::is_damaged_segment;
+  const std::string name = "000000020000000000000001.partial";
+  put_segment(name, 64);
+  CHECK_FALSE(is_damaged_segment(wal / name, "7"));
+  CHECK(is_damaged_segment(wal / name, "8"));
+  for (const std::uintmax_t size : {63U, 0U}) {
+    fs::resize_file(wal / name, size);
+    CHECK(is_damaged_segment(wal / name));
+  }
+  put(wal / "00000002.history", "1\t0/40\tno recovery target specified\n");
+  CHECK_FALSE(is_damaged_segment(wal / "00000002.history", "7"));
 }
 
 TEST_CASE_FIXTURE(Server_Files, "a clone that is repeated keeps the old data once, and whole") {
@@ -294,7 +338,7 @@ TEST_CASE_FIXTURE(Server_Files, "WAL after a fork is removed, and its kept copy 
   CHECK_FALSE(primgr::ops::have_wal(read_wal_segments(wal), 63, 100));
 
   const auto last_byte = [](const fs::path& file) { return std::ifstream(file).seekg(63).get(); };
-  primgr::ops::keep_wal(wal, {first, second}, {}, root / "kept");
+  primgr::ops::keep_wal(wal, {first, second}, root / "kept");
   primgr::ops::remove_wal_after(wal, 1, 100);
   CHECK(read_wal_segments(wal).size() == 1);
   CHECK(last_byte(wal / first) == 0);
@@ -304,7 +348,7 @@ TEST_CASE_FIXTURE(Server_Files, "WAL after a fork is removed, and its kept copy 
 TEST_CASE_FIXTURE(Server_Files, "WAL that recovery needs returns after pg_rewind has deleted it") {
   const primgr::ops::Rewind_Files files(data);
   files.set_own_files_aside("1");
-  primgr::ops::keep_wal(wal, {"segment"}, {}, files.wal_directory());
+  primgr::ops::keep_wal(wal, {"segment"}, files.wal_directory());
   fs::remove(wal / "segment");
   files.put_own_files_back();
   CHECK(read_file(wal / "segment") == "old");
