@@ -86,10 +86,7 @@ void perform(const Host& host, const Rewrite_Auto_Conf& rewrite) {
 
 void perform(const Host& host, const Edit_Primary_Conninfo& edit) {
   replace_file(host.postgres.owner, auto_conf_path(host), [&](const std::string& text) {
-    const std::string quoted =
-        find_setting(text, Syntax::repmgr, "primary_conninfo").value_or("''");
-    std::string_view rest = quoted;
-    const std::string present = take_quoted(rest, true);
+    const std::string present = find_unquoted_setting(text, "primary_conninfo").value_or("");
     if (present.empty()) throw std::runtime_error("primary_conninfo is set in another file");
     const auto conninfo = conninfo_with(present, edit.values, true);
     if (!conninfo) throw std::runtime_error("the name of the role or database needs quotes");

@@ -270,10 +270,9 @@ bool is_wal_name(const std::string& name) {
          name.find_first_not_of("0123456789ABCDEF.history.backup.partial") == name.npos;
 }
 
-std::vector<std::string> find_unarchived(const fs::path& data_directory) {
+std::vector<std::string> find_unarchived(const fs::path& wal) {
   std::vector<std::string> names;
   std::error_code error;
-  const fs::path wal = data_directory / "pg_wal";
   for (const auto& status : fs::directory_iterator(wal / "archive_status", error)) {
     const fs::path name = status.path().stem();
     if (status.path().extension() == ".ready" && is_wal_name(name) && fs::exists(wal / name))

@@ -85,8 +85,8 @@ void install_copy(const Data_Areas& areas);
 // because pg_rewind copies pg_wal from another host.
 bool is_wal_name(const std::string& name);
 
-// The names of the files in pg_wal that wait for the archiver, the oldest first.
-std::vector<std::string> find_unarchived(const std::filesystem::path& data_directory);
+// The names of the files in a directory of WAL that wait for the archiver, the oldest first.
+std::vector<std::string> find_unarchived(const std::filesystem::path& wal);
 
 // Makes the server start as a standby.
 void write_standby_signal(const std::filesystem::path& data_directory);

@@ -5,7 +5,9 @@
 #include <string_view>
 #include <vector>
 
+#include "base/error.hpp"
 #include "base/text.hpp"
+#include "config/repmgr_conf.hpp"
 #include "ops/host/shell_words.hpp"
 
 namespace primgr::ops {
@@ -139,6 +141,16 @@ std::optional<std::string> find_setting(const std::string& text, Syntax syntax,
     }
   }
   return found;
+}
+
+std::optional<std::string> find_unquoted_setting(const std::string& text,
+                                                 const std::string& key) try {
+  std::optional<std::string> value = find_setting(text, Syntax::repmgr, key);
+  if (!value || !value->starts_with('\'')) return value;
+  std::string_view quoted = *value;
+  return take_quoted(quoted, true);
+} catch (const Input_Error&) {
+  return std::nullopt;
 }
 
 std::string with_setting(const std::string& text, Syntax syntax, const std::string& key,

@@ -26,6 +26,9 @@ std::string print_setting(Syntax syntax, const std::string& key, const std::stri
 std::optional<std::string> find_setting(const std::string& text, Syntax syntax,
                                         const std::string& key);
 
+// The same for Syntax::repmgr, without the quotes. None also if a closing quote is missing.
+std::optional<std::string> find_unquoted_setting(const std::string& text, const std::string& key);
+
 // Replaces the value on the last line that sets the key, or appends a line if there is none.
 std::string with_setting(const std::string& text, Syntax syntax, const std::string& key,
                          const std::string& value);

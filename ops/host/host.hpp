@@ -100,6 +100,7 @@ struct Postgres {
   User hba_editor = {};             // on whose behalf pg_hba.conf is changed
   Data_Facts data = {};
   std::map<std::string, std::string> programs = {};  // the paths of those that repairs run
+  Environment environment = {};                      // see server_environment.hpp
 };
 
 struct Repmgr {

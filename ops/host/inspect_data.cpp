@@ -57,7 +57,7 @@ void read_data_facts(Host& host) {
     const Rewind_Files files(postgres.data_directory);
     Strings areas = postgres.tablespaces;
     areas.emplace_back("pg_wal");
-    Strings facts = find_unarchived(postgres.data_directory);
+    Strings facts = find_unarchived(postgres.data_directory + "/pg_wal");
     facts.insert(facts.begin(), {host.repmgr.conf.stale_pid_file(),
                                  std::to_string(static_cast<int>(files.stage())),
                                  files.find_obstacle(areas, postgres.version)});

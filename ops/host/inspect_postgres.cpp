@@ -9,6 +9,7 @@
 #include "ops/host/logins.hpp"
 #include "ops/host/rewind_files.hpp"
 #include "ops/host/server.hpp"
+#include "ops/host/server_environment.hpp"
 
 namespace primgr::ops {
 
@@ -195,6 +196,7 @@ void inspect_postgres(Host& host) {
   }
   postgres.debian_cluster = find_debian_cluster(postgres);
   postgres.unit = find_server_unit(postgres);
+  postgres.environment = find_server_environment(postgres);
 
   // The database could name any file. Root changes only one that is what it is said to be.
   const std::filesystem::path hba = postgres.database ? postgres.database->setting("hba_file") : "";

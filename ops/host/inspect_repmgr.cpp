@@ -4,12 +4,12 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <fstream>
 
 #include "base/error.hpp"
 #include "base/text.hpp"
 #include "ops/host/edits.hpp"
 #include "ops/host/inspect.hpp"
+#include "ops/host/server_environment.hpp"
 #include "ops/host/shell_words.hpp"
 
 namespace primgr::ops {
@@ -93,18 +93,11 @@ void read_repmgrd_process(Host& host) {
   Repmgrd& repmgrd = host.repmgrd;
   repmgrd.pid = pid;
   repmgrd.age = process->age;
-  const auto read_environment = [&] {
-    std::ifstream file("/proc/" + std::to_string(pid) + "/environ");
-    Strings variables;
-    for (std::string variable; std::getline(file, variable, '\0');) variables.push_back(variable);
-    return variables;
-  };
-  for (const std::string& variable : call_as(host.postgres.owner, read_environment)) {
-    const std::string name = variable.substr(0, variable.find('='));
-    if ((name == "PATH" || name == "PGPASSFILE" || name == "PGPASSWORD") && name != variable) {
-      repmgrd.environment[name] = variable.substr(name.size() + 1);
-    }
-  }
+  repmgrd.environment = read_process_environment(host.postgres.owner, pid);
+  std::erase_if(repmgrd.environment, [](const auto& variable) {
+    const std::string& name = variable.first;
+    return name != "PATH" && name != "PGPASSFILE" && name != "PGPASSWORD";
+  });
 }
 
 // A unit of the administrator's that starts repmgrd, with this repmgr.conf unless it names none.

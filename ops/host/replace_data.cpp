@@ -60,8 +60,8 @@ void perform(const Host& host, const Recover_Server& recover) {
   do_with_stopped_server(host, [&](const Rewind_Files& /*files*/) {
     std::filesystem::remove(data + "/standby.signal");
   });
-  const Program_Result result =
-      run_while_working(host.postgres.owner, recover.command, {}, longest_stall);
+  const Program_Result result = run_while_working(host.postgres.owner, recover.command,
+                                                  host.postgres.environment, longest_stall);
   do_as(
       host.postgres.owner, [&] { write_standby_signal(data); }, tree_limit);
   if (result.succeeded()) return;

@@ -135,8 +135,7 @@ void add_missing_upstreams(const Node_Status& primary, const Login& login, Plan&
       "SET synchronous_commit = local;\nUPDATE repmgr.nodes SET upstream_node_id = " +
       std::to_string(primary.row.id) + " WHERE type = 'standby' AND upstream_node_id IS NULL";
   plan.add(Action{"Record " + primary.row.name + " as the upstream of standbys that have none",
-                  {},
-                  Run_Sql{{login, sql}}});
+                  login.user, Run_Sql{{login, sql}}});
 }
 
 void plan_register(const Repair_Context& context, Plan& plan) {
@@ -482,7 +481,7 @@ void plan_archive_wal(const Repair_Context& context, Plan& plan) {
     throw Plan_Error("This server has no archive_command. Copy the files in " + gap->kept_in +
                      " to the archive by other means, and delete that directory.");
   }
-  if (!host.postgres.data.control) {
+  if (is_kept && !host.postgres.data.control) {
     throw Plan_Error(
         "The data directory has no valid control file, so the kept WAL cannot be "
         "compared with this cluster. Repair this node first.");

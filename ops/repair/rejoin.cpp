@@ -116,12 +116,14 @@ Run_Program rewind_command(const Host& host, const Upstream& upstream,
   const std::string& data = host.postgres.data_directory;
   Strings command = {host.server_program("pg_rewind"), "--no-ensure-shutdown", "-D", data,
                      "--source-server=" + conninfo_argument(upstream.login)};
+  Environment environment = environment_of(upstream.login);
   if (!restore_command.empty()) {
+    environment.insert(host.postgres.environment.begin(), host.postgres.environment.end());
     // The server runs restore_command in its data directory, and pg_rewind wherever it is.
     command.insert(command.begin(), {"env", "-C", data});
     command.emplace_back("--restore-target-wal");
   }
-  return {command, environment_of(upstream.login)};
+  return {command, environment};
 }
 
 void add_rewind(const Standby_Goal& goal, const Control_Data& control, Plan& plan) {

@@ -369,7 +369,7 @@ TEST_CASE_FIXTURE(Server_Files, "only the names of WAL files are passed to archi
     put(wal / name, "");
     put(wal / "archive_status" / (name + ".ready"), "");
   }
-  CHECK(primgr::ops::find_unarchived(data) == valid);
+  CHECK(primgr::ops::find_unarchived(wal) == valid);
 }
 
 TEST_CASE("the control file tells whether a server can be rewound") {
