@@ -1,8 +1,48 @@
-// The archive lacks WAL that an old primary had not archived when its data were replaced.
+// The archive lacks WAL that an old primary had not archived when its data were replaced, or has a
+// timeline that the cluster has abandoned.
 
+#include "base/text.hpp"
 #include "cluster/situations.hpp"
 
 namespace primgr::situations {
+
+namespace {
+
+// Empty: no rehearsal has found one, or the primary has passed it since.
+std::string find_abandoned_history(const Cluster_View& view) {
+  for (const Node_Status* standby : view.standbys) {
+    if (!standby->rehearsal) continue;
+    for (const Rehearsal_Failure& failure : standby->rehearsal->failures) {
+      const std::string& name = failure.subject;
+      if (failure.check == "timelines" && is_word(name) &&
+          whole_number(name.substr(0, 8), 16) > timeline_of(*view.primary)) {
+        return name;
+      }
+    }
+  }
+  return {};
+}
+
+}  // namespace
+
+// A promotion chooses the number after the newest one in the archive, and standbys and restores
+// then follow that timeline.
+Advices timeline_is_abandoned(const Cluster_View& view) {
+  const std::string file = view.primary ? find_abandoned_history(view) : "";
+  if (file.empty()) return {};
+  const Advices remove = {
+      Advice(Repair::by_hand, *view.primary,
+             "Move {value} and the WAL of that timeline out of the archive, and delete that file "
+             "in pg_wal on each standby.")
+          .with_value(file)};
+  const Node_Status* best = view.best_standby();
+  if (!best) return remove;
+  return or_else({Advice(Repair::switchover, *best, *view.primary,
+                         "Switch over to {node}, which begins a newer timeline. Until then, a "
+                         "standby that restarts finds {value} of an abandoned one, and stays down.")
+                      .with_value(file)},
+                 "If no switchover is possible", remove);
+}
 
 Advices archive_has_gap(const Cluster_View& view) {
   for (const Node_Status& node : view.all) {

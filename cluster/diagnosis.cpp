@@ -38,6 +38,7 @@ constexpr Situation by_urgency[] = {
     situations::node_is_gone,             // its vote is missing
     situations::loss_limit_is_not_kept,   // a failover could lose more than was promised
     situations::limit_is_too_low,         // a new primary would lack a vote
+    situations::timeline_is_abandoned,    // no standby would start again
     situations::rehearsal_has_failed,     // a failover or a restart may fail
     situations::archive_has_gap,          // no backup can be restored to the present
     situations::slot_retains_wal,         // the disk will fill up

@@ -23,7 +23,9 @@ void limit_size(Rehearsal& rehearsal) {
   rehearsal.failures.resize(std::min(rehearsal.failures.size(), most_entries));
   rehearsal.unchecked.resize(std::min(rehearsal.unchecked.size(), most_entries));
   for (Rehearsal_Failure& failure : rehearsal.failures) {
-    for (std::string* text : {&failure.check, &failure.error, &failure.unreachable}) shorten(*text);
+    for (std::string* text :
+         {&failure.check, &failure.error, &failure.unreachable, &failure.subject})
+      shorten(*text);
   }
   std::ranges::for_each(rehearsal.unchecked, shorten);
 }
@@ -40,7 +42,7 @@ std::vector<std::string> Rehearsal::describe() const {
 
 void fields(Fields& f, Rehearsal_Failure& failure) {
   f("check", failure.check)("error", failure.error)("needsSetup", failure.needs_setup);
-  f("unreachable", failure.unreachable);
+  f("unreachable", failure.unreachable)("subject", failure.subject);
 }
 
 void fields(Fields& f, Rehearsal& rehearsal) {

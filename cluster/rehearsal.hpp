@@ -21,6 +21,7 @@ struct Rehearsal_Failure {
   std::string error = {};  // whole sentences; public, so without passwords
   bool needs_setup = false;
   std::string unreachable = {};  // a running node to whose address no connection could be made
+  std::string subject = {};      // of the check `timelines`: the history file
 };
 
 struct Rehearsal {

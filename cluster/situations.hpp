@@ -93,6 +93,7 @@ Advices rehearsal_has_failed(const Cluster_View& view);
 
 // ---- archive.cpp: the WAL archive
 
+Advices timeline_is_abandoned(const Cluster_View& view);
 Advices archive_has_gap(const Cluster_View& view);
 
 // ---- slots.cpp: replication slots

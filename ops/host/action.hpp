@@ -179,6 +179,12 @@ struct Edit_Primary_Conninfo {
   Conninfo_Values values;
 };
 
+// The steps before and after the start of a standby; see abandoned_timeline.hpp.
+struct Hide_Timeline {
+  std::string history_file;
+};
+struct Resume_Restore_Command {};
+
 // Terminates the sessions for which WAL replay waits, until there are none.
 struct End_Replay_Conflicts {};
 
@@ -247,15 +253,14 @@ struct Install_Copy {
   Data_Areas areas;
 };
 
-using Operation =
-    std::variant<Set_Keys, Remove_Key, Add_Peer_Rule, Remove_Peer_Rule, Allow_Unit_Control,
-                 Write_File, Install_Program, Make_Link, Remove_Path, Run_Sql, Copy_Value,
-                 Alter_System, Wait_For_Sql, Control_Unit, Run_Program, End_Process,
-                 Wait_For_Repmgrd, Stop_Server, Start_Server, Remove_Pid_File, Wait_For_Streaming,
-                 End_Replay_Conflicts, Recover_Server, Rewind_Data, Restore_Own_Files,
-                 Delete_Old_Data, Take_Base_Backup, Install_Copy, Archive_Wal, Rewrite_Auto_Conf,
-                 Edit_Primary_Conninfo, Append_Line, Record_Diverged_Wal, Archive_Kept_Wal,
-                 Raise_Limits, Skip_Partial_Record, Unshare_Kept_Wal>;
+using Operation = std::variant<
+    Set_Keys, Remove_Key, Add_Peer_Rule, Remove_Peer_Rule, Allow_Unit_Control, Write_File,
+    Install_Program, Make_Link, Remove_Path, Run_Sql, Copy_Value, Alter_System, Wait_For_Sql,
+    Control_Unit, Run_Program, End_Process, Wait_For_Repmgrd, Stop_Server, Start_Server,
+    Remove_Pid_File, Wait_For_Streaming, End_Replay_Conflicts, Recover_Server, Rewind_Data,
+    Restore_Own_Files, Delete_Old_Data, Take_Base_Backup, Install_Copy, Archive_Wal,
+    Rewrite_Auto_Conf, Edit_Primary_Conninfo, Append_Line, Record_Diverged_Wal, Archive_Kept_Wal,
+    Raise_Limits, Skip_Partial_Record, Unshare_Kept_Wal, Hide_Timeline, Resume_Restore_Command>;
 
 template <class Type, class... Types>
 concept One_Of = (std::is_same_v<Type, Types> || ...);

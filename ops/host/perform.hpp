@@ -24,6 +24,10 @@ std::string describe_replay(const Host& host);
 // ---- partial_record.cpp
 void perform(const Host& host, const Skip_Partial_Record& skip);
 
+// ---- abandoned_timeline.cpp
+void perform(const Host& host, const Hide_Timeline& hide);
+void perform(const Host& host, const Resume_Restore_Command& resume);
+
 // ---- auto_conf.cpp
 void perform(const Host& host, const Rewrite_Auto_Conf& rewrite);
 void perform(const Host& host, const Edit_Primary_Conninfo& edit);

@@ -28,6 +28,7 @@ struct Task {
   std::vector<Typed_Command> commands = {};
   std::string requirement = {};
   std::string unreachable = {};  // the node to whose address no connection could be made
+  std::string subject = {};      // as in Rehearsal_Failure
 };
 
 // Why something could not be checked.
@@ -84,7 +85,8 @@ class Plan {
   const std::string& omission() const { return omission_; }
   bool deserves_question() const { return stops_server || !warnings.empty() || loss != Loss::none; }
 
-  Strings warnings;  // what can be lost, or a risk that the operator may accept
+  Strings warnings;                   // what can be lost, or a risk that the operator may accept
+  std::vector<Action> after_failure;  // tried if one of the actions fails
   // What the operator is told of a repair:
   Strings checks;  // the preconditions that hold
   Loss loss = Loss::none;

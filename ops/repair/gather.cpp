@@ -1,8 +1,7 @@
 #include "ops/repair/gather.hpp"
 
-#include <cstdio>
-
 #include "base/text.hpp"
+#include "ops/host/abandoned_timeline.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/host/plan_error.hpp"
 #include "ops/host/saved_nodes.hpp"
@@ -140,9 +139,9 @@ void read_own_files(const Host& host, Server_Evidence& self) {
     // A standby that was restarted has not received what it has on its disk.
     self.wal_end = std::max(self.wal_end, wal.back().begin);
   }
-  char name[32];
-  std::snprintf(name, sizeof name, "/pg_wal/%08X.history", static_cast<unsigned>(self.timeline));
-  const File_State history = host.file(host.postgres.owner, host.postgres.data_directory + name);
+  const File_State history =
+      host.file(host.postgres.owner,
+                host.postgres.data_directory + "/pg_wal/" + history_file_name(self.timeline));
   self.ancestors.reset();
   if (history.text || self.timeline == 1) {
     self.ancestors = parse_timeline_history(history.text.value_or(""));

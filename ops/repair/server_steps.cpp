@@ -1,6 +1,7 @@
 #include "ops/repair/server_steps.hpp"
 
 #include "base/text.hpp"
+#include "ops/host/abandoned_timeline.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/host/server_settings.hpp"
 #include "ops/repair/upstream.hpp"
@@ -108,6 +109,37 @@ void add_start(const Host& host, Plan& plan, bool was_rewound) {
                                   : host.repmgr_command({"node", "service", "--action=start"});
   plan.add(Action{"Start PostgreSQL", by_unit ? User() : host.postgres.owner,
                   Start_Server{command, by_unit, was_rewound}});
+}
+
+std::string find_abandoned_history(const Repair_Context& context, int timeline) {
+  const Host& host = context.host;
+  const Postgres& postgres = host.postgres;
+  std::string name = history_file_name(timeline + 1);
+  const std::string command = read_server_setting(host, "restore_command");
+  // A rewind or a clone removes the history file of this node's own timeline.
+  const bool has_copy =
+      context.evidence.self.timeline <= timeline &&
+      host.file(postgres.owner, postgres.data_directory + "/pg_wal/" + name).exists;
+  if (!has_copy && !is_suspended(command) && !archive_has_history(host, command, name)) return {};
+  if (postgres.version >= 14) return name;  // a reload changes restore_command
+  throw Plan_Error(host.name() + " would not start as a standby, because " + name +
+                   " is of a timeline that the primary has never been on. Move the files of that "
+                   "timeline out of the archive, and delete that file in pg_wal on each standby.");
+}
+
+void add_standby_start(const Host& host, const std::string& abandoned_history, Plan& plan,
+                       bool was_rewound) {
+  if (abandoned_history.empty()) return add_start(host, plan, was_rewound);
+  const User& owner = host.postgres.owner;
+  plan.add(Action{"Suspend restore_command, so that the server does not find " + abandoned_history +
+                      " of an abandoned timeline",
+                  owner, Hide_Timeline{abandoned_history}});
+  add_start(host, plan, was_rewound);
+  plan.add(Action{"Enable restore_command again", owner, Resume_Restore_Command{}});
+  add_reload(host, plan);
+  plan.note("While the archive has " + abandoned_history +
+            " as its newest history file, only a repair can start a standby. Switch over, which "
+            "begins a newer timeline, or move the files of that timeline out of the archive.");
 }
 
 void add_reload(const Host& host, Plan& plan) {

@@ -124,6 +124,11 @@ void ensure_valid_slot(const Standby_Goal& goal, Plan& plan) {
   if (!uses_slots(host) || (!is_lost && has_slot(host, upstream.login, is_own_slot(host)))) return;
   plan.add(Action{"Create this node's slot on " + upstream.name, upstream.login.user,
                   Run_Sql{slot_creation(upstream.replication, own_slot(host))}});
+  // It would fill the upstream's disk. The server refuses to drop a slot that is in use by then.
+  plan.after_failure.push_back(
+      {"Drop the slot again", upstream.login.user,
+       Run_Sql{{upstream.replication, "DROP_REPLICATION_SLOT " + own_slot(host)},
+               inspection_limit}});
 }
 
 // repmgr 5.2 writes no replication settings for a row without the name of the slot.
@@ -187,7 +192,8 @@ void ensure_streaming(const Standby_Goal& goal, Plan& plan) {
   if (keeps_running(goal)) {
     add_reload(host, plan);
   } else {
-    add_start(host, plan, goal.context.advice.repair == Repair::rejoin);
+    add_standby_start(host, upstream.abandoned_history, plan,
+                      goal.context.advice.repair == Repair::rejoin);
   }
   plan.add(Action{"Wait until " + host.name() + " has caught up with " + upstream.name,
                   host.postgres.owner,
@@ -242,7 +248,10 @@ constexpr Standby_Row standby_rows[] = {
 }  // namespace
 
 void plan_standby(const Repair_Context& context, Plan& plan) {
-  const Standby_Goal goal{context, connect_upstream(context, plan)};
+  Upstream upstream = connect_upstream(context, plan);
+  if (context.advice.repair != Repair::follow)
+    upstream.abandoned_history = find_abandoned_history(context, upstream.timeline);
+  const Standby_Goal goal{context, upstream};
   for (const Standby_Row ensure : standby_rows) ensure(goal, plan);
   plan.result = context.host.name() +
                 (delays_replay(context) ? " is a delayed standby of " : " is streaming from ") +

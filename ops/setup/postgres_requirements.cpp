@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.hpp"
+#include "ops/host/abandoned_timeline.hpp"
 #include "ops/host/auto_conf.hpp"
 #include "ops/host/shell_words.hpp"
 #include "ops/setup/requirements.hpp"
@@ -217,6 +218,25 @@ void compare_server_start(const Inputs& inputs, Plan& plan) {
   report_low_limits(inputs, plan);
 }
 
+void compare_timelines(const Inputs& inputs, Plan& plan) {
+  const Probes& probes = inputs.probes;
+  if (is_suspended(inputs.database().setting("restore_command"))) {
+    plan.add(Action{"Enable restore_command again",
+                    inputs.host.postgres.owner,
+                    Resume_Restore_Command{},
+                    {Follow_Up::reload_postgres}});
+    plan.reload_postgres();
+  }
+  if (!probes.history_error.empty())
+    plan.add(Unchecked{"the timelines in the archive: " + probes.history_error});
+  if (probes.abandoned_history.empty()) return;
+  plan.add(Task{.description = "PostgreSQL would not start again, because it would find " +
+                               probes.abandoned_history +
+                               " in the archive or in pg_wal, and the primary has never been on "
+                               "that timeline. Switch over, or move that timeline's files away.",
+                .subject = probes.abandoned_history});
+}
+
 void compare_disk(const Inputs& inputs, Plan& plan) {
   if (inputs.probes.disk_error.empty()) return;
   plan.add(Task{"PostgreSQL could not write new WAL: " + inputs.probes.disk_error + "."});
@@ -272,6 +292,10 @@ Requirements postgres_requirements() {
        "repmgrd could not run", Severity::problem, compare_repmgr_library},
       {"server-start", "the configuration on disk lets PostgreSQL start",
        "the node would stay down after a restart", Severity::problem, compare_server_start},
+      {"timelines", "a standby would start on the primary's timeline",
+       "an interrupted repair has left restore_command suspended, so a promotion could choose a "
+       "timeline that the archive has already",
+       Severity::problem, compare_timelines},
       {"disk", "the disk takes new WAL", "the server would crash in its promotion",
        Severity::problem, compare_disk},
   };

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/text.hpp"
+#include "ops/host/abandoned_timeline.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/host/plan_error.hpp"
 #include "ops/setup/database_access.hpp"
@@ -40,7 +41,8 @@ SELECT EXISTS (SELECT FROM pg_stat_activity WHERE 'primgr' IN (usename::text, ap
   string_agg(slot_name, ' '),
   string_agg(slot_name, ' ') FILTER (WHERE to_jsonb(s)->>'failover' = 'true'),
   string_agg(slot_name, ' ') FILTER (WHERE to_jsonb(s)->>'synced' = 'true'),
-  (SELECT string_agg(current_setting(name), ' ') FROM unnest(string_to_array($1, ' ')) AS name)
+  (SELECT string_agg(current_setting(name), ' ') FROM unnest(string_to_array($1, ' ')) AS name),
+  CASE WHEN NOT pg_is_in_recovery() THEN left(pg_walfile_name(pg_current_wal_lsn()), 8) END
 FROM pg_replication_slots AS s
 WHERE slot_type = 'logical' AND NOT temporary AND wal_status IS DISTINCT FROM 'lost')";
 
@@ -49,7 +51,7 @@ Query server_query(const Login& login) {
 }
 
 std::optional<Server_Probe> read_server(const Query_Result& result) {
-  if (result.rows.size() != 1 || result.rows[0].size() != 5) return std::nullopt;
+  if (result.rows.size() != 1 || result.rows[0].size() != 6) return std::nullopt;
   const Strings& row = result.rows[0];
   const auto read_names = [](const std::string& text) {
     const Strings names = text.empty() ? Strings() : split(text, ' ');
@@ -59,6 +61,7 @@ std::optional<Server_Probe> read_server(const Query_Result& result) {
   const Strings limits = split(row[4], ' ');
   for (std::size_t i = 0; i < std::min(limits.size(), std::size(standby_limits)); ++i)
     server.limits[standby_limits[i]] = whole_number(limits[i]).value_or(0);
+  server.timeline = whole_number(row[5], 16).value_or(0);
   return server;
 }
 
@@ -185,6 +188,27 @@ void retry_primary_on_witness(const Host& host, Probes& probes) {
   }
 }
 
+// While several servers accept writes, or none does, nobody knows which timeline is abandoned.
+void probe_timelines(const Host& host, Probes& probes) {
+  const Postgres& postgres = host.postgres;
+  const Database_Facts& database = *postgres.database;
+  if (!database.in_recovery || database.setting("recovery_target_timeline") != "latest") return;
+  std::vector<int> timelines;
+  for (const Node_Probe& probe : probes.nodes) {
+    if (probe.server && probe.server->timeline != 0) timelines.push_back(probe.server->timeline);
+  }
+  if (timelines.size() != 1) return;
+  const std::string name = history_file_name(timelines.front() + 1);
+  try {
+    if (host.file(postgres.owner, postgres.data_directory + "/pg_wal/" + name).exists ||
+        archive_has_history(host, database.setting("restore_command"), name)) {
+      probes.abandoned_history = name;
+    }
+  } catch (const std::runtime_error& error) {
+    probes.history_error = error.what();
+  }
+}
+
 // Like a promotion, this parses repmgr.conf, logs in with its conninfo, and compares repmgr's
 // version with that of its extension. It also compares data_directory with the server's.
 std::string probe_repmgr(const Host& host) {
@@ -204,6 +228,7 @@ Probes probe_host(const Host& host) {
   ping_failed_nodes(host, probes);
   retry_primary_on_witness(host, probes);
   probe_own_server(host, probes);
+  probe_timelines(host, probes);
   probes.repmgr_error = probe_repmgr(host);
   probes.has_role = has_complete_role(host, host.postgres.database->superuser);
   Strings keys = {"service_start_command", "service_stop_command", "service_restart_command",

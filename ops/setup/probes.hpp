@@ -29,6 +29,7 @@ struct Server_Probe {
   std::set<std::string> logical_slots = {};  // the permanent ones that have not lost their WAL
   std::set<std::string> failover_slots = {}, synced_slots = {};  // of these, from version 17 on
   std::map<std::string, int> limits = {};                        // as standby_limits
+  int timeline = 0;                                              // 0: it is in recovery
 };
 
 // The logins that repmgr makes from this host to another node. An empty error means success.
@@ -68,6 +69,10 @@ struct Probes {
   // On a witness: the primary refuses the conninfo in the local copy of repmgr.nodes, but accepts
   // the user and password of repmgr.conf.
   bool has_outdated_primary_row = false;
+
+  // On a standby: the history file of a timeline after the primary's, in the archive or in pg_wal.
+  std::string abandoned_history = {};
+  std::string history_error = {};  // why it could not be looked for
 
   Trial_Start start = {};
   std::map<std::string, std::string> next_settings = {};  // those that a restart would apply

@@ -78,8 +78,8 @@ void add_failures(const Requirement& requirement, const Inputs& inputs, Rehearsa
     if (!task.nodes.empty() && std::ranges::count(task.nodes, inputs.host.name()) == 0) continue;
     const bool needs_setup =
         task.commands.size() == 1 && task.commands[0].text == setup_command(inputs.host).text;
-    rehearsal.failures.push_back(
-        {requirement.name, without_passwords(describe_task(task)), needs_setup, task.unreachable});
+    rehearsal.failures.push_back({requirement.name, without_passwords(describe_task(task)),
+                                  needs_setup, task.unreachable, task.subject});
   }
   for (const Unchecked& unchecked : plan.unchecked()) {
     if (!unchecked.is_expected) rehearsal.unchecked.push_back(without_passwords(unchecked.reason));

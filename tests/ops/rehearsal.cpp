@@ -111,6 +111,13 @@ TEST_CASE_FIXTURE(Rehearsed_Nodes, "no standby is said to take over after a fail
         "If n1 fails: the failover may not work, because the rehearsal has not passed on n3.");
 }
 
+TEST_CASE_FIXTURE(Rehearsed_Nodes, "a switchover is advised until it has passed that timeline") {
+  fail(3, {{"check", "timelines"}, {"subject", "00000002.history"}});
+  CHECK(advice() == Repair::switchover);
+  for (Json& document : documents) document["timeline"] = 3;
+  CHECK(advice() != Repair::switchover);
+}
+
 TEST_CASE_FIXTURE(Rehearsed_Nodes, "a node without a rehearsal is judged by its settings") {
   at(2)["rehearsal"] = nullptr;
   CHECK(verdict() == healthy);

@@ -571,6 +571,18 @@ Row_Cases max_loss_cases() {
        },
        {"Replace the hard links in /primgr-diverged-1", "",
         "cannot be replayed or archived: 0001"}},
+      {"timelines",
+       "the archive has an abandoned timeline",
+       on_standby,
+       [](auto& e) { e.probes.abandoned_history = "00000002.history"; },
+       {.task = "would find 00000002.history"}},
+      {"timelines",
+       "a repair was interrupted during the start",
+       on_standby,
+       [](auto& e) {
+         e.database().settings["restore_command"] = {"exit 1; : suspended by primgr; "};
+       },
+       {"Enable restore_command again"}},
       {"kept-files", "nothing was kept", on_standby, [](auto& /*e*/) {}, {}},
       {synchronous,
        "a database does not wait",

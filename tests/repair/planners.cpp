@@ -9,6 +9,7 @@
 
 #include "base/file.hpp"
 #include "base/text.hpp"
+#include "ops/host/abandoned_timeline.hpp"
 #include "ops/host/plan_output.hpp"
 #include "tests/nodes.hpp"
 #include "tests/ops/example_host.hpp"
@@ -191,6 +192,11 @@ void record_archive_gap(Repair_Scene& scene) {
       true, print_repair_record({.archive_gap = Archive_Gap{"00000001.history", "/kept"}}, {})};
 }
 
+void abandon_timeline(Repair_Scene& scene) {
+  scene.settings["restore_command"] = "fetch %f %p";
+  scene.program.output = "2\t0/6000\tno recovery target specified\n";
+}
+
 void fill_disk(Repair_Scene& scene) {
   scene.survey.lack_beside = "it is full";
 }
@@ -367,6 +373,14 @@ std::vector<Plan_Case> standby_cases() {
        "waits for the archiver.\n1. Rewind"},
       {Repair::rejoin, 1, "n2", [](S& s) { s.answers["repluser"][0][2] = "streamer"; },
        "Let the standby log in as streamer.\n1. Start"},
+      {Repair::rejoin, 1, "n2", abandon_timeline,
+       "00000003.history of an abandoned timeline.\n1. Start PostgreSQL."},
+      {Repair::rejoin, 1, "n2",
+       [](S& s) {
+         abandon_timeline(s);
+         s.postgres.version = 13;
+       },
+       "refused: n1 would not start as a standby, because 00000003.history"},
       {Repair::rejoin, 1, "n2", answering("wal_status = 'lost'", {{"1"}}),
        "invalidated slot on n2"},
       {Repair::rejoin, 1, "n2", answering("WHERE slot_name", {{"1"}}),
@@ -582,6 +596,14 @@ TEST_CASE("with --max-loss 0, a voter's commits are discarded freely only for a 
     CHECK(scene.plan(repair, "n2").loss == Loss::beyond_limit);
     scene.servers["n1"].rows = scene.servers["n2"].rows;
     CHECK(scene.plan(repair, "n2").loss == Loss::last_commits);
+  }
+}
+
+TEST_CASE("a suspended restore_command is restored as it was, in whichever file it is set") {
+  for (const std::string text : {"", "restore_command = 'fetch ''%f'' %p'\n"}) {
+    const std::string suspended = ops::with_restore_suspended(text);
+    CHECK(ops::is_suspended(ops::find_unquoted_setting(suspended, "restore_command").value_or("")));
+    CHECK(ops::with_restore_resumed(ops::with_restore_suspended(suspended)) == text);
   }
 }
 

@@ -1,0 +1,32 @@
+// A standby starts towards the newest timeline whose history file it finds, in the archive or in
+// its pg_wal. If a server was promoted by mistake and has archived its timeline, a standby that has
+// replayed past that fork refuses to start. A running standby ignores such a timeline.
+//
+// So a repair starts the standby without that file and without restore_command, and then restores
+// the setting. It must not stay off: a promotion would choose the abandoned number again.
+
+#pragma once
+
+#include <string>
+
+#include "ops/host/host.hpp"
+
+namespace primgr::ops {
+
+// "0000000A.history".
+std::string history_file_name(int timeline);
+
+// Whether restore_command fetches that history file. It does no I/O except through Host. Throws
+// std::runtime_error if the command does not answer.
+bool archive_has_history(const Host& host, const std::string& restore_command,
+                         const std::string& name);
+
+// Whether this value of restore_command is that of Hide_Timeline.
+bool is_suspended(const std::string& restore_command);
+
+// The two edits of postgresql.auto.conf. The suspended value contains the one that the file had, so
+// it also survives an interruption, ALTER SYSTEM and repmgr's rewriting of the file.
+std::string with_restore_suspended(const std::string& text);
+std::string with_restore_resumed(const std::string& text);
+
+}  // namespace primgr::ops

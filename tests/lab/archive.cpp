@@ -1,0 +1,199 @@
+// Kept WAL and the archive, with pgBackRest and under load.
+
+#include "tests/lab/repair_lab.hpp"
+#include "tests/lab/workload.hpp"
+
+namespace {
+
+class Archiving_Cluster : public Repair_Lab {
+ public:
+  Archiving_Cluster(const std::string& options, const std::string& mode)
+      : Repair_Lab(options +
+                   " --wal-segsize 1 --postgres-set 'max_prepared_transactions = 20'"
+                   " --repmgr-set reconnect_attempts=3 --repmgr-set reconnect_interval=1"
+                   " --repmgr-set monitor_interval_secs=1") {
+    for (const std::string& node : lab.nodes()) set_and_reload(node, "wal_keep_size = '8MB'");
+    lab.run("pgbackrest " + mode);
+    lab.run("write 'CREATE TABLE orders (n int)'");
+  }
+
+  // Crashes the primary while segments wait for its archiver, and while it alone has 100 orders.
+  // Returns the segment that has their commit.
+  std::string crash_with_backlog(const std::string& primary) const {
+    as_postgres(primary, "pgbackrest stop");
+    for (int segment = 0; segment < 3; ++segment) switch_wal(primary);
+    lab.sql(primary, "CHECKPOINT");
+    switch_wal(primary);
+    const std::string flushed = lab.sql(primary, "SELECT pg_current_wal_flush_lsn()");
+    REQUIRE(eventually(60, [&] {
+      return lab.sql(primary, "SELECT count(*) FROM pg_stat_replication WHERE flush_lsn >= '" +
+                                  flushed + "'") == "2";
+    }));
+    as_postgres(primary, "pkill -STOP -f ': [w]alsender'");
+    lab.run("write 'INSERT INTO orders SELECT generate_series(1, 100)'");
+    std::string segment = lab.sql(primary, "SELECT pg_walfile_name(pg_switch_wal())");
+    lab.run("kill " + primary);
+    return segment;
+  }
+
+  std::string primary() const {
+    std::string name;
+    REQUIRE(eventually(60, [&] {
+      name = lab.attempt("on n2 root 'primgr --once real-primary'").output;
+      return name.size() == 2;
+    }));
+    return name;
+  }
+
+  // Until the standby has recycled or removed all segments that it has now.
+  void recycle_wal(const std::string& standby) const {
+    const std::string writer = primary();
+    const std::string newest =
+        lab.sql(standby, "SELECT max(right(name, 16)) FROM pg_ls_waldir() WHERE length(name) = 24");
+    REQUIRE(eventually(120, [&] {
+      for (int segment = 0; segment < 5; ++segment) switch_wal(writer);
+      for (const std::string& node : {writer, standby}) lab.sql(node, "CHECKPOINT");
+      return lab.sql(standby, "SELECT min(right(name, 16)) > '" + newest +
+                                  "' FROM pg_ls_waldir() WHERE length(name) = 24") == "t";
+    }));
+  }
+
+  bool is_archived(const std::string& segment) const {
+    return !hosts.run("lb", "root", "find /run/lab/repository -name '" + segment + "-*'")
+                .output.empty();
+  }
+
+  // Follows doc/backups.md on n1, whose part for pgBackRest replaces one of the commands.
+  void recover_discarded_commits() const {
+    const std::string page = primgr::read_file("doc/backups.md");
+    const std::vector<Command> own = commands_of(text_below(page, "### With pgBackRest"));
+    hosts.follow(own.front());
+    for (const Command& command : commands_of(text_below(page, "## Recover discarded commits"))) {
+      const bool is_replaced = command.text.find("restore_command") != std::string::npos;
+      hosts.follow(is_replaced ? own.back() : command);
+    }
+  }
+
+ private:
+  void switch_wal(const std::string& node) const {
+    lab.sql(node, "SELECT txid_current(); SELECT pg_switch_wal()");
+  }
+};
+
+// The repository's path is then only in a variable of the stopped server.
+void move_repository_to_environment(const Archiving_Cluster& cluster, const std::string& kind) {
+  const std::string variable = "PGBACKREST_REPO1_PATH";
+  cluster.hosts.must(
+      "n1", "root",
+      "sed -i /repo1-path/d /etc/pgbackrest.conf && " +
+          (kind == "debian"
+               ? "echo \"" + variable +
+                     " = '/run/lab/repository'\" | tee -a /etc/postgresql/*/*/environment"
+               : "echo " + variable +
+                     "=/run/lab/repository >/etc/backup.env && sed -i '/^User=/a "
+                     "EnvironmentFile=/etc/backup.env' /lib/systemd/system/postgresql-*.service && "
+                     "systemctl daemon-reload"));
+}
+
+void check_rejoins_with_pgbackrest(const std::string& kind, const std::string& mode) {
+  const Archiving_Cluster cluster("--hosts " + kind, mode);
+  const Workload workload(cluster.lab, cluster.hosts);
+  const std::string first_discarded = cluster.crash_with_backlog("n1");
+  cluster.as_postgres("n1", "pgbackrest start");
+  cluster.hosts.must("n1", "root", "cp /etc/pgbackrest.conf .");
+  move_repository_to_environment(cluster, kind);
+  cluster.repair("n1", "rejoin n[23]");
+  cluster.await_health();
+  CHECK_FALSE(cluster.is_archived(first_discarded));
+  cluster.hosts.must("n1", "root", "cat pgbackrest.conf >/etc/pgbackrest.conf");
+
+  // This time, the archive is still down during the rejoin.
+  const std::string second = cluster.primary();
+  const std::string second_discarded = cluster.crash_with_backlog(second);
+  cluster.repair(second, "rejoin n[123]");
+  cluster.recycle_wal(second);
+  cluster.as_postgres(second, "pgbackrest start");
+  cluster.repair(second, "archive-wal");
+  cluster.await_health();
+  CHECK_FALSE(cluster.is_archived(second_discarded));
+  cluster.as_postgres(second, "! ls -d primgr-unarchived-*");
+
+  const std::string primary = cluster.primary();
+  cluster.lab.run("write 'CREATE TABLE latest AS SELECT 42 AS n'");
+  cluster.as_postgres(primary, "pgbackrest --stanza=main check");
+  cluster.as_postgres("lb", R"sh(
+    pgbackrest --stanza=main --pg1-path=$HOME/restored restore && cd restored &&
+    printf '%s\n' 'max_prepared_transactions = 20' 'hot_standby = off' 'archive_mode = off' >postgresql.conf &&
+    echo 'local all all peer' >pg_hba.conf && $(ls /usr/lib/postgresql/*/bin/pg_ctl | tail -n 1) -D . -l log start)sh");
+  cluster.hosts.follow({"postgres", {"lb"}, "psql -XAtc 'TABLE latest'", "    42\n"});
+
+  cluster.recycle_wal("n1");
+  cluster.recover_discarded_commits();
+}
+
+}  // namespace
+
+TEST_SUITE_BEGIN("lab");
+
+TEST_CASE("with asynchronous pgBackRest, rejoins keep the discarded WAL and archive the rest") {
+  if (hosts_possible("asynchronous pgBackRest")) check_rejoins_with_pgbackrest("debian", "async");
+}
+
+TEST_CASE("with synchronous pgBackRest on Red Hat, rejoins do the same") {
+  if (hosts_possible("synchronous pgBackRest")) check_rejoins_with_pgbackrest("redhat", "");
+}
+
+TEST_CASE("standbys start in spite of an abandoned timeline in the archive, until a switchover") {
+  if (!hosts_possible("an abandoned timeline")) return;
+  const Archiving_Cluster cluster("--hosts debian --ssh", "");
+  const Lab& lab = cluster.lab;
+  lab.sql("n3", "SELECT pg_promote()");
+  cluster.as_postgres("n3", "pgbackrest --stanza=main check");
+  lab.run("write 'INSERT INTO orders VALUES (1)'");
+  cluster.repair("n3", "stop");
+  cluster.hosts.must("n3", "root", "primgr --repair rejoin n1 --yes");
+  CHECK(lab.sql("n3", "SHOW restore_command").starts_with("pgbackrest"));
+  CHECK(mentions(cluster.hosts.run("n2", "postgres", "primgr --rehearse"), "00000002.history"));
+
+  for (const char* node : {"n1", "n2"}) lab.sql(node, "CHECKPOINT");
+  CHECK(lab.attempt("restart n2").status != 0);
+  cluster.repair("n2", "start");
+  cluster.repair("n[23]", "switchover");
+  for (const std::string& node : lab.nodes()) cluster.hosts.must(node, "root", "primgr --rehearse");
+  cluster.await_health();
+  lab.run("restart n1");
+  CHECK(lab.answers("n1", 200, "/replica?name=test"));
+}
+
+TEST_CASE("a damaged segment is not archived, and a rejoin that fails leaves no slot") {
+  if (!hosts_possible("damaged kept WAL")) return;
+  const Archiving_Cluster cluster("--hosts debian", "");
+  cluster.crash_with_backlog("n1");
+  const std::string primary = cluster.primary();
+  cluster.hosts.must("n1", "root",
+                     "echo use_replication_slots=true >>/etc/repmgr.conf && "
+                     "systemctl mask --runtime postgresql@$(ls /etc/postgresql)-main");
+  cluster.suggested("n1", "rejoin " + primary);
+  CHECK(mentions(cluster.hosts.run("n1", "root", "primgr --repair rejoin " + primary),
+                 "PostgreSQL does not start"));
+  CHECK(cluster.lab.sql(primary, "SELECT count(*) FROM pg_replication_slots") == "0");
+  cluster.hosts.must("n1", "root",
+                     "systemctl unmask --runtime postgresql@$(ls /etc/postgresql)-main && "
+                     "primgr --repair rejoin " +
+                         primary);
+
+  // As 2.5.0 has left it: the last kept segment has been recycled and overwritten.
+  const std::string damaged = cluster.hosts
+                                  .run("n1", "postgres",
+                                       "cd primgr-unarchived-* && last=$(ls 0* | tail -n 1) && "
+                                       "cat $(ls 0* | head -n 1) >$last && echo $last")
+                                  .output;
+  REQUIRE(damaged.size() == 24);
+  CHECK(mentions(cluster.hosts.run("n1", "root", "primgr --setup --dry-run"), damaged));
+  cluster.as_postgres("n1", "pgbackrest start");
+  CHECK(mentions(cluster.hosts.run("n1", "root", "primgr --repair archive-wal"), damaged));
+  CHECK_FALSE(cluster.is_archived(damaged));
+  CHECK(mentions(cluster.status(), "DEGRADED"));
+}
+
+TEST_SUITE_END();
