@@ -7,6 +7,21 @@
 
 namespace primgr {
 
+namespace {
+
+// The failure of the plan is what the operator must see, so these may fail in silence.
+void clean_up(const ops::Plan& plan, const ops::Follow_Up_Log& log) {
+  for (const ops::Action& action : plan.after_failure) {
+    try {
+      ops::apply_action(action, plan.host(), log);
+    } catch (const std::runtime_error&) {
+      continue;
+    }
+  }
+}
+
+}  // namespace
+
 Outcome run_plan(const ops::Plan& plan, Consent consent, Reporter& reporter) {
   if (consent == Consent::missing) return Outcome::planned;
   if (consent == Consent::ask) {
@@ -23,8 +38,10 @@ Outcome run_plan(const ops::Plan& plan, Consent consent, Reporter& reporter) {
     try {
       ops::apply_action(action, host, log);
     } catch (const ops::Plan_Error&) {
+      clean_up(plan, log);
       throw;
     } catch (const std::runtime_error& error) {
+      clean_up(plan, log);
       throw ops::Plan_Error("The step \"" + action.description +
                             "\" failed: " + ops::without_passwords(error.what()) + ".");
     }
