@@ -85,7 +85,7 @@ Advices await_repmgrd(const Cluster_View& view, const Node_Status& best) {
   // Its timeouts are not known if repmgr.conf was changed after repmgrd had read it.
   const double expected = last.answered && promotion.after_crash
                               ? *promotion.after_crash
-                              : promotion.longest().value_or(promotion.why_not.empty() ? 60 : 0);
+                              : promotion.longest().value_or(promotion.obstacle ? 0 : 60);
   const double elapsed =
       std::max({in_seconds(best.lag.stale.value_or(Time::zero())),
                 best.notes.upstream_seen.value_or(0), in_seconds(last.time_in_state)});

@@ -2,16 +2,12 @@
 
 #include <algorithm>
 #include <functional>
-#include <iterator>
 #include <map>
-#include <tuple>
 #include <utility>
 
 #include "base/text.hpp"
 #include "cluster/diagnosis.hpp"
 #include "cluster/doubts.hpp"
-#include "cluster/failover_loss.hpp"
-#include "cluster/synchronous.hpp"
 #include "node/rules/voting.hpp"
 
 namespace primgr {
@@ -24,60 +20,20 @@ std::string listed(const std::vector<std::string>& names) {
 
 namespace {
 
-// Whether commits on `primary` wait for ever without that node.
-bool waits_without(const std::vector<Node_Status>& nodes, const Node_Status& primary,
-                   const std::string& lost) {
-  const Synchronous synchronous = synchronous_of(primary);
-  if (synchronous.needed == 0) return false;  // most are so, and a cluster may have 1,000 nodes
-  return std::ranges::count_if(nodes, [&](const Node_Status& node) {
-           return node.is_up() && !node.is_witness() && &node != &primary &&
-                  !names_equal(node.row.name, lost) && synchronous.has(node.row.name);
-         }) < synchronous.needed;
-}
-
-}  // namespace
-
-bool is_waited_for(const Node_Status& primary, const std::string& standby) {
-  return synchronous_of(primary).has(standby);
-}
-
-bool commits_wait(const Node_Status& primary) {
-  return primary.replication.known &&
-         std::ranges::count_if(primary.replication.standbys, [](const Attached_Standby& standby) {
-           return standby.sync != "async" && standby.sync != "potential";
-         }) < synchronous_of(primary).needed;
-}
-
-namespace {
-
-// What ends commits when a node is lost, the primary or another one.
-void find_waits(const std::vector<Node_Status>& nodes, const Node& primary, Promotion& promotion) {
-  std::vector<std::string> needed, all, waiting;
-  std::vector<std::string>& problems = promotion.problems;
-  const Node_Status* const now = find_status(nodes, primary.name);
-  for (const Node_Status& member : nodes) {
-    if (member.is_witness()) continue;
-    all.push_back(member.row.name);
-    if (member.is_standby() && waits_without(nodes, member, primary.name)) {
-      waiting.push_back(member.row.name);
-      promotion.would_wait.push_back(&member);
-    }
-    const bool is_lost = now && now != &member && waits_without(nodes, *now, member.row.name);
-    if (is_lost && !commits_wait(*now)) needed.push_back(member.row.name);
-  }
-  if (all.size() <= 2) all.clear();
-  promotion.anybody = print_standby_names(all);
+// Settings with which commits hang when one node is lost.
+void describe_waits(const Promotion& promotion, const std::string& primary,
+                    std::vector<std::string>& problems) {
   const std::string cure =
       ": on each node, set synchronous_standby_names to '" + promotion.anybody + "'";
-  if (!needed.empty()) {
-    problems.push_back("if " + joined(needed, " or ") + " is lost, commits will hang on " +
-                       primary.name + cure);
+  if (!promotion.indispensable.empty()) {
+    problems.push_back("if " + joined(promotion.indispensable, " or ") +
+                       " is lost, commits will hang on " + primary + cure);
   }
-  if (!waiting.empty()) {
-    problems.push_back("if " + primary.name + " is lost, commits will hang on " +
-                       joined(waiting, " or ") +
-                       ", waiting for a synchronous standby that is gone" + cure);
-  }
+  std::vector<std::string> waiting;
+  for (const Node_Status* standby : promotion.would_wait) waiting.push_back(standby->row.name);
+  if (waiting.empty()) return;
+  problems.push_back("if " + primary + " is lost, commits will hang on " + joined(waiting, " or ") +
+                     ", waiting for a synchronous standby that is gone" + cure);
 }
 
 // `spare`: the votes that the Primary has and does not need. `candidate`: another node can take
@@ -150,191 +106,44 @@ void find_mistakes(const std::vector<Node_Status>& nodes, std::vector<std::strin
   }
 }
 
-// The voters that would go on naming the old primary, as no repmgrd lets them follow the new one.
-std::vector<std::string> left_behind(const std::vector<Node_Status>& nodes, const Node& primary,
-                                     const Node_Status& promoted) {
-  std::vector<std::string> names;
-  if (!promoted.failover) return names;
-  const Failover_Votes& counted = *promoted.failover;
-  for (const Node_Status& member : nodes) {
-    const bool votes = member.votes_for_cluster() || member.row.site == promoted.row.site;
-    // The repmgrd of a witness always does. A standby of another one learns it from that.
-    const bool is_told = member.is_witness() || member.row.upstream != primary.id ||
-                         (member.notes.repmgrd_paused != true && member.conf.automatic != false);
-    const bool follows = member.repmgrd_runs() != false && !member.repmgrd_hangs() && is_told;
-    const bool is_other = member.row.id != primary.id && &member != &promoted;
-    if (is_other && votes && !follows &&
-        !std::ranges::count(counted.missing, member.row.name, &Missing_Vote::name)) {
-      names.push_back(member.row.name);
-    }
-  }
-  if (counted.counted >= counted.needed + names.size()) names.clear();
-  return names;
-}
-
-// A standby votes for `chosen` once it has replayed the promotion. The slowest ones may be spared.
-Time replay_time(const std::vector<const Node_Status*>& attached, const Node_Status& chosen) {
-  std::vector<Time> voters;
-  for (const Node_Status* member : attached) {
-    const bool votes = member->votes_for_cluster() || member->row.site == chosen.row.site;
-    if (member != &chosen && votes) voters.push_back(member->lag.catch_up.value_or(0s));
-  }
-  std::ranges::sort(voters, std::greater());
-  const std::size_t spare = chosen.failover ? chosen.failover->spare() : 0;
-  return std::max(chosen.lag.catch_up.value_or(0s), spare < voters.size() ? voters[spare] : 0s);
-}
-
-// The times that decide the write downtime if repmgrd promotes `chosen`. `attached`: the nodes
-// that are up and attached to the primary.
-Repmgrd_Times deciding_times(const std::vector<const Node_Status*>& attached, const Node& primary,
-                             const Node_Status& chosen) {
-  const auto with_limits = [&](Repmgrd_Times times) {
-    times.connect_timeout = from_seconds(primary.connect_timeout.value_or(0));
-    times.user_timeout = from_seconds(primary.user_timeout.value_or(0));
-    return times;
-  };
-  Repmgrd_Times times = with_limits(chosen.conf.times);
-  times.standbys = 0;
-  // A standby stops its attempts when the winner notifies it, but finishes its election first.
-  for (const Node_Status* member : attached) {
-    if (!member->is_standby() || member->repmgrd_runs() == false) continue;
-    const Repmgrd_Times& other = member->conf.times;
-    ++times.standbys;
-    times.failover_delay = std::max(times.failover_delay, other.failover_delay);
-    times.disconnect_timeout = std::max(times.disconnect_timeout, other.disconnect_timeout);
-    times.notification_timeout = std::min(times.notification_timeout, other.notification_timeout);
-    for (const std::string& name : other.commands) {
-      const bool is_run = name != "promote_command" && name != "service_promote_command";
-      if (is_run && !std::ranges::count(times.commands, name)) times.commands.push_back(name);
-    }
-  }
-  // A witness sleeps through all of its attempts before it follows, and votes.
-  const bool needs_all_votes = chosen.failover && chosen.failover->spare() == 0;
-  const auto longest = [](const Repmgrd_Times& of) {
-    return of.after_lost_host().value_or(of.after_crash());
-  };
-  for (const Node_Status* member : attached) {
-    if (!needs_all_votes || !member->is_witness() || member->conf.user.empty()) continue;
-    const Repmgrd_Times& own = member->conf.times;
-    Repmgrd_Times witness = with_limits({own.attempts, own.interval, own.monitor});
-    witness.promote_sleep = 0;
-    witness.commands = times.unknowns();
-    if (longest(witness) > longest(times)) times = witness;
-  }
-  times.replay = replay_time(attached, chosen);
-  return times;
-}
-
-// How many more child nodes the primary may lose before its repmgrd runs
-// child_nodes_disconnect_command. None: it runs no such command.
-std::optional<std::size_t> spare_child_nodes(const std::vector<Node_Status>& nodes,
-                                             const Node& primary) {
-  const Node_Status* const status = find_status(nodes, primary.name);
-  if (!status || !status->conf.child_nodes || status->repmgrd_runs() == false) return std::nullopt;
-  const Child_Node_Limits& limits = *status->conf.child_nodes;
-  int registered = 0, connected = 0;
-  for (const Node_Status& node : nodes) {
-    if (node.row.upstream != primary.id || (node.is_witness() && !limits.include_witness)) continue;
-    ++registered;
-    if (node.is_witness() ? node.is_up() : node.lag.streaming) ++connected;
-  }
-  return static_cast<std::size_t>(std::max(connected - limits.required(registered), 0));
-}
-
-// Null: there are no candidates.
-const Node_Status* find_elected(const std::vector<Node_Status>& nodes,
-                                const std::vector<const Node_Status*>& candidates) {
-  if (candidates.empty()) return nullptr;
-  std::vector<std::string> names;
-  for (const Node_Status* candidate : candidates) names.push_back(candidate->row.name);
-  const Wal_Account account = reported_account(nodes, *candidates.front());
-  const Standby_Wal* winner = find_winner(account, names);
-  return winner ? find_status(nodes, winner->name) : candidates.front();
-}
-
 }  // namespace
 
-Promotion foresee_promotion(const std::vector<Node_Status>& nodes, const Node& primary) {
-  Promotion promotion;
-  // With --max-loss 0, commits are meant to wait when too many nodes are lost.
-  if (strictest_loss_limit(nodes) != 0U) find_waits(nodes, primary, promotion);
-  promotion.spare_child_nodes = spare_child_nodes(nodes, primary);
-  std::size_t attached = 0;
-  std::vector<const Node_Status*> visible;
-  bool automatic = false;   // somewhere
-  bool seen_there = false;  // a node in the location of the primary
-  std::vector<const Node_Status*> candidates;
-  std::vector<std::string> stopped, excluded;
-  for (const Node_Status& member : nodes) {
-    const bool counts = member.row.active && member.row.upstream == primary.id &&
-                        !names_equal(member.row.name, primary.name);
-    if (!counts) continue;
-    ++attached;
-    if (!member.is_up()) continue;
-    visible.push_back(&member);
-    seen_there = seen_there || member.row.site == primary.site;
-    if (!member.is_standby()) continue;
-    promotion.known = promotion.known || (member.repmgrd_runs() && member.conf.automatic);
-    automatic = automatic || member.conf.automatic == true;
-    if (member.repmgrd_runs() != true) stopped.push_back(member.row.name);
-    if (member.row.priority > 0) candidates.push_back(&member);
-    if (member.row.priority <= 0) excluded.push_back(member.row.name);
+std::string describe_obstacle(const Promotion_Obstacle& obstacle) {
+  using Kind = Promotion_Obstacle::Kind;
+  const auto& [kind, subject, nodes, visible, attached] = obstacle;
+  const std::string winner = subject + ", which is the node that it would promote";
+  switch (kind) {
+    case Kind::no_repmgrd:
+      return "repmgrd does not run on " + listed(nodes);
+    case Kind::no_priority:
+      return "priority = 0 is set on " + listed(nodes);
+    case Kind::winner_is_manual:
+      return "failover = manual is set on " + subject;
+    case Kind::winner_lacks_repmgrd:
+      return "repmgrd does not run on " + winner;
+    case Kind::winner_hangs:
+      return "repmgrd hangs on " + winner;
+    case Kind::winner_is_paused:
+      return "repmgrd is paused on " + winner;
+    case Kind::empty_location:
+      return "repmgrd would see no node in the primary's location, " + subject +
+             ": add a witness there";
+    case Kind::too_few_visible:
+      return "repmgrd sees only " + std::to_string(visible) + " of " + std::to_string(attached) +
+             " nodes, and needs more than half";
+    case Kind::left_behind:
+      return "repmgrd promotes " + subject + ", but is stopped or paused on " + listed(nodes) +
+             ", which would not follow it";
+    case Kind::commits_would_wait:
+      return "commits on " + subject + " would wait for a lost standby";
+    case Kind::is_vetoed:
+      return "primgr vetoes the promotion of " + subject;
+    case Kind::would_be_vetoed:
+      return "primgr would veto it: " + subject;
+    case Kind::lacks_too_much:
+      break;
   }
-  promotion.manual = promotion.known && !automatic;
-  if (!promotion.known || promotion.manual) return promotion;
-  // Each repmgrd finds the same node. It skips a node whose repmgrd was stopped cleanly, but not
-  // one whose repmgrd was killed.
-  const Node_Status* const status = find_status(nodes, primary.name);
-  const bool has_failed = !status || (!status->writes() && !status->is_primary());
-  const bool none_runs = stopped.size() == candidates.size() + excluded.size();
-  const bool has_candidates = !candidates.empty();
-  std::erase_if(candidates, std::mem_fn(&Node_Status::repmgrd_has_left));
-  const Node_Status* const winner = none_runs ? nullptr : find_elected(nodes, candidates);
-  if (!winner) {
-    promotion.why_not = none_runs || has_candidates ? "repmgrd does not run on " + listed(stopped)
-                                                    : "priority = 0 is set on " + listed(excluded);
-    return promotion;
-  }
-  const Node_Status& chosen = *winner;
-  if (chosen.conf.automatic == false) {
-    promotion.why_not = "failover = manual is set on " + chosen.row.name;
-  } else if (chosen.repmgrd_runs() != true || chosen.notes.repmgrd_paused == true ||
-             chosen.repmgrd_hangs()) {
-    promotion.why_not = (chosen.repmgrd_runs() != true ? "repmgrd does not run on "
-                         : chosen.repmgrd_hangs()      ? "repmgrd hangs on "
-                                                       : "repmgrd is paused on ") +
-                        chosen.row.name + ", which is the node that it would promote";
-  } else if (!seen_there) {
-    promotion.why_not = "repmgrd would see no node in the primary's location, " + primary.site +
-                        ": add a witness there";
-  } else if (2 * visible.size() <= attached) {
-    promotion.why_not = "repmgrd sees only " + std::to_string(visible.size()) + " of " +
-                        std::to_string(attached) + " nodes, and needs more than half";
-  } else if (const auto behind = left_behind(nodes, primary, chosen); !behind.empty()) {
-    promotion.why_not = "repmgrd promotes " + chosen.row.name + ", but is stopped or paused on " +
-                        listed(behind) + ", which would not follow it";
-  } else {
-    promotion.by = chosen.row.name;
-    if (waits_without(nodes, chosen, primary.name)) {
-      promotion.why_not = "commits on " + chosen.row.name + " would wait for a lost standby";
-      return promotion;
-    }
-    if (const std::string veto = find_reported_veto(nodes, chosen); !veto.empty()) {
-      if (has_failed) promotion.veto = veto;
-      promotion.why_not = has_failed ? "primgr vetoes the promotion of " + chosen.row.name
-                          : chosen.conf.max_loss == 0U
-                              ? "primgr would veto it: " + veto
-                              : chosen.row.name + " lacks more WAL than --max-loss allows";
-      return promotion;
-    }
-    if (chosen.repmgrd_is_outdated()) return promotion;  // it goes by other times
-    const Repmgrd_Times times = deciding_times(visible, primary, chosen);
-    promotion.unknowns = times.unknowns();
-    promotion.downtime = describe_downtime(times);
-    promotion.after_crash = in_seconds(times.after_crash());
-    if (const auto lost = times.after_lost_host()) promotion.after_lost_host = in_seconds(*lost);
-  }
-  return promotion;
+  return subject + " lacks more WAL than --max-loss allows";
 }
 
 std::string describe_lack_of_votes(const std::string& standby, const Failover_Votes& votes) {
@@ -376,7 +185,7 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
   const auto& candidates = outlook.candidates;
   const bool is_ruled_out =
       by_repmgrd && !candidates.empty() &&
-      (!promotion.why_not.empty() || std::ranges::count(candidates, promotion.by) == 0);
+      (promotion.obstacle || std::ranges::count(candidates, promotion.by) == 0);
   const std::string doubt = primary ? find_failover_doubt(nodes, *primary) : "";
   outlook.is_in_doubt = !is_ruled_out && !candidates.empty() && !doubt.empty();
   const bool fails = is_ruled_out || outlook.is_in_doubt;
@@ -385,9 +194,9 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
   if (outlook.is_in_doubt) {
     outlook.summary += "the failover may not work, because " + doubt + ".";
   } else if (fails) {
-    const std::string why = promotion.why_not.empty() ? "repmgrd promotes " + promotion.by +
-                                                            ", which would have no quorum"
-                                                      : promotion.why_not;
+    const std::string why =
+        promotion.obstacle ? describe_obstacle(*promotion.obstacle)
+                           : "repmgrd promotes " + promotion.by + ", which would have no quorum";
     outlook.summary += "no node takes over, because " + why + ".";
   } else if (!candidates.empty()) {
     outlook.summary += listed(able) + " can take over.";
@@ -401,8 +210,7 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
   for (std::string& lack : describe_lacks(nodes, primary)) {
     outlook.problems.push_back(std::move(lack));
   }
-  outlook.problems.insert(outlook.problems.end(), promotion.problems.begin(),
-                          promotion.problems.end());
+  describe_waits(promotion, name, outlook.problems);
   if (!now) return outlook;
 
   if (fails) spare.clear();
@@ -426,7 +234,7 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
   if (now->of == 2 || fails || candidates.empty()) return outlook;
   if (promotion.manual)
     outlook.summary += " An operator has to promote a standby (failover = manual).";
-  if (!promotion.downtime.empty()) outlook.summary += " " + promotion.downtime;
+  if (promotion.times) outlook.summary += " " + describe_downtime(*promotion.times);
   return outlook;
 }
 

@@ -849,4 +849,15 @@ TEST_CASE("no decision reads a sentence") {
   }
 }
 
+TEST_CASE("a standby whose host is down is not mistaken for a wrong synchronous setting") {
+  Nodes nodes;
+  for (Json& document : nodes.documents) document["synchronousStandbyNames"] = "ANY 1 (n1, n2, n3)";
+  nodes.at(1)["standbys"] = {{{"name", "n2"}, {"sync", "quorum"}}};
+  nodes.gone(3);
+  const std::vector<Node_Status> told = nodes.told();
+  const Advices advices = diagnose(Cluster_View(told));
+  REQUIRE_FALSE(advices.empty());
+  CHECK(advices.front().fill(advices.front().why).starts_with("Start the host of n3"));
+}
+
 TEST_SUITE_END();

@@ -185,6 +185,8 @@ TEST_CASE("repair: the configuration of primgr and repmgr, limits and slots") {
 
   configure_primgr("n3", "consensus = cluster");
   cluster.repair("n3", "set-consensus");
+  configure_primgr("n3", "node_name = n2");
+  cluster.repair("n3", "set-node-name");
   configure_primgr("n3", "conninfo = host=127.0.0.1 user=primgr dbname=repmgr");
   cluster.repair("n3", "reset-conninfo");
 
@@ -199,6 +201,10 @@ TEST_CASE("repair: the configuration of primgr and repmgr, limits and slots") {
   cluster.repair("n3", "remove-invalid-setting");
   configure_repmgr("n2", "failover=manual");
   cluster.repair("n2", "enable-failover");
+  cluster.hosts.must("n3", "root", "systemctl stop repmgrd");
+  cluster.repair("n3", "restart-repmgrd");
+  cluster.set_and_reload("n2", "synchronous_standby_names = 'n1'");
+  cluster.repair("n2", "wait-for-any-standby");
 
   lab.sql("n1", "SELECT pg_create_physical_replication_slot('forgotten', true)");
   lab.sql("n1", "SELECT pg_create_physical_replication_slot('backup', true)");

@@ -372,12 +372,12 @@ TEST_CASE("repmgrd skips a standby whose repmgrd was stopped, but not one where 
   CHECK(site.promotion().by == "n3");
   CHECK(site.outlook().summary.starts_with("If n1 fails: n3, n4 and n5 can take over."));
   for (const std::size_t i : {2u, 3u, 4u}) site.nodes[i].priority = 0;
-  CHECK(site.promotion().why_not == "repmgrd does not run on n2");
+  CHECK(describe_obstacle(site.promotion().obstacle.value()) == "repmgrd does not run on n2");
 
   Guarded three;  // n3 is promoted, but needs the vote of n2, which does not follow it
   three.documents[1]["repmgr"]["running"] = three.documents[1]["repmgr"]["registered"] = false;
-  CHECK(
-      three.promotion().why_not.starts_with("repmgrd promotes n3, but is stopped or paused on n2"));
+  CHECK(describe_obstacle(three.promotion().obstacle.value())
+            .starts_with("repmgrd promotes n3, but is stopped or paused on n2"));
 }
 
 TEST_CASE("child_nodes_disconnect_command limits how many nodes may be lost") {

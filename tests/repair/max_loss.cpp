@@ -265,7 +265,9 @@ TEST_CASE("the loss of a failover is estimated while the primary runs") {
   CHECK(forecast_of(nodes) ==
         "A failover can lose the last commits; at the moment, n2 lacks 20 MB of WAL (--max-loss "
         "16MB).");
-  CHECK(Cluster_View(nodes.told()).promotion.why_not == "n2 lacks more WAL than --max-loss allows");
+  CHECK(describe_obstacle(
+            Cluster_View(nodes.told()).promotion.obstacle.value_or(Promotion_Obstacle{})) ==
+        "n2 lacks more WAL than --max-loss allows");
   for (Json& standby : nodes.at(1)["standbys"]) standby["flushLagBytes"] = 0;
   CHECK(forecast_of(nodes).starts_with("A failover can lose the last commits"));
 
