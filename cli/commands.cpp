@@ -43,10 +43,11 @@ int run_look(const Options& options) {
                  " of this host (check that primgr runs, and that this is its configuration)"));
 }
 
+// If this standby needs no such follow, that is no error: repmgr's own comes next.
 int run_prepare_follow(const Options& options) {
   const ops::Host host = ops::inspect_configuration(options.config_file);
   try {
-    ops::prepare_follow(host, options.followed_node);
+    if (ops::may_restore_partial_record(host, options.followed_node)) follow_for_repmgrd(options);
   } catch (const std::runtime_error& error) {
     throw std::runtime_error("--prepare-follow: " + ops::without_passwords(error.what()));
   }

@@ -185,10 +185,9 @@ failover_validation_command.
 
 constexpr const char* prepare_follow_help = R"(usage: primgr --prepare-follow ID
 
-If this standby has an incomplete WAL record of the old primary from the
-archive, switches the WAL on the new primary, whose node_id is ID, and copies
-the segments since its promotion. Otherwise it does nothing. --setup puts it
-into repmgr's follow_command.
+If this standby may have an incomplete WAL record of the old primary from the
+archive, runs primgr --repair follow --unattended. ID is the node_id of the new
+primary. --setup puts this command into repmgr's follow_command.
 )";
 
 constexpr const char* rehearse_help = R"(usage: primgr --rehearse

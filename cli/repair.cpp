@@ -69,12 +69,13 @@ class Repair_Command : Reporter {
       : options_(options), config_(std::move(config)), report_(options.json, options.dry_run) {}
 
   int run() {
-    // The timer and repmgrd run this every few seconds, so it must be cheap and take no lock.
-    if (options_.unattended) {
+    // The timer runs this every few seconds, so it must be cheap and take no lock.
+    if (options_.unattended && !is_for_repmgrd()) {
       if (const std::string why = why_nothing_is_due(); !why.empty()) return stand_still(why);
     }
     const std::vector<Descriptor> locks = lock_for_repair(options_);
     take_snapshot();
+    if (is_for_repmgrd()) return run_for_repmgrd();
     if (options_.unattended) return run_unattended();
     if (options_.repair.empty()) return offer_repair();
     invocation_.named = find_repair(options_.repair)->repair;
@@ -91,16 +92,9 @@ class Repair_Command : Reporter {
     return report_.finish(Outcome::refused, "--repair: nothing was changed: " + why);
   }
 
-  // Whether this is the fallback of repmgr's follow_command.
   bool is_for_repmgrd() const { return options_.unattended && !options_.repair.empty(); }
 
-  Verdict judge_unattended(const Cluster_View& view, const Node_Status& self) const {
-    return is_for_repmgrd() ? find_refused_follow(view, self) : find_unattended_repair(view, self);
-  }
-
   int stand_still(const std::string& why) {
-    // repmgrd must learn that the standby does not follow.
-    if (is_for_repmgrd()) return refuse(why + ".");
     // In the journal, a line every few seconds would hide those that matter.
     if (!options_.json && !options_.dry_run && isatty(STDOUT_FILENO) == 0) return 0;
     return report_.finish(Outcome::not_needed, "Nothing to do without an operator: " + why + ".");
@@ -111,11 +105,23 @@ class Repair_Command : Reporter {
     const std::vector<Node_Status> nodes = cluster.diagnosed_nodes();
     const Node_Status* self = find_status(nodes, cluster.from);
     if (!self) return "primgr is not running on this host";
-    return judge_unattended(Cluster_View(nodes), *self).refusal;
+    return find_unattended_repair(Cluster_View(nodes), *self).refusal;
+  }
+
+  // repmgrd has decided to follow, so the daemons' reports play no part.
+  int run_for_repmgrd() {
+    const Evidence& evidence = gathered_.emplace(ops::gather_evidence_after_replay(now_->host));
+    if (const std::string doubt = find_doubt_for_repmgrd(evidence); !doubt.empty())
+      return refuse(doubt + ".");
+    const std::string& name = find_only_writer(evidence)->node.name;
+    const Node_Status* writer = now_->view->find(name);
+    if (!writer) return refuse("primgr does not know " + name + ".");
+    invocation_.named = Repair::follow;
+    return carry_out({Repair::follow, *now_->self, *writer, "Make {node} stream from {other}."});
   }
 
   int run_unattended() {
-    const Verdict verdict = judge_unattended(*now_->view, *now_->self);
+    const Verdict verdict = find_unattended_repair(*now_->view, *now_->self);
     if (!verdict.approved) return stand_still(verdict.refusal);
     invocation_.named = verdict.approved->repair;
     return carry_out(*verdict.approved);
@@ -158,7 +164,7 @@ class Repair_Command : Reporter {
   }
 
   int plan_and_run(const Advice& advice) {
-    const Evidence evidence = gather_evidence_for(advice, now_->host);
+    const Evidence evidence = gathered_ ? *gathered_ : gather_evidence_for(advice, now_->host);
     if (options_.unattended && !is_for_repmgrd()) {
       const std::string doubt = find_doubt(evidence, advice.repair, advice.other->row.name);
       if (!doubt.empty()) return stand_still(doubt);
@@ -264,6 +270,7 @@ class Repair_Command : Reporter {
   std::unique_ptr<Snapshot> now_;
   // The terminal is looked at once: it may be lost while the repair runs.
   Invocation invocation_{{}, options_.yes, options_.unattended, is_interactive(), can_ask()};
+  std::optional<Evidence> gathered_;  // for repmgrd: that on which the decision rests
   std::optional<Advice> advice_;  // the repair that is being planned or run
   Repair attempted_{};            // the last such repair
   Time began_ = boottime();       // its first action
@@ -275,6 +282,15 @@ class Repair_Command : Reporter {
 
 int run_repair(const Options& options) {
   return Repair_Command(options, ops::inspect_config(options.config_file)).run();
+}
+
+int follow_for_repmgrd(const Options& options) {
+  Options follow;
+  follow.mode = Options::Mode::repair;
+  follow.config_file = options.config_file;
+  follow.repair = find_repair(Repair::follow)->name;
+  follow.unattended = true;
+  return run_repair(follow);
 }
 
 }  // namespace primgr

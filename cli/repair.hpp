@@ -10,4 +10,7 @@ namespace primgr {
 // std::runtime_error if the host cannot be inspected.
 int run_repair(const Options& options);
 
+// Runs `--repair follow --unattended` for the cluster of these options.
+int follow_for_repmgrd(const Options& options);
+
 }  // namespace primgr

@@ -6,6 +6,7 @@
 
 #include "base/error.hpp"
 #include "cli/client.hpp"
+#include "cli/repair.hpp"
 #include "cluster/failover_loss.hpp"
 #include "ops/host/election_rerun.hpp"
 #include "ops/repair/election.hpp"
@@ -76,11 +77,19 @@ int run_validate_failover(const Options& options) {
   // An approval prints nothing, because repmgrd closes the pipe after the first line, and the
   // operator's own command may follow.
   if (veto.empty()) return 0;
-  const int status = print_veto(veto);
-  if (ops::is_run_by_repmgrd()) {
+  const std::string promoted = ops::find_promoted_sibling(host);
+  const int status = print_veto(promoted.empty() ? veto : promoted + " has been promoted already");
+  if (!ops::is_run_by_repmgrd()) return status;
+  if (promoted.empty()) {
     ops::withdraw_notices_in_background(host);
     ops::prolong_veto(host, [&] { return !judge_this_node(host, *limit).empty(); });
+    return status;
   }
+  // repmgrd has ignored that node, because it takes a partial record here for WAL that the node
+  // lacks. It would repeat the election for ever, and never run follow_command.
+  alarm(4 * longest_seconds);
+  dup2(STDERR_FILENO, STDOUT_FILENO);
+  follow_for_repmgrd(options);
   return status;
 }
 

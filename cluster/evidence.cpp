@@ -169,6 +169,25 @@ bool holds_protected_wal(const Evidence& evidence, const std::string& other, Lsn
   return is_protected(limit, voters, self.node.name, end, fork->position);
 }
 
+const Server_Evidence* find_only_writer(const Evidence& evidence) {
+  const auto writes = [&](const Server_Evidence& other) {
+    return other.role == Role::writer && other.system_identifier == evidence.self.system_identifier;
+  };
+  if (std::ranges::count_if(evidence.others, writes) != 1) return nullptr;
+  return &*std::ranges::find_if(evidence.others, writes);
+}
+
+std::string find_doubt_for_repmgrd(const Evidence& evidence) {
+  const Server_Evidence& self = evidence.self;
+  const Server_Evidence* writer = find_only_writer(evidence);
+  if (!writer) return "no single server accepts writes";
+  if (self.role != Role::standby) return self.node.name + " is no running standby";
+  if (self.is_held_back) return "WAL replay is held back on " + self.node.name;
+  if (self.replayed == writer->replayed && !has_own_timeline(evidence, writer->node.name)) return {};
+  return "WAL replay on " + self.node.name + " does not stand at the promotion of " +
+         writer->node.name;
+}
+
 std::string find_doubt(const Evidence& evidence, Repair repair, const std::string& other) {
   const Server_Evidence& self = evidence.self;
   const Server_Evidence* primary = evidence.find(other);

@@ -52,7 +52,8 @@ struct Server_Evidence {
   bool is_streaming = false;
   std::optional<bool> is_promoting = {};
   std::vector<Node> rows = {};  // of its repmgr.nodes
-  Lsn replayed = 0;             // of a standby
+  Lsn replayed = 0;             // on a writer: where it was promoted, if it has run since
+  bool is_held_back = false;    // replay is paused or delayed, or waits for a query
   bool is_stalled = false;      // processes wait for WAL that is not being flushed
 };
 
@@ -99,6 +100,19 @@ std::optional<Timeline_End> find_fork(const Evidence& evidence, const std::strin
 // would complete a failover which the veto refuses. It would not if a majority of the servers name
 // `other`: with the limit 0, that proves that no such commit was acknowledged; see Commit_Quorum.
 bool holds_protected_wal(const Evidence& evidence, const std::string& other, Lsn limit);
+
+// The one other server of this cluster that accepts writes. Null: there is none, or there are more.
+const Server_Evidence* find_only_writer(const Evidence& evidence);
+
+// Why this standby may not follow that server for repmgrd, without an operator and without a quorum;
+// empty: it may. `repmgr standby follow` refuses, or follows in vain, if the old primary failed in
+// the middle of a WAL record, and the new primary may need this standby's vote.
+//
+// Replay must stand exactly where that server was promoted, on a timeline of its history, and must
+// not be held back. What follows in this standby's WAL is then no whole record, and so no commit.
+// Should one follow after all, PostgreSQL replays it and never streams. Where the WAL ends, and on
+// which timeline, does not matter: an earlier attempt may have copied segments of the new one.
+std::string find_doubt_for_repmgrd(const Evidence& evidence);
 
 // Why the servers do not prove that this node may follow or rejoin `other` without an operator;
 // empty: they do. A majority of the voters of `other` must name it. For a rejoin, see

@@ -187,14 +187,4 @@ Verdict find_unattended_repair(const Cluster_View& view, const Node_Status& self
           {}};
 }
 
-Verdict find_refused_follow(const Cluster_View& view, const Node_Status& self) {
-  if (view.writers.size() != 1) return refuse("no single server accepts writes");
-  const Node_Status& writer = *view.writers.front();
-  if (!self.is_standby() || !ends_in_partial_record(self, writer)) {
-    return refuse("the WAL of " + self.row.name +
-                  " does not end in a partial record at the promotion of " + writer.row.name);
-  }
-  return {Advice(Repair::follow, self, writer, "Make {node} stream from {other}."), {}};
-}
-
 }  // namespace primgr

@@ -66,10 +66,4 @@ Verdict judge_fallback(const Cluster_View& view, const Node_Status& self, Repair
 // and 2. An operator who has stopped the server may want those commits, so it is left alone.
 Verdict find_unattended_repair(const Cluster_View& view, const Node_Status& self);
 
-// The follow that repmgrd has decided on, and that `repmgr standby follow` refuses because the old
-// primary failed in the middle of a WAL record. The new primary may need this standby's vote, so no
-// quorum is required. No commit is given up: should a whole record follow after all, PostgreSQL
-// replays it and never streams, as find_objection() argues.
-Verdict find_refused_follow(const Cluster_View& view, const Node_Status& self);
-
 }  // namespace primgr

@@ -203,6 +203,12 @@ Operator_Result search_losses(int events, Layout layout, Known known, std::size_
         fault.happens(next);
         add(next, fault.what);
       }
+      for (int i = 0; i < model::size; ++i) {
+        const std::string wrong = model::check_follow_for_repmgrd(state, i, known);
+        if (wrong.empty() || !known.histories) continue;
+        result.stories.push_back(story + "  WRONG: " + name_of(i) + " " + wrong);
+        if (result.stories.size() == most_stories) return result;
+      }
       const std::vector<Node_Status> told = model::tell(state, known);
       const Cluster_View view(told);
       for (const auto& [advice, invocation] : accepted_commands(view)) {

@@ -524,6 +524,36 @@ std::string run(Cluster& cluster, const Advice& advice, const Invocation& invoca
   return contradiction;
 }
 
+std::string check_follow_for_repmgrd(const Cluster& cluster, int on, const Known& known) {
+  const Host& host = cluster.hosts[on];
+  if (!cluster.is_up(on) || !host.standby) return {};
+  Evidence evidence = gather(cluster, on, known);
+  if (!known.own_histories) evidence.self.ancestors.reset();
+  const Server_Evidence* const only = find_only_writer(evidence);
+  if (!only) return {};
+  const auto index = static_cast<int>(only - evidence.others.data());
+  const int other = index < on ? index : index + 1;
+  const Host& writer = cluster.hosts[other];
+  const auto at_promotion = static_cast<unsigned>(writer.promoted_with);
+  evidence.others[index].replayed = position_of(at_promotion);
+  const auto follows = [&] { return find_doubt_for_repmgrd(evidence).empty(); };
+  Server_Evidence& self = evidence.self;
+  ++self.wal_end;  // a partial record
+  if (cluster.fits(on, other)) {
+    if (host.rows != at_promotion) return {};
+    const bool follows_at_first = follows();
+    self.timeline = writer.timeline;  // of a copied segment
+    self.ancestors.reset();
+    return follows_at_first && follows() ? "" : "does not follow for repmgrd past a partial record";
+  }
+  // It may have received its own commits, and not have replayed them yet.
+  if (!follows() && (host.rows & at_promotion) == at_promotion && host.rows != at_promotion) {
+    self.replayed = position_of(at_promotion);
+    self.is_held_back = known.held_replay;
+  }
+  return follows() ? "follows for repmgrd, although it has another history" : "";
+}
+
 // ---- what breaks --------------------------------------------------------------------------------
 
 namespace {

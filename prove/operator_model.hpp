@@ -117,6 +117,10 @@ std::vector<Node_Status> tell_host(const Cluster& cluster, int i, const Known& k
 std::string run(Cluster& cluster, const Advice& advice, const Invocation& invocation,
                 const Known& known);
 
+// What is wrong with the decision whether that standby follows for repmgrd, whatever it has beyond
+// the commits that it has replayed. Empty: nothing.
+std::string check_follow_for_repmgrd(const Cluster& cluster, int on, const Known& known);
+
 struct Fault {
   std::string what;
   std::function<void(Cluster&)> happens;

@@ -75,38 +75,14 @@ void copy_segment(const Host& host, const Login& primary, const Wal_Segment& seg
     throw std::runtime_error("cannot write " + copy.string() + ". Is the disk full?");
 }
 
-// Where that server was promoted, if that was within a complete segment of an earlier timeline.
-// Only a complete segment has a status file.
-std::optional<Timeline_End> find_fork_in_complete_segment(const Login& primary) {
-  const Rows rows = run_query({primary, R"(
-SELECT left(name, 8), fork
-FROM pg_last_wal_replay_lsn() AS fork, pg_walfile_name(fork) AS own, pg_ls_archive_statusdir()
+// Whether that server was promoted within a complete segment of an earlier timeline. Only a complete
+// segment has a status file.
+bool has_fork_in_complete_segment(const Login& primary) {
+  return !run_query({primary, R"(
+SELECT name FROM pg_walfile_name(pg_last_wal_replay_lsn()) AS own, pg_ls_archive_statusdir()
 WHERE left(name, 8) < left(own, 8)
-  AND substr(name, 9) IN (substr(own, 9) || '.done', substr(own, 9) || '.ready')
-ORDER BY name DESC)"});
-  if (rows.empty()) return std::nullopt;
-  const auto timeline = whole_number(rows.front().at(0), 16);
-  const auto position = parse_lsn(rows.front().at(1));
-  if (!timeline || !position) return std::nullopt;
-  return Timeline_End{*timeline, *position};
-}
-
-Lsn query_position(const Login& login, const std::string& function) {
-  return parse_lsn(run_query({login, "SELECT " + function}).at(0).at(0)).value_or(0);
-}
-
-// Returns where replay stands when it has reached the fork, or has stopped before it.
-Lsn await_replay(const Login& standby, Lsn fork) {
-  // The standby tries the archive every wal_retrieve_retry_interval, by default 5 s.
-  constexpr Time longest_standstill = 8s;
-  Lsn replayed = 0;
-  const auto advances = [&] {
-    const Lsn before = std::exchange(replayed, query_position(standby, "pg_last_wal_replay_lsn()"));
-    return replayed > before;
-  };
-  while (holds_within(longest_standstill, advances) && replayed < fork)
-    std::this_thread::sleep_for(100ms);
-  return replayed;
+  AND substr(name, 9) IN (substr(own, 9) || '.done', substr(own, 9) || '.ready'))"})
+              .empty();
 }
 
 }  // namespace
@@ -127,23 +103,27 @@ std::optional<Skip_Partial_Record> plan_partial_record(const Host& host, const L
   return Skip_Partial_Record{primary, fork.position, end, size};
 }
 
-void prepare_follow(const Host& host, int node_id) {
-  const Login own = login_by(host, host.repmgr.conf.conninfo);
-  // Replay that is held back could stand at the fork although complete records follow.
-  const Rows rows = run_query(
-      {own,
-       "SELECT conninfo FROM repmgr.nodes WHERE node_id = $1 AND "
-       "current_setting('restore_command') <> ''"
-       " AND current_setting('recovery_min_apply_delay') = '0' AND NOT pg_is_wal_replay_paused()",
-       {std::to_string(node_id)}});
-  if (rows.empty()) return;
-  const Login primary = login_by(host, rows.front().at(0));
-  const std::optional<Timeline_End> fork = find_fork_in_complete_segment(primary);
-  if (!fork || await_replay(own, fork->position) != fork->position) return;
-  // Streamed WAL may have acknowledged commits. repmgr refuses then, and the fallback judges it.
-  const Lsn received = query_position(own, "pg_last_wal_receive_lsn()");
-  if (received > fork->position) return;
-  if (const auto skip = plan_partial_record(host, primary, *fork, received)) perform(host, *skip);
+bool may_restore_partial_record(const Host& host, int node_id) {
+  const Rows rows = run_query({login_by(host, host.repmgr.conf.conninfo),
+                               "SELECT conninfo FROM repmgr.nodes WHERE node_id = $1 AND "
+                               "current_setting('restore_command') <> ''",
+                               {std::to_string(node_id)}});
+  return !rows.empty() && has_fork_in_complete_segment(login_by(host, rows.front().at(0)));
+}
+
+void await_replay(const Login& standby, Lsn fork) {
+  // Longer than a slow restore_command takes, or a WAL receiver to give up a lost host.
+  constexpr Time longest_standstill = 8s;
+  const Query query{standby, "SELECT pg_last_wal_replay_lsn(), " + std::string(waits_to_retry_sql)};
+  Lsn replayed = 0;
+  bool is_done = false;
+  const auto advances = [&] {
+    const Strings row = run_query(query).at(0);
+    const Lsn before = std::exchange(replayed, parse_lsn(row.at(0)).value_or(0));
+    is_done = replayed >= fork || (replayed == before && row.at(1) == "t");
+    return is_done || replayed > before;
+  };
+  while (holds_within(longest_standstill, advances) && !is_done) std::this_thread::sleep_for(50ms);
 }
 
 // One segment at a time, because the standby may turn back as soon as the next one has a record.

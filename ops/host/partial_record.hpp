@@ -25,9 +25,16 @@ namespace primgr::ops {
 std::optional<Skip_Partial_Record> plan_partial_record(const Host& host, const Login& primary,
                                                        Timeline_End fork, Lsn received);
 
-// Skips such a record if this standby has it from the archive, before `repmgr standby follow` to
-// that node. That WAL does not count as received, so repmgr reports success, and the fallback of
-// follow_command does not run. Needs only inspect_configuration(). Throws std::runtime_error.
-void prepare_follow(const Host& host, int node_id);
+// Whether this standby may get such a record from the archive, when it is to follow that node. That
+// WAL does not count as received, so `repmgr standby follow` would report success. Needs only
+// inspect_configuration(). Throws std::runtime_error.
+bool may_restore_partial_record(const Host& host, int node_id);
+
+// Returns when replay has reached the fork, or has run out of WAL before it.
+void await_replay(const Login& standby, Lsn fork);
+
+// A condition in SQL: the standby has tried all sources of WAL, and waits for its next attempt.
+constexpr const char* waits_to_retry_sql =
+    "EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'RecoveryRetrieveRetryInterval')";
 
 }  // namespace primgr::ops

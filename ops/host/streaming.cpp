@@ -3,6 +3,7 @@
 #include "base/text.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/host/logs.hpp"
+#include "ops/host/partial_record.hpp"
 #include "ops/host/perform.hpp"
 #include "ops/host/plan_error.hpp"
 #include "ops/host/server.hpp"
@@ -19,20 +20,21 @@ struct Standby_State {
   std::string last_received;  // when its newest WAL file was written
   // A delayed standby starts no WAL receiver until it has replayed the WAL that it has.
   bool holds_wal_back = false;
+  bool waits_to_retry = false;
 };
 
 Standby_State read_standby_state(const Host& host) {
-  constexpr const char* sql =
+  const std::string sql =
       "SELECT pg_last_wal_replay_lsn(),"
       " EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'),"
       " current_setting('recovery_min_apply_delay') <> '0' OR pg_is_wal_replay_paused(),"
       " current_setting('primary_slot_name'), (SELECT max(modification) FROM pg_ls_waldir()),"
-      " EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'RecoveryApplyDelay')";
+      " EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'RecoveryApplyDelay'), " + std::string(waits_to_retry_sql);
   const Rows rows = run_queries({{local_login(host), sql}}).front().rows;
   if (rows.empty()) return {};
   const Strings& row = rows.front();
   return {parse_lsn(row.at(0)), row.at(1) == "t", row.at(2) == "t", row.at(3), row.at(4),
-          row.at(5) == "t"};
+          row.at(5) == "t", row.at(6) == "t"};
 }
 
 void create_missing_slot(const Wait_For_Streaming& wait, const std::string& slot) {
@@ -95,9 +97,13 @@ void perform(const Host& host, const Wait_For_Streaming& wait) {
     successes = is_done ? successes + 1 : 0;
     return successes >= 3;
   };
+  // A standby needs several attempts to get past a partial record. A reload begins the next one.
+  int reloads_left = 4;
   for (Standby_State before = state; successes < 3; before = state) {
     const bool has_advanced = holds_within(longest_standstill, [&] {
       state = read_standby_state(host);
+      if (state.waits_to_retry && reloads_left-- > 0)
+        run_queries({{local_login(host), "SELECT pg_reload_conf()"}});
       return has_caught_up() || (successes == 0 && state.replayed > before.replayed);
     });
     if (has_advanced) continue;

@@ -93,4 +93,20 @@ Wal_Account gather_account(const Host& host, const Primary_Wal& primary) {
   return account;
 }
 
+std::string find_promoted_sibling(const Host& host) {
+  const Rows siblings =
+      host.try_query({login_by(host, host.repmgr.conf.conninfo),
+                      "SELECT node_name, conninfo FROM repmgr.nodes WHERE type = 'standby' AND active"},
+                     standby_limit)
+          .rows;
+  std::vector<Query> queries;
+  for (const Strings& row : siblings)
+    queries.push_back({login_by(host, row.at(1)), "SELECT pg_is_in_recovery()"});
+  const std::vector<Query_Result> results = host.queries(queries, standby_limit);
+  for (std::size_t i = 0; i < results.size(); ++i) {
+    if (results[i].rows == Rows{{"f"}}) return siblings[i].at(0);
+  }
+  return {};
+}
+
 }  // namespace primgr::ops

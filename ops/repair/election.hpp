@@ -13,4 +13,7 @@ namespace primgr::ops {
 // standby.
 Wal_Account gather_account(const Host& host, const Primary_Wal& primary);
 
+// The name of a standby that has been promoted, of which this node has not learnt. Empty: none.
+std::string find_promoted_sibling(const Host& host);
+
 }  // namespace primgr::ops

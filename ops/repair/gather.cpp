@@ -3,6 +3,7 @@
 #include "base/text.hpp"
 #include "ops/host/abandoned_timeline.hpp"
 #include "ops/host/logins.hpp"
+#include "ops/host/partial_record.hpp"
 #include "ops/host/plan_error.hpp"
 #include "ops/host/saved_nodes.hpp"
 
@@ -17,6 +18,12 @@ CASE WHEN pg_is_in_recovery() THEN (
                   (SELECT received_tli FROM pg_stat_wal_receiver WHERE status = 'streaming'))
   FROM pg_control_checkpoint(), pg_control_recovery())
 ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int END)";
+
+constexpr const char* is_held_back_sql = R"(
+CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused()
+  OR current_setting('recovery_min_apply_delay') <> '0'
+  OR EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup'
+             AND (wait_event_type ~ '^(Lock|Buffer(Pin)?)$' OR wait_event ~ '^RecoveryConflict')) END)";
 
 // Takes 2 s if it is so, and no time on a healthy server.
 constexpr const char* is_stalled_sql = R"(
@@ -56,7 +63,7 @@ void add_queries(const Login& login, std::vector<Query>& queries) {
                   " THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())"
                   " ELSE pg_current_wal_flush_lsn() END,"
                   " EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'),"
-                  " pg_last_wal_replay_lsn() FROM pg_control_system()"});
+                  " pg_last_wal_replay_lsn(), " + is_held_back_sql + " FROM pg_control_system()"});
   queries.push_back({login,
                      "SELECT CASE WHEN t > 1 THEN pg_read_file('pg_wal/' ||"
                      " upper(lpad(to_hex(t), 8, '0')) || '.history') END FROM (SELECT " +
@@ -74,7 +81,7 @@ const Strings* first_row(const Query_Result& result, std::size_t columns) {
 }
 
 void read_results(const Query_Result* results, Server_Evidence& server) {
-  const Strings* status = first_row(results[status_query], 6);
+  const Strings* status = first_row(results[status_query], 7);
   server.error = without_passwords(results[status ? promotion_query : status_query].error);
   if (!status) return;
   server.role =
@@ -84,6 +91,7 @@ void read_results(const Query_Result* results, Server_Evidence& server) {
   server.wal_end = parse_lsn((*status)[3]).value_or(0);
   server.is_streaming = (*status)[4] == "t";
   server.replayed = parse_lsn((*status)[5]).value_or(0);
+  server.is_held_back = (*status)[6] == "t";
   if (const Strings* history = first_row(results[history_query], 1)) {
     server.ancestors = parse_timeline_history(history->front());
   }
@@ -197,6 +205,18 @@ Evidence gather_evidence(const Host& host, const std::string& typed_name) {
   }
   // This server comes last, so that a standby which keeps up with it does not seem to be ahead.
   read_own_server(host, evidence.self);
+  return evidence;
+}
+
+Evidence gather_evidence_after_replay(const Host& host) {
+  Evidence evidence = gather_evidence(host, "");
+  const Server_Evidence* writer = find_only_writer(evidence);
+  const Server_Evidence& self = evidence.self;
+  if (writer && self.role == Server_Evidence::Role::standby && !self.is_held_back &&
+      self.replayed < writer->replayed) {
+    await_replay(local_login(host), writer->replayed);
+    read_own_server(host, evidence.self);
+  }
   return evidence;
 }
 

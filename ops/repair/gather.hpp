@@ -15,4 +15,8 @@ namespace primgr::ops {
 // does not answer.
 Evidence gather_evidence(const Host& host, const std::string& typed_name);
 
+// The same, once this standby has replayed what it has or finds in the archive, up to the promotion
+// of the only server that accepts writes.
+Evidence gather_evidence_after_replay(const Host& host);
+
 }  // namespace primgr::ops

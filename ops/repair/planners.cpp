@@ -38,26 +38,16 @@ void check_startable(const Host& host, Plan& plan) {
   plan.add(Unchecked{"the rest of the configuration, which PostgreSQL cannot read before that"});
 }
 
-// The timeline of the only other server of this cluster that accepts writes. None: there is no such
-// server, or this standby has left its history and must be rewound first.
-std::optional<int> find_timeline_to_follow(const Evidence& evidence) {
-  std::vector<int> timelines;
-  for (const Server_Evidence& other : evidence.others) {
-    if (other.role == Server_Evidence::Role::writer &&
-        other.system_identifier == evidence.self.system_identifier) {
-      timelines.push_back(other.timeline);
-    }
-  }
-  const bool is_clear = timelines.size() == 1 && evidence.self.timeline <= timelines.front();
-  return evidence.has_standby_signal && is_clear ? std::optional(timelines.front()) : std::nullopt;
-}
-
 void plan_restart(const Repair_Context& context, Plan& plan) {
   check_startable(context.host, plan);
-  const std::optional<int> timeline = find_timeline_to_follow(context.evidence);
+  const Evidence& evidence = context.evidence;
+  const Server_Evidence* writer = find_only_writer(evidence);
+  // A standby on a later timeline needs its history file, until it is rewound.
+  const bool can_follow =
+      writer && evidence.has_standby_signal && evidence.self.timeline <= writer->timeline;
   add_pause_if_replaceable(context, true, plan);
   add_stop(context.host, plan);
-  add_standby_start(context.host, timeline ? find_abandoned_history(context, *timeline) : "", plan);
+  add_standby_start(context.host, can_follow ? find_abandoned_history(context, writer->timeline) : "", plan);
   add_pause_if_replaceable(context, false, plan);
   plan.result = "PostgreSQL is running on " + context.host.name();
 }

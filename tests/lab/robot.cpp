@@ -179,10 +179,25 @@ Scene_Result judge(const Scene& scene, const Outcome& outcome) {
   return row;
 }
 
+// Keeps the logs of a scene that has failed, also by an exception.
+struct Log_Keeper {
+  ~Log_Keeper() {
+    if (!is_needed) return;
+    const std::string directory = "build/logs-" + primgr::joined(primgr::split(scene.name, ' '), "-");
+    cluster.save_logs(directory);
+    std::cout << "  the logs are in " << directory << '\n';
+  }
+
+  const Scene_Cluster& cluster;
+  const Scene& scene;
+  bool is_needed = true;
+};
+
 // `options`: for `lab/lab up`.
 Scene_Result play(const Scene& scene, const std::string& options) try {
   std::cout << scene.name << ": " << scene.description << '\n' << std::flush;
   Scene_Cluster cluster(scene, options);
+  Log_Keeper logs{cluster, scene};
   cluster.apply_fault();
   std::this_thread::sleep_for(reaction_time);
   const auto is_broken = [&] {
@@ -190,7 +205,9 @@ Scene_Result play(const Scene& scene, const std::string& options) try {
   };
   if (!scene.is_round_of_campaign && !eventually(30, is_broken))
     return {scene.name, "not played: the fault has no effect"};
-  return judge(scene, Robot(cluster, scene).repair());
+  Scene_Result result = judge(scene, Robot(cluster, scene).repair());
+  logs.is_needed = !result.is_as_expected;
+  return result;
 } catch (const std::runtime_error& error) {
   return {scene.name, "not played: " + primgr::one_line(error.what())};
 } catch (const doctest::detail::TestFailureException&) {
@@ -286,6 +303,10 @@ TEST_CASE("a failover works although the standbys have a WAL record up to the en
 
 TEST_CASE("a failover works although the archive ends in the middle of a WAL record") {
   play_all(read_scenes(own_scenes, "archive-ends-within-record"), "--hosts debian");
+}
+
+TEST_CASE("a standby that notices the crash late follows past its partial record") {
+  play_all(read_scenes(own_scenes, "standby-elects-late"), "--hosts debian");
 }
 
 TEST_CASE("--repair follow attaches a standby that waits for the rest of a long WAL record") {

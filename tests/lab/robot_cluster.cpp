@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <cstring>
+#include <filesystem>
+#include <fstream>
 #include <iostream>
 #include <iterator>
 #include <nlohmann/json.hpp>
@@ -169,6 +171,16 @@ std::string Scene_Cluster::status(const std::string& options) const {
     if (ran.status == 0 || ran.status == 2) return ran.output;
   }
   return "";
+}
+
+void Scene_Cluster::save_logs(const std::string& directory) const {
+  constexpr const char* print_logs =
+      "tail -n +1 /var/log/postgresql/*.log; journalctl --no-pager -o short-precise; "
+      "ps -u postgres -o pid,stat,lstart,args; curl -s localhost:5999/node";
+  std::error_code error;
+  std::filesystem::create_directories(directory, error);
+  for (const std::string& node : remaining_)
+    std::ofstream(directory + "/" + node) << hosts_.run(node, "root", print_logs).output << '\n';
 }
 
 std::vector<std::string> Scene_Cluster::find_primaries() const {

@@ -45,6 +45,8 @@ class Scene_Cluster {
   // every estimate has come true, also for one more failover. Returns what does not hold; empty:
   // all does. `has_accepted_loss`: a repair was run with --yes.
   std::string audit(bool has_accepted_loss);
+  // Writes the logs of PostgreSQL and repmgrd, and the journal, of each host that is on.
+  void save_logs(const std::string& directory) const;
   // Whether HAProxy ever had two servers for writes.
   bool had_two_write_servers() const { return !haproxy_.overlaps().empty(); }
   // Waits for the actions that the scene delays with `later`. Returns whether there were any.

@@ -160,25 +160,24 @@ TEST_CASE("unattended, a standby follows the primary, once repmgrd has had its t
   CHECK(unattended(nodes, "n3") == "n1 was promoted just now");
 }
 
-TEST_CASE("for repmgrd, a standby follows without a quorum only past a partial record") {
-  Nodes nodes;
-  nodes.gone(1);
-  nodes.promoted(2);
-  nodes.writes(2, "Unknown", 1);
-  nodes.at(2)["promotedAt"] = "0/3000100";
-  nodes.at(3)["position"] = "0/3200000";
-  const auto follows_at = [&](const char* replayed) {
-    nodes.at(3)["replication"]["replayedPosition"] = replayed;
-    const std::vector<Node_Status> told = nodes.told();
-    const Cluster_View view(told);
-    const auto verdict = find_refused_follow(view, *view.find("n3"));
-    return verdict.approved && make_step(*verdict.approved).command == "primgr --repair follow n2";
+TEST_CASE("for repmgrd, a standby follows without a quorum only from the point of the promotion") {
+  using Role = Server_Evidence::Role;
+  const Server_Evidence writer{.node = {.name = "n2"},
+                               .role = Role::writer,
+                               .timeline = 2,
+                               .ancestors = {{{1, 0x100}}},
+                               .replayed = 0x100};
+  // Its newest file is a segment of the new timeline that an earlier attempt has copied.
+  Evidence evidence{{.role = Role::standby, .timeline = 2, .wal_end = 0x900}, {writer}};
+  const auto follows_at = [&](Lsn replayed) {
+    evidence.self.replayed = replayed;
+    return find_doubt_for_repmgrd(evidence).empty();
   };
-  CHECK(follows_at("0/3000100"));
-  CHECK_FALSE(follows_at("0/30000C8"));
-  CHECK_FALSE(follows_at("0/3000138"));
-  nodes.writes(1, "Unknown", 1);
-  CHECK_FALSE(follows_at("0/3000100"));
+  CHECK(follows_at(0x100));
+  CHECK_FALSE(follows_at(0xC8));
+  CHECK_FALSE(follows_at(0x138));
+  evidence.others.push_back(writer);
+  CHECK_FALSE(follows_at(0x100));
 }
 
 TEST_CASE("unattended, a stopped standby is not started, and no standby is promoted") {
