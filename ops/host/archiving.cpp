@@ -24,27 +24,12 @@ fs::path status_file(const fs::path& directory, const std::string& name, const c
   return directory / "archive_status" / (name + "." + status);
 }
 
-// `directory` may be relative to the data directory. Returns the failure that has ended the work,
-// and leaves the files from that one on in `names`.
-Program_Result archive_files(const Host& host, const std::string& command,
-                             const fs::path& directory, Strings& names) {
+// `directory` is relative to the data directory.
+Program_Result archive_file(const Host& host, const std::string& command, const fs::path& directory,
+                            const std::string& name) {
   const Postgres& postgres = host.postgres;
-  const fs::path absolute = postgres.data_directory / directory;
-  for (; !names.empty(); names.erase(names.begin())) {
-    const std::string& name = names.front();
-    const fs::path ready = status_file(absolute, name, "ready"),
-                   done = status_file(absolute, name, "done");
-    // The command may have marked it as done together with an earlier file.
-    if (host.file(postgres.owner, done).exists) continue;
-    Program_Result result =
-        run_program(postgres.owner, server_command(postgres, command, directory / name, name),
-                    postgres.environment, 2min);
-    if (!result.succeeded()) return result;
-    do_as(postgres.owner, [&] {
-      if (!fs::exists(done)) fs::rename(ready, done);
-    });
-  }
-  return {};
+  return run_program(postgres.owner, server_command(postgres, command, directory / name, name),
+                     postgres.environment, 2min);
 }
 
 const std::string& system_identifier_of(const Host& host) {
@@ -72,33 +57,28 @@ Strings unmark_wrong_files(const Host& host, const Timeline_End& fork) {
   return damaged;
 }
 
-// Marks the intact files of kept WAL as ready, and renames the damaged ones, which it returns.
-Strings mark_kept_files(const Host& host, const fs::path& directory) {
-  unshare_kept_wal(directory);
-  fs::create_directory(directory / "archive_status");
-  Strings damaged;
+Strings list_kept_files(const fs::path& directory) {
+  Strings names;
   for (const fs::path& file : contents_of(directory)) {
-    const std::string name = file.filename();
-    if (is_damaged_segment(file, system_identifier_of(host))) {
-      damaged.push_back(name);
-      fs::rename(file, file.string() + ".damaged");
-    } else if (is_wal_name(name) && !fs::exists(status_file(directory, name, "done"))) {
-      std::ofstream ready(status_file(directory, name, "ready"));
-      if (!ready) throw std::runtime_error("cannot write in " + directory.string());
-    }
+    if (is_wal_name(file.filename())) names.push_back(file.filename());
   }
-  std::ranges::sort(damaged);
-  return damaged;
+  std::ranges::sort(names);
+  return names;
 }
 
-// Also removes the directory, unless other files remain.
-void remove_archived_files(const fs::path& directory) {
-  for (const fs::path& file : contents_of(directory)) {
-    if (fs::exists(status_file(directory, file.filename(), "done"))) fs::remove(file);
+// Makes a copy of a kept file the only one in `staging`, marked as ready. Returns false, and
+// renames the file, if it is damaged. That is checked last, because 2.5.0 has left files that the
+// server may be overwriting just now, beginning with their header.
+bool stage_kept_file(const Host& host, const fs::path& file, const fs::path& staging) {
+  fs::remove_all(staging);
+  fs::create_directories(staging / "archive_status");
+  fs::copy_file(file, staging / file.filename());
+  if (is_damaged_segment(file, system_identifier_of(host))) {
+    fs::rename(file, file.string() + ".damaged");
+    return false;
   }
-  fs::remove_all(directory / "archive_status");
-  std::error_code has_other_files;
-  fs::remove(directory, has_other_files);
+  std::ofstream(status_file(staging, file.filename(), "ready")).close();
+  return true;
 }
 
 }  // namespace
@@ -117,7 +97,15 @@ void perform(const Host& host, const Archive_Wal& archive) {
   const auto unmark = [&] { return unmark_wrong_files(host, archive.fork); };
   record_gap(call_as(owner, unmark, tree_limit), "");
   Strings left = call_as(owner, [&] { return find_unarchived(wal); });
-  if (!archive.command.empty()) archive_files(host, archive.command, "pg_wal", left);
+  for (; !left.empty() && !archive.command.empty(); left.erase(left.begin())) {
+    const fs::path done = status_file(wal, left.front(), "done");
+    // The command may have marked it as done together with an earlier file.
+    if (host.file(owner, done).exists) continue;
+    if (!archive_file(host, archive.command, "pg_wal", left.front()).succeeded()) break;
+    do_as(owner, [&] {
+      if (!fs::exists(done)) fs::rename(status_file(wal, left.front(), "ready"), done);
+    });
+  }
   // The record comes first, because a repeated repair no longer finds the files that were moved.
   record_gap(left, archive.keep);
   if (left.empty() || archive.keep.empty()) return;
@@ -127,27 +115,42 @@ void perform(const Host& host, const Archive_Wal& archive) {
 
 void perform(const Host& host, const Archive_Kept_Wal& archive) {
   const User& owner = host.postgres.owner;
-  const std::string& directory = archive.directory;
+  const fs::path directory = archive.directory;
+  // pgBackRest reads an archive_status only within the data directory.
+  const fs::path relative = "pg_wal/primgr-archiving",
+                 staging = host.postgres.data_directory / relative;
   const auto set_gap = [&](const std::optional<Archive_Gap>& gap) {
     change_repair_record(host, [&](Repair_Record& record) { record.archive_gap = gap; });
   };
-  if (directory.empty()) return set_gap(std::nullopt);
-  const auto mark = [&] { return mark_kept_files(host, directory); };
-  const Strings damaged = call_as(owner, mark, tree_limit);
-  if (!damaged.empty()) set_gap(Archive_Gap{damaged.front(), ""});
-  Strings left = call_as(owner, [&] { return find_unarchived(directory); });
-  const Program_Result result = archive_files(host, archive.command, directory, left);
-  if (!result.succeeded()) {
-    fail_with_log("archive_command fails for " + directory + "/" + left.front() + " (" +
-                      result.error +
+  std::string damaged;
+  for (const std::string& name : call_as(owner, [&] { return list_kept_files(directory); })) {
+    const fs::path file = directory / name;
+    const auto stage = [&] {
+      return stage_kept_file(host, file, staging) ? Strings{name} : Strings();
+    };
+    const bool is_intact = !call_as(owner, stage, tree_limit).empty();
+    const Program_Result result =
+        is_intact ? archive_file(host, archive.command, relative, name) : Program_Result();
+    do_as(owner, [&] {
+      fs::remove_all(staging);
+      if (result.succeeded()) fs::remove(file);
+    });
+    if (!is_intact && damaged.empty()) {
+      damaged = name;
+      set_gap(Archive_Gap{name, ""});
+    }
+    if (result.succeeded()) continue;
+    fail_with_log("archive_command fails for " + file.string() + " (" + result.error +
                       "). If the archive has that file already, or a new base backup makes it "
                       "needless, delete it.",
                   last_lines(result.output));
   }
-  const auto remove = [&] { remove_archived_files(directory); };
-  do_as(owner, remove, tree_limit);
+  do_as(owner, [&] {
+    std::error_code has_other_files;
+    fs::remove(directory, has_other_files);
+  });
   if (damaged.empty()) return set_gap(std::nullopt);
-  throw Plan_Error("The kept WAL in " + directory + " is damaged, so " + damaged.front() +
+  throw Plan_Error("The kept WAL in " + archive.directory + " is damaged, so " + damaged +
                    " was not archived. Take a new base backup.");
 }
 
