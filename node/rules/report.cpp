@@ -34,7 +34,7 @@ void add_primary_problems(const Report& report, std::vector<std::string>& proble
 }
 
 void add_standby_problems(const Report& report, std::vector<std::string>& problems) {
-  const bool keeps_up_from_archive = report.lag.known && !report.replication.receiving &&
+  const bool keeps_up_from_archive = report.lag.known && !report.lag.streaming &&
                                      report.notes.replay_on_schedule &&
                                      report.notes.has_restore_command;
   if (!report.lag.problem.empty() && !keeps_up_from_archive) problems.push_back(report.lag.problem);

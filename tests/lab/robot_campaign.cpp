@@ -339,8 +339,10 @@ Ingredient invariants() {
        "'pgbench*'; "
        "else psql -Xc \"SELECT bt_index_check('ledger_pkey', true), "
        "bt_index_check('pgbench_accounts_pkey', true)\"; fi",
-       "postgres@@*$ test $(psql -XAtc 'SELECT count(*) FROM pg_replication_slots WHERE NOT "
-       "active') = 0",
+       // A delayed standby does not stream while the archive is ahead of it.
+       "postgres@@*$ test $(psql -d repmgr -XAtc \"SELECT count(*) FROM pg_replication_slots WHERE "
+       "NOT active AND slot_name::text NOT IN (SELECT slot_name FROM repmgr.nodes WHERE slot_name "
+       "<> '' AND location = 'west' AND current_setting('restore_command') <> '')\") = 0",
        "root@@1# ! pgrep -x 'pg_basebackup|pg_rewind'",
        "root@@1# test ! -e $files/data/primgr-new -a ! -e $(realpath $files/data).primgr-repair"}};
 }

@@ -49,6 +49,11 @@ TEST_CASE("each problem of a node is listed, and a healthy node has none") {
       CHECK(problems().empty() == (is_on_schedule && restores));
     }
   }
+  // After a change of the timeline, its WAL receiver stays idle for as long.
+  facts.replication.receiving = true;
+  facts.replication.status = "waiting";
+  world.look(facts);
+  CHECK(problems().empty());
 
   // A witness is Unknown, and has no problem.
   auto nodes = make_site(3);
