@@ -39,17 +39,6 @@ std::vector<std::string> voters_of(const Evidence& evidence, const Server_Eviden
   return voters;
 }
 
-bool is_named_by_majority(const Evidence& evidence, const Server_Evidence& server) {
-  const std::vector<std::string> voters = voters_of(evidence, server);
-  const auto naming = std::ranges::count_if(voters, [&](const std::string& name) {
-    const Server_Evidence* voter = evidence.find(name);
-    const Node* named = voter ? named_primary(voter->rows) : nullptr;
-    return named && names_equal(named->name, server.node.name);
-  });
-  return server.role == Role::writer &&
-         static_cast<std::size_t>(naming) >= votes_needed(voters.size());
-}
-
 // Whether the history of `later` passes through the present timeline of `earlier`. None: a history
 // file could not be read.
 std::optional<bool> passes_through(const Server_Evidence& later, const Server_Evidence& earlier) {
@@ -169,6 +158,17 @@ bool holds_protected_wal(const Evidence& evidence, const std::string& other, Lsn
   return is_protected(limit, voters, self.node.name, end, fork->position);
 }
 
+bool is_named_by_majority(const Evidence& evidence, const Server_Evidence& server) {
+  const std::vector<std::string> voters = voters_of(evidence, server);
+  const auto naming = std::ranges::count_if(voters, [&](const std::string& name) {
+    const Server_Evidence* voter = evidence.find(name);
+    const Node* named = voter ? named_primary(voter->rows) : nullptr;
+    return named && names_equal(named->name, server.node.name);
+  });
+  return server.role == Role::writer &&
+         static_cast<std::size_t>(naming) >= votes_needed(voters.size());
+}
+
 const Server_Evidence* find_only_writer(const Evidence& evidence) {
   const auto writes = [&](const Server_Evidence& other) {
     return other.role == Role::writer && other.system_identifier == evidence.self.system_identifier;
@@ -183,7 +183,8 @@ std::string find_doubt_for_repmgrd(const Evidence& evidence) {
   if (!writer) return "no single server accepts writes";
   if (self.role != Role::standby) return self.node.name + " is no running standby";
   if (self.is_held_back) return "WAL replay is held back on " + self.node.name;
-  if (self.replayed == writer->replayed && !has_own_timeline(evidence, writer->node.name)) return {};
+  if (self.replayed == writer->replayed && !has_own_timeline(evidence, writer->node.name))
+    return {};
   return "WAL replay on " + self.node.name + " does not stand at the promotion of " +
          writer->node.name;
 }

@@ -101,12 +101,15 @@ std::optional<Timeline_End> find_fork(const Evidence& evidence, const std::strin
 // `other`: with the limit 0, that proves that no such commit was acknowledged; see Commit_Quorum.
 bool holds_protected_wal(const Evidence& evidence, const std::string& other, Lsn limit);
 
+// Whether that server accepts writes, and a majority of its voters name it as the primary.
+bool is_named_by_majority(const Evidence& evidence, const Server_Evidence& server);
+
 // The one other server of this cluster that accepts writes. Null: there is none, or there are more.
 const Server_Evidence* find_only_writer(const Evidence& evidence);
 
-// Why this standby may not follow that server for repmgrd, without an operator and without a quorum;
-// empty: it may. `repmgr standby follow` refuses, or follows in vain, if the old primary failed in
-// the middle of a WAL record, and the new primary may need this standby's vote.
+// Why this standby may not follow that server for repmgrd, without an operator and without a
+// quorum; empty: it may. `repmgr standby follow` refuses, or follows in vain, if the old primary
+// failed in the middle of a WAL record, and the new primary may need this standby's vote.
 //
 // Replay must stand exactly where that server was promoted, on a timeline of its history, and must
 // not be held back. What follows in this standby's WAL is then no whole record, and so no commit.

@@ -65,8 +65,12 @@ std::string with_restore_resumed(const std::string& text) {
 void perform(const Host& host, const Hide_Timeline& hide) {
   const Postgres& postgres = host.postgres;
   edit_auto_conf(postgres, with_restore_suspended);
-  do_as(postgres.owner,
-        [&] { std::filesystem::remove(postgres.data_directory + "/pg_wal/" + hide.history_file); });
+  const std::filesystem::path wal = postgres.data_directory + "/pg_wal";
+  const auto remove = [&] {
+    remove_wal_after(wal, hide.timeline, 0);
+    std::filesystem::remove(wal / history_file_name(hide.timeline));
+  };
+  do_as(postgres.owner, remove, tree_limit);
 }
 
 void perform(const Host& host, const Resume_Restore_Command& /*resume*/) {

@@ -2,8 +2,9 @@
 // its pg_wal. If a server was promoted by mistake and has archived its timeline, a standby that has
 // replayed past that fork refuses to start. A running standby ignores such a timeline.
 //
-// So a repair starts the standby without that file and without restore_command, and then restores
-// the setting. It must not stay off: a promotion would choose the abandoned number again.
+// So a repair removes what the standby has fetched of that timeline, starts it without
+// restore_command, and then restores the setting. It must not stay off: a promotion would choose
+// the abandoned number again.
 
 #pragma once
 

@@ -181,7 +181,7 @@ struct Edit_Primary_Conninfo {
 
 // The steps before and after the start of a standby; see abandoned_timeline.hpp.
 struct Hide_Timeline {
-  std::string history_file;
+  int timeline;
 };
 struct Resume_Restore_Command {};
 

@@ -38,16 +38,22 @@ void check_startable(const Host& host, Plan& plan) {
   plan.add(Unchecked{"the rest of the configuration, which PostgreSQL cannot read before that"});
 }
 
-void plan_restart(const Repair_Context& context, Plan& plan) {
-  check_startable(context.host, plan);
+// A timeline after the primary's has never had a quorum, because its voters would refuse the older
+// one. A standby that has replayed it needs its files until it is rewound. 0: there is none.
+int find_timeline_to_hide(const Repair_Context& context) {
   const Evidence& evidence = context.evidence;
   const Server_Evidence* writer = find_only_writer(evidence);
-  // A standby on a later timeline needs its history file, until it is rewound.
-  const bool can_follow =
-      writer && evidence.has_standby_signal && evidence.self.timeline <= writer->timeline;
+  const bool can_follow = writer && is_named_by_majority(evidence, *writer) &&
+                          evidence.has_standby_signal && evidence.control &&
+                          evidence.control->timeline <= writer->timeline;
+  return can_follow ? find_abandoned_timeline(context.host, writer->timeline) : 0;
+}
+
+void plan_restart(const Repair_Context& context, Plan& plan) {
+  check_startable(context.host, plan);
   add_pause_if_replaceable(context, true, plan);
   add_stop(context.host, plan);
-  add_standby_start(context.host, can_follow ? find_abandoned_history(context, writer->timeline) : "", plan);
+  add_standby_start(context.host, find_timeline_to_hide(context), plan);
   add_pause_if_replaceable(context, false, plan);
   plan.result = "PostgreSQL is running on " + context.host.name();
 }

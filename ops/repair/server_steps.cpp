@@ -111,29 +111,28 @@ void add_start(const Host& host, Plan& plan, bool was_rewound) {
                   Start_Server{command, by_unit, was_rewound}});
 }
 
-std::string find_abandoned_history(const Repair_Context& context, int timeline) {
-  const Host& host = context.host;
+int find_abandoned_timeline(const Host& host, int timeline) {
   const Postgres& postgres = host.postgres;
-  std::string name = history_file_name(timeline + 1);
+  const std::string name = history_file_name(timeline + 1);
   const std::string command = read_server_setting(host, "restore_command");
   // A rewind or a clone removes the history file of this node's own timeline.
   const bool has_copy =
-      context.evidence.self.timeline <= timeline &&
+      postgres.data.control && postgres.data.control->timeline <= timeline &&
       host.file(postgres.owner, postgres.data_directory + "/pg_wal/" + name).exists;
-  if (!has_copy && !is_suspended(command) && !archive_has_history(host, command, name)) return {};
-  if (postgres.version >= 14) return name;  // a reload changes restore_command
+  if (!has_copy && !is_suspended(command) && !archive_has_history(host, command, name)) return 0;
+  if (postgres.version >= 14) return timeline + 1;  // a reload changes restore_command
   throw Plan_Error(host.name() + " would not start as a standby, because " + name +
                    " is of a timeline that the primary has never been on. Move the files of that "
                    "timeline out of the archive, and delete that file in pg_wal on each standby.");
 }
 
-void add_standby_start(const Host& host, const std::string& abandoned_history, Plan& plan,
-                       bool was_rewound) {
-  if (abandoned_history.empty()) return add_start(host, plan, was_rewound);
+void add_standby_start(const Host& host, int abandoned_timeline, Plan& plan, bool was_rewound) {
+  if (abandoned_timeline == 0) return add_start(host, plan, was_rewound);
+  const std::string abandoned_history = history_file_name(abandoned_timeline);
   const User& owner = host.postgres.owner;
   plan.add(Action{"Suspend restore_command, so that the server does not find " + abandoned_history +
                       " of an abandoned timeline",
-                  owner, Hide_Timeline{abandoned_history}});
+                  owner, Hide_Timeline{abandoned_timeline}});
   add_start(host, plan, was_rewound);
   plan.add(Action{"Enable restore_command again", owner, Resume_Restore_Command{}});
   add_reload(host, plan);

@@ -27,12 +27,11 @@ void add_immediate_stop(const Host& host, Plan& plan);
 // WAL, and archive the segment that has the commits which are discarded.
 void add_stop_keeping_wal(const Repair_Context& context, Plan& plan);
 void add_start(const Host& host, Plan& plan, bool was_rewound = false);
-// The history file that would keep this node from starting as a standby of a primary on that
-// timeline; see abandoned_timeline.hpp. Empty: there is none. Throws Plan_Error if no repair can
-// get past it.
-std::string find_abandoned_history(const Repair_Context& context, int timeline);
+// The timeline that would keep this node from starting as a standby of a primary on that one; see
+// abandoned_timeline.hpp. 0: there is none. Throws Plan_Error if no repair can get past it.
+int find_abandoned_timeline(const Host& host, int timeline);
 // add_start() for a standby, with the result of that function.
-void add_standby_start(const Host& host, const std::string& abandoned_history, Plan& plan,
+void add_standby_start(const Host& host, int abandoned_timeline, Plan& plan,
                        bool was_rewound = false);
 void add_reload(const Host& host, Plan& plan);
 

@@ -192,7 +192,7 @@ void ensure_streaming(const Standby_Goal& goal, Plan& plan) {
   if (keeps_running(goal)) {
     add_reload(host, plan);
   } else {
-    add_standby_start(host, upstream.abandoned_history, plan,
+    add_standby_start(host, upstream.abandoned_timeline, plan,
                       goal.context.advice.repair == Repair::rejoin);
   }
   plan.add(Action{"Wait until " + host.name() + " has caught up with " + upstream.name,
@@ -250,7 +250,7 @@ constexpr Standby_Row standby_rows[] = {
 void plan_standby(const Repair_Context& context, Plan& plan) {
   Upstream upstream = connect_upstream(context, plan);
   if (context.advice.repair != Repair::follow)
-    upstream.abandoned_history = find_abandoned_history(context, upstream.timeline);
+    upstream.abandoned_timeline = find_abandoned_timeline(context.host, upstream.timeline);
   const Standby_Goal goal{context, upstream};
   for (const Standby_Row ensure : standby_rows) ensure(goal, plan);
   plan.result = context.host.name() +

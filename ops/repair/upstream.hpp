@@ -17,9 +17,9 @@ struct Upstream {
   std::string system_identifier = {};
   int version = 0;  // the major version
   int timeline = 0;
-  bool lists_this_node = false;        // in repmgr.nodes, under its present name
-  bool may_manage_slots = false;       // repmgr's role may do so with SQL
-  std::string abandoned_history = {};  // see find_abandoned_history()
+  bool lists_this_node = false;   // in repmgr.nodes, under its present name
+  bool may_manage_slots = false;  // repmgr's role may do so with SQL
+  int abandoned_timeline = 0;     // see find_abandoned_timeline()
 };
 
 // The role as which that login is made.

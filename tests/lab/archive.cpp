@@ -33,6 +33,8 @@ class Archiving_Cluster : public Repair_Lab {
     lab.run("write 'INSERT INTO orders SELECT generate_series(1, 100)'");
     std::string segment = lab.sql(primary, "SELECT pg_walfile_name(pg_switch_wal())");
     lab.run("kill " + primary);
+    REQUIRE(lab.answers(primary, 503));
+    REQUIRE(eventually(60, [&] { return this->primary() != primary; }));
     return segment;
   }
 
