@@ -6,6 +6,7 @@
 #include "ops/host/abandoned_timeline.hpp"
 #include "ops/host/auto_conf.hpp"
 #include "ops/host/shell_words.hpp"
+#include "ops/setup/automatic_updates.hpp"
 #include "ops/setup/requirements.hpp"
 
 namespace primgr::ops {
@@ -298,6 +299,9 @@ Requirements postgres_requirements() {
        Severity::problem, compare_timelines},
       {"disk", "the disk takes new WAL", "the server would crash in its promotion",
        Severity::problem, compare_disk},
+      {"automatic-updates", "no automatic update restarts PostgreSQL",
+       "needrestart may restart PostgreSQL after an update, which can start a failover",
+       Severity::warning, compare_automatic_updates},
   };
 }
 

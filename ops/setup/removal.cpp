@@ -3,6 +3,7 @@
 #include "config/repmgrd_times.hpp"
 #include "ops/host/saved_nodes.hpp"
 #include "ops/host/shell_words.hpp"
+#include "ops/setup/automatic_updates.hpp"
 #include "ops/setup/max_loss.hpp"
 #include "ops/setup/primgr_unit.hpp"
 #include "ops/setup/rehearsal.hpp"
@@ -102,6 +103,8 @@ void plan_removal(const Host& host, Plan& plan) {
   plan_rejoin_timer_removal(host, plan);
   plan.begin("rehearsal");
   plan_rehearsal_removal(host, plan);
+  plan.begin("automatic-updates");
+  plan_exemption_removal(host, plan);
   plan.begin("saved-nodes");
   plan.add(Action{
       "Remove the saved addresses of the nodes", {}, Remove_Path{saved_nodes_path(host.agent)}});

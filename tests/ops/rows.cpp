@@ -36,6 +36,23 @@ void install_package(Example_Host& example) {
   example.host.agent.program = "/usr/bin/primgr";
 }
 
+auto with_unattended_upgrades(const char* blacklist) {
+  return [blacklist](Example_Host& example) {
+    example.files["/usr/bin/unattended-upgrade"].exists = true;
+    example.host.run = [blacklist](const auto& /*user*/, const ops::Strings& arguments,
+                                   const auto& /*environment*/, Time /*limit*/) {
+      return ops::Program_Result{"", arguments.back().ends_with("Blacklist") ? blacklist : "1\n"};
+    };
+  };
+}
+
+auto with_dnf_automatic(const char* configuration) {
+  return [configuration](Example_Host& example) {
+    example.files["/etc/systemd/system/timers.target.wants/dnf-automatic.timer"].exists = true;
+    example.files["/etc/dnf/automatic.conf"] = {true, configuration};
+  };
+}
+
 void lose_role(Example_Host& example) {
   example.probes.has_role = false;
   example.own_database = {};
@@ -583,6 +600,36 @@ Row_Cases max_loss_cases() {
          e.database().settings["restore_command"] = {"exit 1; : suspended by primgr; "};
        },
        {"Enable restore_command again"}},
+      {"automatic-updates",
+       "needrestart is installed",
+       on_standby,
+       [](auto& e) { e.files["/etc/needrestart/conf.d"].exists = true; },
+       {"quotemeta('postgresql@15-main.service')"}},
+      {"automatic-updates",
+       "unattended-upgrades holds back other packages",
+       on_standby,
+       with_unattended_upgrades("linux-\npostgresql-14\n"),
+       {.remark = "unattended-upgrades may upgrade"}},
+      {"automatic-updates",
+       "it holds back PostgreSQL",
+       on_standby,
+       with_unattended_upgrades("postgres.*-\n"),
+       {}},
+      {"automatic-updates",
+       "dnf-automatic installs updates",
+       on_standby,
+       with_dnf_automatic("apply_updates = yes\n"),
+       {.remark = "dnf-automatic may upgrade"}},
+      {"automatic-updates",
+       "it only downloads them",
+       on_standby,
+       with_dnf_automatic("apply_updates = no\n"),
+       {}},
+      {"automatic-updates",
+       "it excludes PostgreSQL",
+       on_standby,
+       with_dnf_automatic("apply_updates=yes\nexcludepkgs = kernel*,postgresql*\n"),
+       {}},
       {"kept-files", "nothing was kept", on_standby, [](auto& /*e*/) {}, {}},
       {synchronous,
        "a database does not wait",
