@@ -183,8 +183,7 @@ std::string find_doubt_for_repmgrd(const Evidence& evidence) {
   if (!writer) return "no single server accepts writes";
   if (self.role != Role::standby) return self.node.name + " is no running standby";
   if (self.is_held_back) return "WAL replay is held back on " + self.node.name;
-  if (self.replayed == writer->replayed && !has_own_timeline(evidence, writer->node.name))
-    return {};
+  if (self.replayed == writer->replayed) return {};
   return "WAL replay on " + self.node.name + " does not stand at the promotion of " +
          writer->node.name;
 }

@@ -111,10 +111,11 @@ const Server_Evidence* find_only_writer(const Evidence& evidence);
 // quorum; empty: it may. `repmgr standby follow` refuses, or follows in vain, if the old primary
 // failed in the middle of a WAL record, and the new primary may need this standby's vote.
 //
-// Replay must stand exactly where that server was promoted, on a timeline of its history, and must
-// not be held back. What follows in this standby's WAL is then no whole record, and so no commit.
-// Should one follow after all, PostgreSQL replays it and never streams. Where the WAL ends, and on
-// which timeline, does not matter: an earlier attempt may have copied segments of the new one.
+// Replay must stand exactly where that server was promoted, and must not be held back. What follows
+// in this standby's WAL is then no whole record, and so no commit. Should one follow after all,
+// PostgreSQL replays it and never streams. Where the WAL ends, and on which timeline, does not
+// matter: an earlier attempt may have copied segments of the new one. As for every follow,
+// find_objection() compares the histories.
 std::string find_doubt_for_repmgrd(const Evidence& evidence);
 
 // Why the servers do not prove that this node may follow or rejoin `other` without an operator;

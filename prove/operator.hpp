@@ -23,8 +23,7 @@ struct Known {
   bool fallbacks_ask = true;  // naming a repair does not agree to a more drastic one
   bool older_histories = true;  // a rejoin towards an older history needs --yes
   bool intent = true;           // the timer leaves a server alone that was stopped on purpose
-  bool held_replay = true;    // for repmgrd, no standby follows while its replay is held back
-  bool own_histories = true;  // nor if it is on a timeline that the new primary has never been on
+  bool held_replay = true;      // for repmgrd, no standby follows while its replay is held back
   Time since = std::chrono::seconds(100);  // how long each state has lasted
 };
 
@@ -43,8 +42,8 @@ Operator_Result search_cures(int faults, Layout layout, Known known = {},
                              std::size_t most_stories = 20);
 
 // Tries every sequence of so many events: faults, runs of the timer, and repairs that are typed
-// without --yes. No acknowledged commit may disappear from all nodes without consent. In each state,
-// a standby must follow for repmgrd if it stands at the promotion, and never if it has more.
+// without --yes. No acknowledged commit may disappear from all nodes without consent. In each
+// state, a standby must follow for repmgrd if it stands at the promotion, and never if it has more.
 Operator_Result search_losses(int events, Layout layout, Known known = {},
                               std::size_t most_stories = 20);
 

@@ -528,7 +528,6 @@ std::string check_follow_for_repmgrd(const Cluster& cluster, int on, const Known
   const Host& host = cluster.hosts[on];
   if (!cluster.is_up(on) || !host.standby) return {};
   Evidence evidence = gather(cluster, on, known);
-  if (!known.own_histories) evidence.self.ancestors.reset();
   const Server_Evidence* const only = find_only_writer(evidence);
   if (!only) return {};
   const auto index = static_cast<int>(only - evidence.others.data());
@@ -536,7 +535,9 @@ std::string check_follow_for_repmgrd(const Cluster& cluster, int on, const Known
   const Host& writer = cluster.hosts[other];
   const auto at_promotion = static_cast<unsigned>(writer.promoted_with);
   evidence.others[index].replayed = position_of(at_promotion);
-  const auto follows = [&] { return find_doubt_for_repmgrd(evidence).empty(); };
+  const auto follows = [&] {
+    return find_doubt_for_repmgrd(evidence).empty() && !has_own_timeline(evidence, name_of(other));
+  };
   Server_Evidence& self = evidence.self;
   ++self.wal_end;  // a partial record
   if (cluster.fits(on, other)) {

@@ -60,7 +60,6 @@ TEST_CASE("each rule that protects commits is found missing when it is left out"
   finds(Layout::standbys, {.promotions = false}, "--repair start");
   finds(Layout::two_sites, {.fallbacks_ask = false}, "--repair follow");
   finds(Layout::standbys, {.held_replay = false}, "follows for repmgrd");
-  finds(Layout::standbys, {.own_histories = false}, "follows for repmgrd");
   finds(Layout::two_sites, {.older_histories = false}, "--repair rejoin");
 }
 
