@@ -81,7 +81,9 @@ bool leave_out_own_rehearsal(Cluster_Status& cluster) {
   for (Site_Status& site : cluster.sites) {
     for (Cluster_Node& node : site.nodes) {
       if (node.row.name != cluster.from || !node.rehearsal) continue;
-      for (const std::string& text : node.rehearsal->describe()) std::erase(node.problems, text);
+      std::erase_if(node.problems, [](const Problem& problem) {
+        return problem.cause == Problem::Kind::rehearsal;
+      });
       return true;
     }
   }
@@ -121,12 +123,13 @@ void add_findings(const ops::Requirement& requirement, const ops::Inputs& inputs
   const ops::Plan plan = ops::compare_alone(requirement, inputs);
   if (!plan.actions().empty()) add(level, self, ops::describe_unmet(requirement, inputs));
   for (const ops::Task& task : plan.tasks())
-    add(level, task.nodes.empty() ? self : joined(task.nodes), ops::describe_task(task));
+    add(level, task.nodes.empty() ? self : joined(task.nodes),
+        ops::describe_task(task.with_output()));
   for (const std::string& warning : plan.warnings) add(Level::warning, self, warning);
   for (const std::string& note : plan.notes()) add(Level::warning, self, note);
   for (const ops::Unchecked& unchecked : plan.unchecked()) {
-    add(Level::unchecked, self,
-        "could not check whether " + (requirement.what + (": " + unchecked.reason)));
+    add(unchecked.kind == ops::Unchecked::Kind::never_tried ? Level::skipped : Level::unchecked,
+        self, "could not check " + ops::describe_unchecked(requirement, unchecked.with_output()));
   }
   if (findings.size() == before) add(Level::ok, self, requirement.what);
 }
@@ -155,7 +158,7 @@ int run_check_cluster(const Config& config, const Options& options) {
     const Progress progress;
     progress.show("Trying logins and commands");
     if (is_own_host) own = inspect_own_host(options);
-    if (is_own_host) refresh_rehearsal(options.config_file);
+    if (is_own_host) refresh_rehearsal(options.config_file, own.inputs ? &*own.inputs : nullptr);
     progress.wait_until(end);
   }
   Cluster_Status after = ask();

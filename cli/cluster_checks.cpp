@@ -89,7 +89,7 @@ void check_failover(const Site_Status& site, bool several, std::optional<bool> i
   if (failover.candidates.empty() || !failover.works) {
     problems.push_back(summary);
   }
-  add_prefixed(problems, failover.problems, prefix);
+  add_prefixed(problems, texts_of(failover.problems), prefix);
   if (unread.empty() || !problems.empty()) add_check(findings, "failover", summary, problems);
   if (unread.empty()) return;
   findings.push_back(
@@ -102,24 +102,13 @@ void check_failover(const Site_Status& site, bool several, std::optional<bool> i
 
 // Load balancers whose file lacks a node: they check other nodes of its site. The daemons report
 // that only for a node that may be the primary, and after a while.
-std::set<std::string> find_unchecked_nodes(const Cluster_Status& cluster) {
+std::set<std::string> describe_left_out(const Cluster_Status& cluster) {
   std::set<std::string> problems;
   for (const Site_Status& site : cluster.sites) {
-    std::set<std::string> nodes;
-    std::map<std::string, std::set<std::string>> checked;  // by each HAProxy
-    for (const Cluster_Node& node : site.nodes) {
-      if (!node.has_balancers || node.is_witness()) continue;
-      nodes.insert(node.row.name);
-      for (const Load_Balancer& balancer : node.balancers) {
-        if (balancer.state) checked[balancer.state->balancer].insert(node.row.name);
-      }
-    }
-    for (const auto& [balancer, known] : checked) {
-      for (const std::string& node : nodes) {
-        const std::string problem = describe_left_out(balancer, node);
-        if (!known.contains(node) && std::ranges::count(site.failover.problems, problem) == 0)
-          problems.insert(problem);
-      }
+    std::vector<Node_Status> nodes;
+    std::ranges::copy_if(site.nodes, std::back_inserter(nodes), &Cluster_Node::has_balancers);
+    for (const Left_Out_Node& left_out : find_left_out(nodes)) {
+      if (!left_out.is_certain) problems.insert(left_out.describe());
     }
   }
   return problems;
@@ -140,8 +129,8 @@ void check_balancers(const Cluster_Status& before, const Cluster_Status& cluster
         "send-state`, as in the configuration at http://NODE:5999/haproxy.cfg.");
   }
   // A node that has just started does not know its load balancers yet.
-  const std::set<std::string> earlier = find_unchecked_nodes(before);
-  for (const std::string& problem : find_unchecked_nodes(cluster)) {
+  const std::set<std::string> earlier = describe_left_out(before);
+  for (const std::string& problem : describe_left_out(cluster)) {
     if (earlier.contains(problem)) problems.push_back(problem);
   }
   add_check(findings, "load-balancers", "a load balancer checks the nodes, and reports its results",

@@ -1,17 +1,19 @@
 #include "cli/rehearse.hpp"
 
+#include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <filesystem>
-#include <fstream>
 #include <iostream>
 #include <thread>
 
+#include "base/file.hpp"
 #include "base/text.hpp"
 #include "cli/client.hpp"
 #include "cli/terminal.hpp"
-#include "ops/host/plan_error.hpp"
+#include "daemon/api/node_document.hpp"
 #include "ops/setup/rehearsal.hpp"
 
 namespace primgr {
@@ -21,6 +23,17 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr Time longest_attempt = 20s;
+
+struct Attempt {
+  Rehearsal published;
+  Rehearsal on_host;  // with the output of other programs
+  std::string upstream_mark = {};
+};
+
+Attempt judge(const ops::Inputs& inputs) {
+  return {ops::judge_rehearsal(inputs), ops::judge_rehearsal(inputs, true),
+          inputs.probes.upstream_mark};
+}
 
 std::string result_path(const ops::Host& host) {
   return rehearsal_path(host.name(), host.agent.config.listen.port);
@@ -34,9 +47,9 @@ std::optional<Cluster_Status> ask_daemon(const Config& config) try {
 }
 
 // None: the server is stopped, starting or stopping, which the daemon reports itself.
-std::optional<Rehearsal> try_host(const std::string& config_file) {
+std::optional<Attempt> try_host(const std::string& config_file) {
   const Time began = boottime();
-  ops::Host host = ops::inspect_host(config_file);
+  ops::Host host = ops::inspect_host(config_file, true);
   const std::optional<Cluster_Status> before = ask_daemon(host.agent.config);
   const auto is_up_here = [&](const Cluster_Node* node) {
     return names_equal(node->row.name, host.name()) && node->is_up();
@@ -46,56 +59,83 @@ std::optional<Rehearsal> try_host(const std::string& config_file) {
       before ? std::ranges::any_of(before->nodes(), is_up_here) : host.postgres.pid != 0;
   if (!host.postgres.database && !is_up) return std::nullopt;
   ops::Inputs inputs = ops::gather_inputs(std::move(host));
-  add_reports_of_daemons(inputs, before.value_or(Cluster_Status()), boottime() - began);
-  return ops::judge_rehearsal(inputs);
+  if (before) add_reports_of_daemons(inputs, *before, boottime() - began);
+  return judge(inputs);
 }
 
 // In a child process of the server's owner, so that it cannot hang, and root gets the same result.
-std::optional<Rehearsal> attempt(const ops::Host& host, const std::string& config_file) {
+std::optional<Attempt> make_attempt(const ops::Host& host, const std::string& config_file) {
   const auto call = [&] {
-    const std::optional<Rehearsal> result = try_host(config_file);
-    return result ? ops::Strings{print_rehearsal(*result, 0s)} : ops::Strings();
+    const std::optional<Attempt> attempt = try_host(config_file);
+    if (!attempt) return ops::Strings();
+    return ops::Strings{print_rehearsal(attempt->published, 0s),
+                        print_rehearsal(attempt->on_host, 0s), attempt->upstream_mark};
   };
   const ops::Call_Result result =
       ops::call_all({{host.postgres.owner, call}}, longest_attempt).front();
   if (!result.error.empty()) {
-    const std::string error = ops::without_passwords(one_line(result.error));
-    return Rehearsal{.failures = {{"host", "This host cannot be inspected: " + error + "."}}};
+    const ops::Task task{.description = "This host cannot be inspected.",
+                         .output = one_line(result.error)};
+    return Attempt{{.failures = {{"host", task.description}}},
+                   {.failures = {{"host", task.with_output().description}}}};
   }
-  return result.values.empty() ? std::nullopt
-                               : std::optional(parse_rehearsal(result.values[0], 0s));
+  const ops::Strings& texts = result.values;
+  if (texts.empty()) return std::nullopt;
+  return Attempt{parse_rehearsal(texts.at(0), 0s), parse_rehearsal(texts.at(1), 0s), texts.at(2)};
 }
 
-// The daemon must be able to read the file, and must never see a part of it.
-void record(const std::string& path, const std::optional<Rehearsal>& result) {
-  if (access(fs::path(path).parent_path().c_str(), W_OK) != 0) return;
-  if (!result) {
-    fs::remove(path);
-    return;
-  }
+// A reader must never see a part of the file.
+void write_whole(const std::string& path, const std::string& text, mode_t mode) {
   const std::string temporary = path + "." + std::to_string(getpid());
-  if (!(std::ofstream(temporary) << print_rehearsal(*result, kernel_boottime()) << std::flush)) {
+  const Descriptor file(open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
+  if (!file || fchmod(file.get(), mode) != 0 ||
+      write(file.get(), text.data(), text.size()) != std::ssize(text)) {
     fs::remove(temporary);
     throw std::runtime_error("cannot write " + temporary);
   }
   fs::rename(temporary, path);
 }
 
-std::optional<Rehearsal> rehearse(const ops::Host& host, const std::string& config_file) {
-  const ops::User& owner = host.postgres.owner;
-  const std::string path = result_path(host);
+void record(const ops::Host& host, const std::optional<Attempt>& attempt) {
+  const int port = host.agent.config.listen.port;
+  ops::do_as(host.postgres.owner, [&] {
+    if (access(rehearsal_directory(port).c_str(), W_OK) != 0) return;
+    write_whole(conf_notes_path(host.name(), port),
+                print_conf_notes(host.repmgr.conf_path, host.repmgr.conf), 0644);
+    if (!attempt) {
+      fs::remove(result_path(host));
+      return;
+    }
+    write_whole(result_path(host), print_rehearsal(attempt->published, kernel_boottime()), 0644);
+    if (!attempt->upstream_mark.empty())
+      write_whole(upstream_mark_path(host.name(), port), attempt->upstream_mark, 0600);
+  });
+}
+
+std::optional<Attempt> rehearse(const ops::Host& host, const std::string& config_file) {
   const auto has_failed_before = [&] {
-    const std::optional<Rehearsal> last = read_rehearsal(path);
+    const std::optional<Rehearsal> last = read_rehearsal(result_path(host));
     return last && !last->failures.empty() ? ops::Strings{"yes"} : ops::Strings();
   };
-  std::optional<Rehearsal> result = attempt(host, config_file);
+  std::optional<Attempt> attempt = make_attempt(host, config_file);
   // A node may have been in the middle of a restart or a failover, so a new failure must repeat.
-  if (result && !result->has_passed() && ops::call_as(owner, has_failed_before).empty()) {
+  if (attempt && !attempt->published.has_passed() &&
+      ops::call_as(host.postgres.owner, has_failed_before).empty()) {
     std::this_thread::sleep_for(2s);
-    result = attempt(host, config_file);
+    attempt = make_attempt(host, config_file);
   }
-  ops::do_as(owner, [&] { record(path, result); });
-  return result;
+  record(host, attempt);
+  return attempt;
+}
+
+// Returns false for a failure, which has to repeat before it is recorded.
+bool record_if_passed(ops::Inputs inputs) {
+  const std::optional<Cluster_Status> cluster = ask_daemon(inputs.host.agent.config);
+  if (!cluster) return false;
+  add_reports_of_daemons(inputs, *cluster, 0s);
+  const Attempt attempt = judge(inputs);
+  if (attempt.published.has_passed()) record(inputs.host, attempt);
+  return attempt.published.has_passed();
 }
 
 }  // namespace
@@ -112,10 +152,11 @@ void add_reports_of_daemons(ops::Inputs& inputs, const Cluster_Status& cluster, 
   }
 }
 
-void refresh_rehearsal(const std::string& config_file) noexcept try {
+void refresh_rehearsal(const std::string& config_file, const ops::Inputs* probed) noexcept try {
   const ops::Host host = ops::inspect_configuration(config_file);
   const fs::path directory = fs::path(result_path(host)).parent_path();
-  if (access(directory.c_str(), W_OK) == 0) rehearse(host, config_file);
+  if (access(directory.c_str(), W_OK) != 0) return;
+  if (!probed || !record_if_passed(*probed)) rehearse(host, config_file);
 } catch (const std::exception& error) {
   std::cerr << "primgr: the rehearsal could not be repeated: " << printable(error.what()) << '\n';
 }
@@ -125,20 +166,21 @@ int run_rehearse(const Options& options) {
   const ops::User& owner = host.postgres.owner;
   if (!host.is_root && geteuid() != owner.uid)
     throw std::runtime_error("--rehearse: run this command as root or as " + owner.name);
-  const std::optional<Rehearsal> result = rehearse(host, options.config_file);
+  const std::optional<Attempt> attempt = rehearse(host, options.config_file);
   const Terminal terminal = find_terminal(STDOUT_FILENO);
   const auto print = [&](const std::string& text) {
     std::cout << terminal.paragraph("", printable(text), 2);
   };
-  if (!result) {
+  if (!attempt) {
     print("Nothing was rehearsed, because PostgreSQL is not running on " + host.name() + ".");
     return 2;
   }
-  for (const std::string& failure : result->describe()) print(host.name() + ": " + failure);
-  for (const std::string& unchecked : result->unchecked)
-    print("Could not check " + unchecked + ".");
-  if (!result->has_passed()) return 2;
-  print("The rehearsal has passed on " + host.name() + ".");
+  const Rehearsal& result = attempt->on_host;
+  for (const std::string& failure : result.describe()) print(host.name() + ": " + failure);
+  for (const std::string& unchecked : result.unchecked) print("Could not check " + unchecked + ".");
+  if (!result.has_passed()) return 2;
+  print((result.unchecked.empty() ? "The" : "The rest of the") +
+        (" rehearsal has passed on " + host.name()) + ".");
   return 0;
 }
 

@@ -17,8 +17,9 @@ namespace primgr {
 void add_reports_of_daemons(ops::Inputs& inputs, const Cluster_Status& cluster, Time elapsed);
 
 // Rehearses, if this host has the timer and the caller may. A failure to do so is left to the
-// timer's next run.
-void refresh_rehearsal(const std::string& config_file) noexcept;
+// timer's next run. `probed`: inputs that the caller has just gathered.
+void refresh_rehearsal(const std::string& config_file,
+                       const ops::Inputs* probed = nullptr) noexcept;
 
 // Returns 0 if the rehearsal has passed, and otherwise 2. Throws std::runtime_error, and what
 // inspect_configuration() throws.

@@ -47,7 +47,7 @@ std::string describe_unchecked(const ops::Unchecked& unchecked) {
   const ops::Requirements& rows = ops::requirements();
   const auto row = std::ranges::find(rows, unchecked.requirement, &ops::Requirement::name);
   const std::string subject = row == rows.end() ? "" : std::string(" whether ") + row->what;
-  return "Could not check" + subject + ": " + unchecked.reason + ".";
+  return "Could not check" + subject + ": " + unchecked.with_output().reason + ".";
 }
 
 std::vector<Descriptor> lock_for_setup(const Options& options) {
@@ -80,7 +80,8 @@ class Setup_Run : Reporter {
       std::cerr << ops::print_log(error.log);
       throw std::runtime_error(error.what() + std::string(" Correct that, and run --setup again"));
     }
-    if (!options_.remove) refresh_rehearsal(options_.config_file);
+    if (!options_.remove)
+      refresh_rehearsal(options_.config_file, applied_ == 0 ? &inputs_ : nullptr);
   }
 
   void print_ending() const {
@@ -118,7 +119,7 @@ class Setup_Run : Reporter {
     }
     for (const ops::Unchecked& unchecked : plan_->unchecked()) {
       json["unchecked"].push_back(
-          {{"requirement", unchecked.requirement}, {"reason", unchecked.reason}});
+          {{"requirement", unchecked.requirement}, {"reason", unchecked.with_output().reason}});
     }
     return json;
   }
@@ -147,6 +148,7 @@ class Setup_Run : Reporter {
     }
     ops::Plan& plan = plan_.emplace(inputs_.host, pending, options_.keep);
     ops::plan_setup(inputs_, plan);
+    plan.forget_never_tried();
     for (const std::string& warning : plan.warnings) plan.note("Warning: " + warning);
     const auto failover = plan.repmgr_settings().find("failover");
     const bool is_automatic =

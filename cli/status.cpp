@@ -222,21 +222,22 @@ bool reports_hindrance(const Cluster_Status& cluster, const std::string& name) {
 
 // A node's problems, without what only follows from the failure of another node.
 std::vector<std::string> own_problems(const Cluster_Status& cluster, const Cluster_Node& node) {
-  std::vector<std::string> problems = node.problems;
-  if (node.is_standby() && !node.lag.streaming && reports_failure(cluster, node.primary))
-    std::erase(problems, std::string(node.lag.problem));
   const auto all_voters = [&](const auto& is_meant) {
     return std::ranges::all_of(node.voters, [&](const Voter& voter) {
       return !is_meant(voter) || reports_failure(cluster, voter.name);
     });
   };
-  if (all_voters([](const Voter& voter) { return !voter.counts; }))
-    std::erase(problems, describe_missing_votes(node.voters));
-  if (all_voters([](const Voter& voter) { return voter.names.empty(); })) {
-    const std::string checks = describe_checks({node.voters});
-    for (std::string& problem : problems) {
-      if (problem.ends_with(checks)) problem.resize(problem.size() - checks.size());
-    }
+  const bool lacks_upstream = !node.lag.streaming && reports_failure(cluster, node.primary);
+  const bool are_votes_explained = all_voters([](const Voter& voter) { return !voter.counts; });
+  const bool is_silence_explained =
+      all_voters([](const Voter& voter) { return voter.names.empty(); });
+  std::vector<std::string> problems;
+  for (const Problem& problem : node.problems) {
+    if (problem.cause == Problem::Kind::replication && lacks_upstream) continue;
+    if (problem.cause == Problem::Kind::missing_votes && are_votes_explained) continue;
+    // The reason lacks only the advice on what to check.
+    const bool is_reason_enough = problem.cause == Problem::Kind::no_quorum && is_silence_explained;
+    problems.push_back(is_reason_enough ? std::string(node.decision.reason) : std::string(problem));
   }
   return problems;
 }
@@ -244,17 +245,19 @@ std::vector<std::string> own_problems(const Cluster_Status& cluster, const Clust
 // A site's problems, without the lack of votes whose causes the nodes report. The forecast has the
 // consequence.
 std::vector<std::string> own_problems(const Cluster_Status& cluster, const Site_Status& site) {
-  std::vector<std::string> problems = site.failover.problems;
+  Problems problems = site.failover.problems;
   const auto is_explained = [&](const Missing_Vote& vote) {
     return reports_hindrance(cluster, vote.name);
   };
   for (const Cluster_Node& node : site.nodes) {
     if (node.failover && !node.failover->missing.empty() &&
         std::ranges::all_of(node.failover->missing, is_explained)) {
-      std::erase(problems, describe_lack_of_votes(node.row.name, *node.failover));
+      std::erase_if(problems, [&](const Problem& problem) {
+        return problem.cause == Problem::Kind::too_few_votes && problem.subject == node.row.name;
+      });
     }
   }
-  return problems;
+  return texts_of(problems);
 }
 
 std::string print_problems(const Cluster_Status& cluster, const Terminal& terminal) {

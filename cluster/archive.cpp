@@ -25,23 +25,16 @@ std::string find_abandoned_history(const Cluster_View& view) {
 
 }  // namespace
 
-// A promotion chooses the number after the newest one in the archive, and standbys and restores
-// then follow that timeline.
+// A switchover would begin a newer timeline, but repmgr cannot complete it: to attach a node, it
+// reads the history of the timeline after that node's own, which is the abandoned one.
 Advices timeline_is_abandoned(const Cluster_View& view) {
   const std::string file = view.primary ? find_abandoned_history(view) : "";
   if (file.empty()) return {};
-  const Advices remove = {
-      Advice(Repair::by_hand, *view.primary,
-             "Move {value} and the WAL of that timeline out of the archive, and delete that file "
-             "in pg_wal on each standby.")
-          .with_value(file)};
-  const Node_Status* best = view.best_standby();
-  if (!best) return remove;
-  return or_else({Advice(Repair::switchover, *best, *view.primary,
-                         "Switch over to {node}, which begins a newer timeline. Until then, a "
-                         "standby that restarts finds {value} of an abandoned one, and stays down.")
-                      .with_value(file)},
-                 "If no switchover is possible", remove);
+  return {Advice(Repair::by_hand, *view.primary,
+                 "Move {value} and the WAL of that timeline out of the archive. Then delete that "
+                 "file in pg_wal on each standby. Until then, a standby that restarts stays down, "
+                 "and a switchover fails.")
+              .with_value(file)};
 }
 
 Advices archive_has_gap(const Cluster_View& view) {

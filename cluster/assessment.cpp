@@ -26,6 +26,50 @@ std::vector<Node_Status> nodes_to_diagnose(const std::vector<Cluster_Node>& memb
   return nodes;
 }
 
+// The next step for a cluster that is not healthy, and is in none of the diagnosis's situations.
+Advice advise_without_situation(const Assessment& assessment) {
+  const Cluster_View& view = assessment.view;
+  const Node_Status& anywhere = view.last ? *view.last : view.all.front();
+  const auto correct = [&](const std::string& problem) {
+    return Advice(Repair::by_hand, anywhere, "Correct this: {value}.").with_value(problem);
+  };
+  for (const Node_Status* node : view.up_first) {
+    if (node->problems.empty()) continue;
+    return {
+        Repair::by_hand, *node,
+        "Correct the problem that {node} reports. The manual's page Troubleshooting explains it."};
+  }
+  for (const Balancer_Section& section : assessment.balancers) {
+    if (!section.problem.empty())
+      return Advice(Repair::by_hand, anywhere,
+                    "Correct the configuration of the load balancer {value}.")
+          .with_value(section.name);
+  }
+  for (const auto& [site, outlook] : assessment.outlooks) {
+    if (!outlook.problems.empty())
+      return {Repair::by_hand, anywhere, "Correct the problem that is reported for the cluster."};
+  }
+  if (view.promotion.obstacle) return correct(describe_obstacle(*view.promotion.obstacle));
+  for (const Node_Status* standby : view.standbys) {
+    if (view.promotion.known || (standby->conf.automatic && standby->notes.repmgrd_runs)) continue;
+    if (standby->conf.automatic)
+      return {Repair::set_up, *standby,
+              "primgr on {node} cannot tell whether repmgrd is running. Set the node up again."};
+    return {Repair::set_up, *standby,
+            "primgr on {node} may not read repmgr.conf, so it does not know whether repmgrd would "
+            "fail over. Let it read that file, or set the node up so that its rehearsal does."};
+  }
+  if (view.primary && view.primary->votes.of == 0)
+    return {Repair::set_up, anywhere,
+            "primgr on {node} does not report its votes. Set the node up again."};
+  if (view.primary && assessment.outlooks.at(view.primary->row.site).losses == 0U) {
+    return {Repair::by_hand, anywhere, "Add a standby or a witness in the location of {node}."};
+  }
+  return {Repair::by_hand, anywhere,
+          "Run primgr --check-cluster as root on each node: the reports of the daemons do not show "
+          "that the cluster can accept writes after a failure."};
+}
+
 // The standby that repmgrd elects, or else the best one that would get a quorum. May be null.
 const Node_Status* find_successor(const Cluster_View& view, const Outlook& outlook) {
   if (!view.promotion.by.empty()) return view.find(view.promotion.by);
@@ -90,6 +134,11 @@ Assessment::Assessment(const std::vector<Node_Status>& nodes)
   }
 }
 
+Advices Assessment::next_steps() const {
+  if (!advices.empty() || find_verdict(*this).health == Health::healthy) return advices;
+  return {advise_without_situation(*this)};
+}
+
 Promotion Assessment::promotion_in(const std::string& site) const {
   return view.primary && view.primary->row.site == site ? view.promotion : Promotion();
 }
@@ -111,7 +160,7 @@ Cluster_Status assess_cluster(const std::string& from, std::vector<Cluster_Node>
   cluster.old_primaries = find_old_primaries(view);
   cluster.authentication = summarize_authentication(nodes);
   cluster.balancers = assessment.balancers;
-  cluster.steps = make_steps(assessment.advices);
+  cluster.steps = make_steps(assessment.next_steps());
 
   std::map<std::string, std::vector<Cluster_Node>> sites;
   for (Cluster_Node& node : members) {

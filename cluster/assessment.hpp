@@ -23,6 +23,8 @@ struct Assessment {
 
   // What repmgrd would do in that site; nothing is known of one without the primary.
   Promotion promotion_in(const std::string& site) const;
+  // `advices`, but never empty unless the cluster is healthy.
+  Advices next_steps() const;
 };
 
 // `from`: the name of this node. `own_rows`: those of its own database. `members` is not empty.

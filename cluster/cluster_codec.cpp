@@ -45,7 +45,8 @@ void fields(Fields& f, Site_Failover& failover) {
   f.text("summary", failover.summary)("candidates", failover.candidates);
   f("losses", failover.losses)("works", failover.works)("promotes", failover.promotes);
   f("promotionSeconds", failover.promotion_seconds)("lostHostSeconds", failover.lost_host_seconds);
-  f("dependsOn", failover.depends_on)("problems", failover.problems);
+  f("dependsOn", failover.depends_on);
+  problem_fields(f, failover.problems);
   f("loss", failover.loss)("lossBytes", failover.loss_bytes)("veto", failover.veto);
   f("unrehearsed", failover.unrehearsed);
 }

@@ -67,42 +67,47 @@ std::string find_lower_limit(const Node_Status& standby, const Node_Status& othe
 }
 
 std::vector<Left_Out_Node> find_left_out(const std::vector<Node_Status>& nodes) {
-  std::map<std::string, Time> settled;  // by name: how long a daemon must have run to list it
+  // By name: how long a daemon must have run to list it. None: its checks for writes are too new.
+  std::map<std::string, std::optional<Time>> balancers;
   for (const Node_Status& node : nodes) {
     for (const Load_Balancer& balancer : node.balancers) {
-      if (balancer.state && balancer.for_writes && still_checks(balancer) &&
-          balancer.checked_for >= time_until_listed(balancer)) {
-        settled[balancer.state->balancer] = time_until_listed(balancer);
-      }
+      if (!balancer.state || !still_checks(balancer)) continue;
+      std::optional<Time>& time = balancers[balancer.state->balancer];
+      if (balancer.for_writes && balancer.checked_for >= time_until_listed(balancer))
+        time = time_until_listed(balancer);
     }
   }
   std::vector<Left_Out_Node> found;
-  for (const auto& [name, time] : settled) {
+  for (const auto& [name, time] : balancers) {
     for (const Node_Status& node : nodes) {
+      if (node.is_witness() || is_checked_by(node, name)) continue;
       const bool may_lead = node.is_primary() || (node.is_standby() && node.row.priority > 0);
-      if (may_lead && node.uptime > time && !is_checked_by(node, name))
-        found.push_back({&node, name});
+      found.push_back({&node, name, may_lead && time && node.uptime > *time});
     }
   }
   return found;
 }
 
-std::string describe_left_out(const std::string& balancer, const std::string& node) {
-  return balancer + " checks other nodes, and not " + node +
-         ". Download its configuration again from http://NODE:5999/haproxy.cfg, and reload "
-         "HAProxy.";
+std::string Left_Out_Node::describe() const {
+  const Node& row = node->row;
+  const std::string host = row.host.empty() || !is_word(row.host) ? row.name : row.host;
+  return balancer + " checks other nodes, and not " + row.name +
+         ". Download its configuration again from http://" + host +
+         ":5999/haproxy.cfg, and reload HAProxy.";
 }
 
 // Any standby may be ahead at the moment of a failure, and any voter's vote may be needed then.
 std::string find_failover_doubt(const std::vector<Node_Status>& nodes, const Node_Status& primary) {
   std::vector<std::string> failed;
   for (const Node_Status& node : nodes) {
-    if (node.row.id != primary.row.id && has_failed_rehearsal(node))
+    if (node.row.id != primary.row.id && node.is_up() && node.rehearsal &&
+        node.rehearsal->stops_failover())
       failed.push_back(node.row.name);
   }
   if (!failed.empty()) return "the rehearsal has not passed on " + listed(failed);
-  for (const auto& [node, balancer] : find_left_out(nodes)) {
-    if (node->is_standby()) return balancer + " would send no clients to " + node->row.name;
+  for (const auto& [node, balancer, is_certain] : find_left_out(nodes)) {
+    if (is_certain && node->is_standby())
+      return balancer + " would send no clients to " + node->row.name;
   }
   const std::optional<Low_Limit> low = find_low_limit(nodes, primary);
   if (!low) return {};
@@ -112,17 +117,18 @@ std::string find_failover_doubt(const std::vector<Node_Status>& nodes, const Nod
 
 std::string describe_unrehearsed(const std::vector<Node_Status>& nodes) {
   std::vector<std::string> names, sentences;
+  std::map<std::string, std::vector<std::string>> unchecked;  // the nodes, by the first such check
   for (const Node_Status& node : nodes) {
     if (!node.is_up()) continue;
     if (!node.rehearsal) {
       names.push_back(node.row.name);
     } else if (node.rehearsal->has_passed() && !node.rehearsal->unchecked.empty()) {
-      sentences.push_back("On " + node.row.name + ", the rehearsal could not check " +
-                          node.rehearsal->unchecked.front() + ".");
+      unchecked[node.rehearsal->unchecked.front()].push_back(node.row.name);
     }
   }
-  if (!names.empty())
-    sentences.insert(sentences.begin(), "A failover is not rehearsed on " + listed(names) + ".");
+  if (!names.empty()) sentences.push_back("A failover is not rehearsed on " + listed(names) + ".");
+  for (const auto& [check, on] : unchecked)
+    sentences.push_back("On " + listed(on) + ", the rehearsal could not check " + check + ".");
   return joined(sentences, " ");
 }
 
@@ -178,8 +184,8 @@ Advices situations::rehearsal_has_failed(const Cluster_View& view) {
   }
   if (to_correct.empty()) return {};
   return {{Repair::by_hand, *to_correct.front(),
-           "Correct the error that the rehearsal has met on {node}. Then run primgr "
-           "--check-cluster there as root, or wait a minute."}};
+           "Correct the error that the rehearsal has met on {node}. primgr --rehearse there shows "
+           "the details, and tries again."}};
 }
 
 }  // namespace primgr

@@ -11,15 +11,18 @@
 
 namespace primgr {
 
-// A node that may be the primary, and that an HAProxy does not check although it checks others.
+// A node with the cluster's data that an HAProxy does not check, although it checks others.
 struct Left_Out_Node {
   const Node_Status* node;
   std::string balancer;
+  // The node may be the primary, the checks are for writes, and the node would know of them by now.
+  bool is_certain;
+
+  std::string describe() const;
 };
 
 // `nodes`: those of one site, as in all that follows.
 std::vector<Left_Out_Node> find_left_out(const std::vector<Node_Status>& nodes);
-std::string describe_left_out(const std::string& balancer, const std::string& node);
 
 // The first setting in standby_limits that is lower on `standby` than on `other`. Empty: none.
 std::string find_lower_limit(const Node_Status& standby, const Node_Status& other);

@@ -14,6 +14,18 @@ constexpr std::pair<Server, std::string_view> servers[] = {
     {Server::up, "up"},           {Server::starting, "starting"}, {Server::stopping, "stopping"},
     {Server::stopped, "stopped"}, {Server::refuses, "refuses"},   {Server::silent, "silent"}};
 
+// In the order of Problem::Kind.
+constexpr std::string_view problem_causes[] = {"other",    "replication", "missingVotes",
+                                               "noQuorum", "rehearsal",   "tooFewVotes"};
+
+struct Problem_Detail {
+  std::string cause, subject;
+};
+
+void fields(Fields& f, Problem_Detail& detail) {
+  f("cause", detail.cause)("subject", detail.subject);
+}
+
 void count_fields(Fields& f, Vote_Count& votes) {
   f("counted", votes.counted)("needed", votes.needed)("of", votes.of);
 }
@@ -129,6 +141,38 @@ void fields(Fields& f, Load_Balancer& balancer) {
   f("usedForSeconds", balancer.used_for)("stoppedAgoSeconds", balancer.stopped);
 }
 
+void problem_fields(Fields& f, Problems& problems) {
+  std::vector<Problem_Detail> details;
+  for (const Problem& problem : problems) {
+    details.push_back(
+        {std::string(problem_causes[static_cast<std::size_t>(problem.cause)]), problem.subject});
+  }
+  f("problems", problems)("problemDetails", details);
+  if (details.size() != problems.size()) return;  // an older version has none
+  for (std::size_t i = 0; i < details.size(); ++i) {
+    const auto* cause = std::ranges::find(problem_causes, details[i].cause);
+    if (cause == std::end(problem_causes)) continue;
+    problems[i].cause = static_cast<Problem::Kind>(cause - problem_causes);
+    problems[i].subject = details[i].subject;
+  }
+}
+
+void fields(Fields& f, Conf_Notes& conf) {
+  f("user", conf.user)("unit", conf.unit)("automatic", conf.automatic);
+  f("reconnectAttempts", conf.times.attempts)("reconnectInterval", conf.times.interval);
+  f("monitorInterval", conf.times.monitor)("visibilityConsensus", conf.visibility);
+  conf.times.consensus = conf.visibility == true;
+  f("reconnectLoopSync", conf.times.loop_sync)("checksByQuery", conf.times.checks_by_query);
+  f("failoverDelay", conf.times.failover_delay)("promoteDelay", conf.times.promote_delay);
+  f("promoteSleep", conf.times.promote_sleep);
+  f("notificationTimeout", conf.times.notification_timeout);
+  f("disconnectTimeout", conf.times.disconnect_timeout)("commands", conf.times.commands);
+  f("childNodes", conf.child_nodes);
+  f("findsRewind", conf.finds_rewind)("changedSeconds", conf.changed);
+  f("refused", conf.refused)("noData", conf.no_data)("noSpace", conf.no_space);
+  f("stalePidFile", conf.stale_pid_file)("maxLossBytes", conf.max_loss);
+}
+
 void fields(Fields& f, Node_Status& status) {
   Server_Notes& notes = status.notes;
   Replication& replication = status.replication;
@@ -139,7 +183,8 @@ void fields(Fields& f, Node_Status& status) {
   f("name", status.row.name).positive("id", status.row.id)("site", status.row.site);
   f("role", status.row.type).known("state", status.answered, status.decision.state);
   f.shown("since", print_time(status.time_in_state))("stateSeconds", status.time_in_state);
-  f.reason("reason", "cause", status.decision.reason)("problems", status.problems);
+  f.reason("reason", "cause", status.decision.reason);
+  problem_fields(f, status.problems);
   f("drain", status.drain)("database", server)("startedSeconds", notes.started);
   f("configuredSeconds", notes.configured)("rewindable", notes.rewindable);
   f("readOnly", notes.read_only)("synchronousStandbyNames", notes.synchronous);
@@ -148,24 +193,10 @@ void fields(Fields& f, Node_Status& status) {
   f.position("promotedAt", notes.promoted_at).position("oldestWal", notes.oldest_wal);
   f("slot", notes.slot)("slots", notes.slots)("readOnlyDatabase", notes.read_only_database);
   f.object("repmgr", [&](Fields& r) {  // what commands need, and how repmgrd would fail over
-    Conf_Notes& conf = status.conf;
     r("conf", status.conf_path)("running", notes.repmgrd_runs)("paused", notes.repmgrd_paused);
     r("primarySeenSeconds", notes.upstream_seen)("connectedSeconds", notes.repmgrd_connected);
     r("registered", notes.repmgrd_registered);
-    if (r.writes() && conf.user.empty()) return;
-    r("user", conf.user)("unit", conf.unit)("automatic", conf.automatic);
-    r("reconnectAttempts", conf.times.attempts)("reconnectInterval", conf.times.interval);
-    r("monitorInterval", conf.times.monitor)("visibilityConsensus", conf.visibility);
-    conf.times.consensus = conf.visibility == true;
-    r("reconnectLoopSync", conf.times.loop_sync)("checksByQuery", conf.times.checks_by_query);
-    r("failoverDelay", conf.times.failover_delay)("promoteDelay", conf.times.promote_delay);
-    r("promoteSleep", conf.times.promote_sleep);
-    r("notificationTimeout", conf.times.notification_timeout);
-    r("disconnectTimeout", conf.times.disconnect_timeout)("commands", conf.times.commands);
-    r("childNodes", conf.child_nodes);
-    r("findsRewind", conf.finds_rewind)("changedSeconds", conf.changed);
-    r("refused", conf.refused)("noData", conf.no_data)("noSpace", conf.no_space);
-    r("stalePidFile", conf.stale_pid_file)("maxLossBytes", conf.max_loss);
+    if (!r.writes() || !status.conf.user.empty()) fields(r, status.conf);
   });
   f("nodes", status.nodes)("claimants", status.claimants)("primary", status.primary);
   bool is_candidate = status.votes.of > 0;

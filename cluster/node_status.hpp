@@ -65,7 +65,7 @@ struct Node_Status : Report {
   bool lacks_daemon = false, was_stopped_on_purpose = false;
 
   bool answered = false;  // it told its state
-  std::vector<std::string> problems;
+  Problems problems;
   std::vector<Former_List> former_lists;
   std::string conf_path;
   Conf_Notes conf;
@@ -127,6 +127,10 @@ struct Node_Status : Report {
   bool was_primary() const { return row.type == "primary" || reigned().has_value(); }
 };
 
+// `problems`, and their causes beside them.
+void problem_fields(Fields& fields, Problems& problems);
+// Those of the object `repmgr` that come from repmgr.conf.
+void fields(Fields& fields, Conf_Notes& conf);
 // The one list of the fields of /node. doc/http.md describes each.
 void fields(Fields& fields, Node_Status& status);
 

@@ -20,9 +20,17 @@ std::string listed(const std::vector<std::string>& names) {
 
 namespace {
 
+std::string describe_lack_of_votes(const std::string& standby, const Failover_Votes& votes) {
+  std::string missing;
+  for (const auto& [name, why] : votes.missing)
+    missing += (missing.empty() ? " (" : "; ") + name + ": " + why;
+  return standby + " could not take over: it would have " + std::to_string(votes.counted) + " of " +
+         std::to_string(votes.of) + " votes, and needs " + std::to_string(votes.needed) +
+         (missing.empty() ? "" : missing + ")");
+}
+
 // Settings with which commits hang when one node is lost.
-void describe_waits(const Promotion& promotion, const std::string& primary,
-                    std::vector<std::string>& problems) {
+void describe_waits(const Promotion& promotion, const std::string& primary, Problems& problems) {
   const std::string cure =
       ": on each node, set synchronous_standby_names to '" + promotion.anybody + "'";
   if (!promotion.indispensable.empty()) {
@@ -59,7 +67,7 @@ std::size_t count_losses(const Vote_Count& now, std::vector<std::size_t> spare) 
 }
 
 // Reports nodes with different values.
-void compare(const std::vector<Node_Status>& nodes, std::vector<std::string>& problems,
+void compare(const std::vector<Node_Status>& nodes, Problems& problems,
              std::string Node_Status::*value, const std::string& what) {
   std::map<std::string, std::vector<std::string>> by_value;
   for (const Node_Status& member : nodes) {
@@ -72,11 +80,12 @@ void compare(const std::vector<Node_Status>& nodes, std::vector<std::string>& pr
 }
 
 // Mistakes of the set-up that no node sees alone.
-void find_mistakes(const std::vector<Node_Status>& nodes, std::vector<std::string>& problems) {
+void find_mistakes(const std::vector<Node_Status>& nodes, Problems& problems) {
   compare(nodes, problems, &Node_Status::consensus, "consensus");
   compare(nodes, problems, &Node_Status::version, "the version of primgr");
-  for (const auto& [node, balancer] : find_left_out(nodes))
-    problems.push_back(describe_left_out(balancer, node->row.name));
+  for (const Left_Out_Node& left_out : find_left_out(nodes)) {
+    if (left_out.is_certain) problems.push_back(left_out.describe());
+  }
   for (const Node_Status& member : nodes) {
     if (member.is_primary() && commits_wait(member)) {
       problems.push_back("commits on " + member.row.name + " wait for a standby that is not " +
@@ -146,15 +155,6 @@ std::string describe_obstacle(const Promotion_Obstacle& obstacle) {
   return subject + " lacks more WAL than --max-loss allows";
 }
 
-std::string describe_lack_of_votes(const std::string& standby, const Failover_Votes& votes) {
-  std::string missing;
-  for (const auto& [name, why] : votes.missing)
-    missing += (missing.empty() ? " (" : "; ") + name + ": " + why;
-  return standby + " could not take over: it would have " + std::to_string(votes.counted) + " of " +
-         std::to_string(votes.of) + " votes, and needs " + std::to_string(votes.needed) +
-         (missing.empty() ? "" : missing + ")");
-}
-
 Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* primary,
                      const Promotion& promotion) {
   Outlook outlook;
@@ -179,7 +179,8 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
       continue;
     }
     if (promoted->missing.empty() && promoted->of == 2) continue;  // said below
-    outlook.problems.push_back(describe_lack_of_votes(member.row.name, *promoted));
+    outlook.problems.emplace_back(describe_lack_of_votes(member.row.name, *promoted),
+                                  Problem::Kind::too_few_votes, member.row.name);
   }
   const std::string name = primary ? primary->row.name : "";
   const auto& candidates = outlook.candidates;

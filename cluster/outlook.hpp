@@ -19,10 +19,10 @@ struct Outlook {
   // How many nodes may be lost, whichever they are, so that one can still be Primary. None: the
   // site has no Primary now.
   std::optional<std::size_t> losses;
-  bool works = true;                  // false: repmgrd would promote none of the candidates
-  bool is_in_doubt = false;           // `works` is false only because of find_failover_doubt()
-  std::string summary;                // all this, in words
-  std::vector<std::string> problems;  // what keeps standbys from taking over, and other mistakes
+  bool works = true;         // false: repmgrd would promote none of the candidates
+  bool is_in_doubt = false;  // `works` is false only because of find_failover_doubt()
+  std::string summary;       // all this, in words
+  Problems problems;         // what keeps standbys from taking over, and other mistakes
 };
 
 // `nodes`: the nodes of the site. `primary`: the cluster's Primary; null: there is none, or more
@@ -32,9 +32,6 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
 
 // The end of the sentence "no node takes over, because …".
 std::string describe_obstacle(const Promotion_Obstacle& obstacle);
-
-// The problem of a standby that would have too few votes after its promotion.
-std::string describe_lack_of_votes(const std::string& standby, const Failover_Votes& votes);
 
 // "n2", "n2 and n3", "n2, n3 and n4".
 std::string listed(const std::vector<std::string>& names);

@@ -32,6 +32,13 @@ void limit_size(Rehearsal& rehearsal) {
 
 }  // namespace
 
+bool Rehearsal::stops_failover() const {
+  constexpr std::string_view of_restart[] = {"database-login", "hba-syntax", "server-start"};
+  return is_too_old() || std::ranges::any_of(failures, [&](const Rehearsal_Failure& failure) {
+           return std::ranges::count(of_restart, failure.check) == 0;
+         });
+}
+
 std::vector<std::string> Rehearsal::describe() const {
   if (is_too_old()) return {"the last rehearsal was " + describe_duration(age) + " ago"};
   std::vector<std::string> texts;
@@ -56,6 +63,14 @@ std::string rehearsal_directory(int port) {
 
 std::string rehearsal_path(const std::string& node_name, int port) {
   return rehearsal_directory(port) + "/" + url_encoded(node_name) + ".json";
+}
+
+std::string conf_notes_path(const std::string& node_name, int port) {
+  return rehearsal_directory(port) + "/" + url_encoded(node_name) + ".repmgr";
+}
+
+std::string upstream_mark_path(const std::string& node_name, int port) {
+  return rehearsal_directory(port) + "/" + url_encoded(node_name) + ".upstream";
 }
 
 Rehearsal parse_rehearsal(const std::string& text, Time now) {
@@ -85,7 +100,8 @@ std::string print_rehearsal(Rehearsal rehearsal, Time now) {
 
 std::optional<Rehearsal> read_rehearsal(const std::string& path) try {
   const std::string text = read_file(path);
-  return parse_rehearsal(text, kernel_boottime());
+  const Rehearsal rehearsal = parse_rehearsal(text, kernel_boottime());
+  return rehearsal.is_too_old() ? std::nullopt : std::optional(rehearsal);
 } catch (const Input_Error& error) {
   std::error_code is_hidden;
   if (!std::filesystem::exists(path, is_hidden) && !is_hidden) return std::nullopt;

@@ -264,8 +264,8 @@ groups:
           runbook: /usr/share/doc/primgr/doc/runbook.md#a-rehearsal-fails
           summary: The rehearsal of a failover fails on {{ $labels.instance }}
           description: >-
-            The next failover or restart may fail in the same way. `primgr --status` shows the error that the rehearsal
-            has met.
+            The next failover or restart may fail in the same way. `primgr --rehearse` on that node shows the
+            error.
 
       - alert: PrimgrArchiverFails
         expr: primgr_archiver_failing == 1

@@ -2,7 +2,7 @@
 # need, through sudo if necessary.
 
 .PHONY: need-root lab-deps test-deps check check-alone $(CROSS:%=check-%) check-build check-httplib check-deploy check-ansible \
-        check-postgresql check-major-upgrade check-updates simulate prove faults robot repairs forecasts harm fuzz sanitize sanitize-lab demo bench outage developer-programs \
+        check-postgresql check-major-upgrade check-updates check-rehearsal simulate prove faults robot repairs forecasts harm fuzz sanitize sanitize-lab demo bench outage developer-programs \
         lint check-style tidy docs pictures format
 
 # ---- compiling the tests ------------------------------------------------------------------------
@@ -128,8 +128,10 @@ check-major-upgrade: need-root primgr lab-deps /var/tmp/primgr-postgresql/17/bin
 	@tests/lab/major_upgrade.sh /var/tmp/primgr-postgresql/17/bin
 
 check-updates: need-root primgr lab-deps ## try --setup with Debian's needrestart and unattended-upgrades, on a host of the lab
-	@tools/install-packages apt-utils
 	@tests/lab/automatic_updates.sh
+
+check-rehearsal: need-root primgr lab-deps ## leave the rehearsal running for 30 minutes, and measure its cost
+	@tests/lab/rehearsal_cost.sh
 
 HARM_SECONDS = 600
 harm: primgr $(B)/tests lab-deps ## maltreat a real database, and count what primgr has on it: HARM_SECONDS=600 for each test

@@ -82,16 +82,15 @@ void write_votes(Metrics& m, const Report& report, const Process& process) {
         .sample(handover->promise, {{"for", "promise"}})
         .sample(handover->votes, {{"for", "votes"}});
   }
-  const Conf_Notes conf =
-      look_up_conf(process.repmgr_confs, conf_path(report, process), boottime());
+  const Conf_Notes conf = find_conf_notes(report, process, boottime());
   if (report.notes.repmgrd_runs && conf.automatic == true) {
     m.gauge("repmgrd_ready", "1 if repmgrd is running on this host and is not paused.",
             *report.notes.repmgrd_runs && report.notes.repmgrd_paused != true);
   }
   const std::string& name = report.self ? report.self->name : report.name;
   const auto rehearsal = read_rehearsal(rehearsal_path(name, process.config.listen.port));
-  m.gauge("rehearsed", "1 if this node has the result of a rehearsal.", rehearsal.has_value());
-  m.gauge("rehearsal_failed", "1 if the last rehearsal has failed, or is too old.",
+  m.gauge("rehearsed", "1 if this node has a recent result of a rehearsal.", rehearsal.has_value());
+  m.gauge("rehearsal_failed", "1 if the last rehearsal has failed.",
           rehearsal && !rehearsal->has_passed());
   if (!report.failover) return;
   m.gauge("failover_votes",

@@ -79,6 +79,32 @@ std::string conf_path(const Report& report, const Process& process) {
   return configured.empty() && report.self ? report.self->conf : configured;
 }
 
+Conf_Notes find_conf_notes(const Report& report, const Process& process, Time now) try {
+  Conf_Notes notes = look_up_conf(process.repmgr_confs, conf_path(report, process), now);
+  if (!notes.user.empty()) return notes;
+  const std::string& name = report.self ? report.self->name : report.name;
+  const Json file = parse_json(read_file(conf_notes_path(name, process.config.listen.port)));
+  Fields read(file);
+  fields(read, notes);
+  const double age = in_seconds(kernel_boottime()) - number_at(file, "boottime").value_or(0);
+  if (age > in_seconds(rehearsal_lifetime)) return {};
+  notes.changed = notes.changed.value_or(0) + std::max(age, 0.0);
+  return notes;
+} catch (const Input_Error&) {
+  return {};
+}
+
+std::string print_conf_notes(const std::string& path, const Repmgr_Conf& conf) {
+  Conf_Notes notes = read_notes(path, conf);
+  // These decide urgent advice, and would be up to a minute old.
+  notes.no_data = notes.no_space = false;
+  notes.stale_pid_file.clear();
+  Json file;
+  Fields written(file);
+  fields(written.shown("boottime", in_seconds(kernel_boottime())), notes);
+  return dump(file) + "\n";
+}
+
 // ---- the document -------------------------------------------------------------------------------
 
 std::vector<Reported_Change> last_changes(const History& history, std::size_t most) {
@@ -133,7 +159,7 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   // In words, for people.
   status.decision.reason = {describe_decision(status), status.decision.reason.cause()};
   status.conf_path = conf_path(status, process);
-  status.conf = look_up_conf(process.repmgr_confs, status.conf_path, now);
+  status.conf = find_conf_notes(status, process, now);
   shorten_rows(status.nodes);
   // The lists of voters that count in addition to the list of repmgr.nodes.
   for (const auto& voters : listed_lists(status.lists)) {
@@ -176,8 +202,10 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
       {.fresh = 3s, .patience = 100ms, .takes_old = false});
   if (const auto& gap = status.repairs.archive_gap) status.problems.push_back(gap->describe());
   status.rehearsal = read_rehearsal(rehearsal_path(status.row.name, config.listen.port));
-  if (status.rehearsal && status.is_up())
-    std::ranges::move(status.rehearsal->describe(), std::back_inserter(status.problems));
+  if (status.rehearsal && status.is_up()) {
+    for (std::string& text : status.rehearsal->describe())
+      status.problems.emplace_back(std::move(text), Problem::Kind::rehearsal);
+  }
   Json document;
   Fields written(document);
   fields(written, status);

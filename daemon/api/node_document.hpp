@@ -9,6 +9,7 @@
 #include "base/threads.hpp"
 #include "cluster/node_status.hpp"
 #include "config/config.hpp"
+#include "config/repmgr_conf.hpp"
 #include "daemon/api/balancer_tracker.hpp"
 #include "node/database/conninfo.hpp"
 #include "node/peers/wire.hpp"
@@ -32,6 +33,10 @@ struct Process {
 // that takes longer than 100 ms the first time. Blocks for that time at most. Thread-safe.
 Conf_Notes look_up_conf(Look_Ups<Conf_Notes>& known, const std::string& path, Time now);
 std::string conf_path(const Report& report, const Process& process);
+// look_up_conf() for this node, or else what its rehearsal has noted of that file.
+Conf_Notes find_conf_notes(const Report& report, const Process& process, Time now);
+// The text of conf_notes_path(). It has no value of repmgr.conf that could be a secret.
+std::string print_conf_notes(const std::string& path, const Repmgr_Conf& conf);
 
 // The last changes of state, oldest first: `most` at most, and only as many as fit into
 // max_history_size, in bytes.

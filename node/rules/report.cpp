@@ -20,9 +20,9 @@ auto shortened(auto all, std::size_t most, int kept, const auto& matters) {
 }
 
 // Votes that are missing, and other nodes that claim to be Primary.
-void add_primary_problems(const Report& report, std::vector<std::string>& problems) {
+void add_primary_problems(const Report& report, Problems& problems) {
   if (std::string missing = describe_missing_votes(report.voters); !missing.empty())
-    problems.push_back(std::move(missing));
+    problems.emplace_back(std::move(missing), Problem::Kind::missing_votes);
   for (const std::string& name : report.claimants) {
     if (!names_equal(name, report.name))
       problems.push_back(name + " also reports the state Primary");
@@ -33,11 +33,12 @@ void add_primary_problems(const Report& report, std::vector<std::string>& proble
   }
 }
 
-void add_standby_problems(const Report& report, std::vector<std::string>& problems) {
+void add_standby_problems(const Report& report, Problems& problems) {
   const bool keeps_up_from_archive = report.lag.known && !report.lag.streaming &&
                                      report.notes.replay_on_schedule &&
                                      report.notes.has_restore_command;
-  if (!report.lag.problem.empty() && !keeps_up_from_archive) problems.push_back(report.lag.problem);
+  if (!report.lag.problem.empty() && !keeps_up_from_archive)
+    problems.emplace_back(report.lag.problem, Problem::Kind::replication);
   if (report.notes.promotion_pending == true) {
     problems.push_back("its promotion is pending, and waits for " +
                        report.notes.promotion_waits_for);
@@ -156,15 +157,16 @@ std::string describe_loss(const Lost_Wal& lost) {
          " of WAL that " + lost.primary + " had written";
 }
 
-std::vector<std::string> find_problems(const Report& report) {
-  std::vector<std::string> problems;
+Problems find_problems(const Report& report) {
+  Problems problems;
   const State state = report.decision.state;
   // A witness is always Unknown, which is not a problem.
   const bool witness = report.self && report.self->type == "witness";
   if (state == State::primary) add_primary_problems(report, problems);
   if (state == State::standby) add_standby_problems(report, problems);
   if (state == State::unknown && !witness) {
-    problems.push_back(describe_decision(report) + describe_checks(report.lists));
+    problems.emplace_back(describe_decision(report) + describe_checks(report.lists),
+                          Problem::Kind::no_quorum);
   }
   if (state == State::down) problems.push_back(describe_decision(report));
   if (!report.clients_blocked.empty()) problems.push_back(report.clients_blocked);

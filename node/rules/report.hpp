@@ -19,6 +19,31 @@
 
 namespace primgr {
 
+// What is wrong with a node or a site, in words. Programs go by its cause and its subject.
+struct Problem : std::string {
+  enum class Kind {
+    other,
+    replication,    // Lag::problem
+    missing_votes,  // of a primary that has a quorum
+    no_quorum,
+    rehearsal,
+    too_few_votes,  // the standby `subject` would get no quorum
+  };
+
+  Problem() = default;
+  Problem(std::string text, Kind why = Kind::other, std::string about = {})
+      : std::string(std::move(text)), cause(why), subject(std::move(about)) {}
+  Problem(const char* text) : std::string(text) {}
+
+  Kind cause = Kind::other;
+  std::string subject;
+};
+using Problems = std::vector<Problem>;
+
+inline std::vector<std::string> texts_of(const Problems& problems) {
+  return {problems.begin(), problems.end()};
+}
+
 // ---- whether a standby would become Primary -----------------------------------------------------
 
 // Votes that a node has, or would have. None of none: it is no candidate.
@@ -192,6 +217,6 @@ std::string describe_loss(const Lost_Wal& lost);
 
 // What is wrong with the node, one text for each problem. Empty: nothing is wrong. Only this
 // function decides it: /node lists the result, and the page and --status print that.
-std::vector<std::string> find_problems(const Report& report);
+Problems find_problems(const Report& report);
 
 }  // namespace primgr

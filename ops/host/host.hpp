@@ -21,7 +21,6 @@
 #include "ops/host/kept_files.hpp"
 #include "ops/host/pg_hba.hpp"
 #include "ops/host/sql.hpp"
-#include "ops/host/trial_start.hpp"
 #include "ops/host/units.hpp"
 #include "ops/host/wal_segments.hpp"
 
@@ -161,6 +160,7 @@ struct Host {
 
   // Of this process:
   bool is_root = false;
+  bool is_rehearsal = false;   // it runs every minute, so its cost must be small and fixed
   Environment passwords = {};  // PGPASSWORD and PGPASSFILE
   std::string stamp = {};      // the time of the inspection, for file names: 20261225T215153
 
@@ -175,7 +175,6 @@ struct Host {
       survey_areas;
   std::function<std::vector<Kept_Directory>(const User&, const Data_Areas&)> kept =
       list_kept_directories;
-  std::function<Trial_Start(const Host&)> trial_start = try_start;
   std::function<Wal_Segments(const User&, const std::string& directory)> segments =
       list_wal_segments;
 
@@ -203,7 +202,7 @@ struct Host {
 // and needs neither a running server nor a running daemon. The caller must be root or the server's
 // owner. Throws Input_Error if the configuration names no usable repmgr.conf, and
 // std::runtime_error for other failures.
-Host inspect_host(const std::string& config_file);
+Host inspect_host(const std::string& config_file, bool is_rehearsal = false);
 
 // The first part of inspect_host(): only primgr.conf, repmgr.conf, and the server's owner and data
 // directory. It does not wait for the server. Throws Input_Error.

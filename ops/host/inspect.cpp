@@ -162,8 +162,9 @@ Host inspect_configuration(const std::string& config_file) {
   return host;
 }
 
-Host inspect_host(const std::string& config_file) {
+Host inspect_host(const std::string& config_file, bool is_rehearsal) {
   Host host = inspect_configuration(config_file);
+  host.is_rehearsal = is_rehearsal;
   host.stamp = make_stamp();
   host.has_systemd = has_systemd();
   host.systemctl = find_program("systemctl", true);

@@ -124,7 +124,7 @@ Database_Facts read_database(const Host& host) {
     throw std::runtime_error(hba.exists ? hba.error
                                         : facts.setting("hba_file") + " does not exist");
   }
-  facts.hba = read_hba(run_query(hba_query(login, primgr_name)), primgr_name);
+  facts.hba = read_hba(run_query(hba_query(login, primgr_name, host.is_rehearsal)), primgr_name);
   return facts;
 }
 

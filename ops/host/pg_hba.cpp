@@ -15,10 +15,15 @@ namespace {
 // The columns file_name and rule_number, and regular expressions, exist from PostgreSQL 16 on.
 // pg_has_role() is of no use for +group, because it is true for every superuser.
 constexpr const char* rules_sql = R"(
-WITH RECURSIVE candidate AS (
-  SELECT oid, rolname::text AS name, rolsuper FROM pg_roles
-  WHERE rolcanlogin OR rolname::text = $1
-  UNION ALL SELECT 0, $1, false WHERE NOT EXISTS (SELECT FROM pg_roles WHERE rolname::text = $1)
+WITH RECURSIVE sampled AS (
+  SELECT oid, rolname::text AS name, rolsuper FROM pg_authid
+  WHERE rolcanlogin AND rolname <> $1::name ORDER BY oid LIMIT nullif($2::int, 0)
+), candidate AS (
+  TABLE sampled UNION ALL SELECT coalesce(oid, 0), $1::name::text, coalesce(rolsuper, false)
+  FROM (SELECT) AS always LEFT JOIN pg_authid ON rolname = $1::name
+), databases AS (
+  SELECT datname FROM pg_database WHERE datallowconn
+  ORDER BY datname <> current_database(), oid LIMIT nullif($2::int, 0)
 ), membership AS (
   SELECT name, oid FROM candidate
   UNION SELECT name, roleid FROM membership JOIN pg_auth_members ON member = membership.oid
@@ -27,20 +32,20 @@ WITH RECURSIVE candidate AS (
 )
 SELECT coalesce(to_jsonb(rule) ->> 'file_name', current_setting('hba_file')), line_number, type,
   address, netmask, auth_method, options IS NOT NULL, 'all' = ANY (user_name), error,
-  (SELECT string_agg(datname, chr(31)) FROM pg_database WHERE datallowconn AND EXISTS (
+  (SELECT string_agg(datname, chr(31)) FROM databases WHERE EXISTS (
     SELECT FROM unnest(rule.database) AS word WHERE CASE
       WHEN word IN ('sameuser', 'samerole', 'samegroup')
         THEN datname::text IN (SELECT name FROM candidate WHERE rolsuper)
       WHEN word LIKE '/%' AND has_regex THEN datname ~ substr(word, 2)
       ELSE word IN ('all', datname::text) AND word <> 'replication' END)),
-  (SELECT string_agg(name, chr(31)) FROM candidate WHERE EXISTS (
-    SELECT FROM unnest(rule.user_name) AS word WHERE CASE
-      WHEN word LIKE '+%' THEN substr(word, 2) IN (
-        SELECT pg_get_userbyid(oid)::text FROM membership WHERE membership.name = candidate.name)
+  (SELECT string_agg(name, chr(31)) FROM (
+    SELECT name FROM membership WHERE '+' || pg_get_userbyid(oid) = ANY (rule.user_name)
+    UNION SELECT name FROM candidate, unnest(rule.user_name) AS word WHERE CASE
       WHEN word LIKE '/%' AND has_regex THEN name ~ substr(word, 2)
-      ELSE word IN ('all', name) END)),
+      ELSE word IN ('all', name) END) AS matched),
   (SELECT string_agg(name, chr(31)) FROM candidate WHERE rolsuper),
-  EXISTS (SELECT FROM pg_authid WHERE rolname::text = $1 AND rolpassword IS NOT NULL)
+  EXISTS (SELECT FROM pg_authid WHERE rolname = $1::name AND rolpassword IS NOT NULL),
+  $2::int > 0 AND $2::int IN ((SELECT count(*) FROM sampled), (SELECT count(*) FROM databases))
 FROM pg_hba_file_rules AS rule, server
 ORDER BY (to_jsonb(rule) ->> 'rule_number')::int, line_number)";
 
@@ -102,12 +107,12 @@ std::string quote_hba_name(const std::string& name) {
 
 }  // namespace
 
-Query hba_query(const Login& login, const std::string& role) {
-  return {login, rules_sql, {role}};
+Query hba_query(const Login& login, const std::string& role, bool takes_sample) {
+  return {login, rules_sql, {role, std::to_string(takes_sample ? hba_sample_size : 0)}};
 }
 
 Hba read_hba(const Rows& rows, const std::string& role) {
-  constexpr std::size_t columns = 13;
+  constexpr std::size_t columns = 14;
   Hba hba{.role = role};
   for (const Strings& row : rows) {
     if (row.size() != columns) continue;  // the rows may come from another host
@@ -124,6 +129,7 @@ Hba read_hba(const Rows& rows, const std::string& role) {
                          .error = row.at(8)});
     hba.superusers = split_names(row.at(11));
     hba.role_has_password = row.at(12) == "t";
+    hba.is_sample = row.at(13) == "t";
   }
   return hba;
 }

@@ -35,10 +35,14 @@ struct Hba {
   std::string role = {};             // the role that was asked for; it need not exist
   bool role_has_password = false;
   std::set<std::string> superusers = {};  // that may log in
+  bool is_sample = false;                 // there are more roles or databases than were looked at
 };
 
-// The query for read_hba(). The login must be that of a superuser.
-Query hba_query(const Login& login, const std::string& role);
+constexpr int hba_sample_size = 100;
+
+// The query for read_hba(). The login must be that of a superuser. With `takes_sample`, it looks
+// only at that many roles and databases: `role`, the login's database, and the oldest ones.
+Query hba_query(const Login& login, const std::string& role, bool takes_sample = false);
 Hba read_hba(const Rows& rows, const std::string& role);
 
 // The rule that decides a login of Hba::role over the Unix socket. Null: no rule matches.

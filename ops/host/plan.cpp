@@ -4,9 +4,23 @@
 #include <filesystem>
 
 #include "ops/host/logins.hpp"
+#include "ops/host/plan_error.hpp"
 #include "ops/host/shell_words.hpp"
 
 namespace primgr::ops {
+
+Task Task::with_output() const {
+  Task task = *this;
+  if (!output.empty())
+    task.description +=
+        " The error is: " + without_passwords(output) + (output.ends_with('.') ? "" : ".");
+  task.output.clear();
+  return task;
+}
+
+Unchecked Unchecked::with_output() const {
+  return {output.empty() ? reason : reason + ": " + without_passwords(output), requirement, kind};
+}
 
 Plan::Plan(const Host& host, Follow_Ups pending, Strings kept)
     : host_(host),
@@ -67,6 +81,12 @@ void Plan::add(Task task) {
 void Plan::add(Unchecked unchecked) {
   unchecked.requirement = requirement_;
   unchecked_.push_back(std::move(unchecked));
+}
+
+void Plan::forget_never_tried() {
+  std::erase_if(unchecked_, [](const Unchecked& unchecked) {
+    return unchecked.kind == Unchecked::Kind::never_tried;
+  });
 }
 
 void Plan::reload_systemd() {

@@ -17,6 +17,7 @@ namespace primgr::ops {
 struct Typed_Command {
   std::string user;
   std::string text;
+  bool is_setup = false;  // it runs primgr --setup
 };
 
 // What remains to be done by hand, or on other nodes.
@@ -29,13 +30,26 @@ struct Task {
   std::string requirement = {};
   std::string unreachable = {};  // the node to whose address no connection could be made
   std::string subject = {};      // as in Rehearsal_Failure
+  // What another program has printed. It may quote a secret, so unlike `description`, which is our
+  // own, it never leaves this host.
+  std::string output = {};
+
+  // The task for this host's terminal, with the output at the end of its description.
+  Task with_output() const;
 };
 
 // Why something could not be checked.
 struct Unchecked {
   std::string reason;
   std::string requirement = {};
-  bool is_expected = false;  // in a rehearsal, which has no root and leaves stopped nodes alone
+  enum class Kind {
+    hindered,
+    expected,     // in a rehearsal, which has no root and leaves stopped nodes alone
+    never_tried,  // it cannot be tried faithfully, or not without acting
+  } kind = Kind::hindered;
+  std::string output = {};  // as in Task
+
+  Unchecked with_output() const;
 };
 
 class Plan {
@@ -53,6 +67,8 @@ class Plan {
   // The same task for other nodes extends the first one.
   void add(Task task);
   void add(Unchecked unchecked);
+  // For --setup, which has no reason to mention them.
+  void forget_never_tried();
   // Adds a remark that asks for nothing.
   void note(std::string text) { notes_.push_back(std::move(text)); }
 
@@ -88,7 +104,8 @@ class Plan {
   Strings warnings;                   // what can be lost, or a risk that the operator may accept
   std::vector<Action> after_failure;  // tried if one of the actions fails
   // What the operator is told of a repair:
-  Strings checks;  // the preconditions that hold
+  std::string general_risk;  // the first warning, unless the planner knows better
+  Strings checks;            // the preconditions that hold
   Loss loss = Loss::none;
   bool stops_server = false;
   std::string result;  // a sentence that is true once all actions are applied

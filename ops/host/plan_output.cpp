@@ -38,7 +38,7 @@ std::string print_action(const Action& action, std::size_t number, const std::st
 
 std::string print_task(const Task& task, const std::string& node) {
   const std::string where = task.nodes.empty() ? node : joined(task.nodes, ",");
-  std::string text = printable("To do on " + where + ": " + task.description) + "\n";
+  std::string text = printable("To do on " + where + ": " + task.with_output().description) + "\n";
   if (!task.lines.empty()) text += print_lines(task.file, task.lines);
   for (const Typed_Command& command : task.commands) text += print_typed(command, where);
   return text;
@@ -68,7 +68,7 @@ Json task_json(const Task& task, const std::string& node) {
     commands.push_back({{"user", command.user}, {"command", command.text}});
   }
   return {{"requirement", task.requirement},
-          {"description", task.description},
+          {"description", task.with_output().description},
           {"nodes", task.nodes.empty() ? Strings{node} : task.nodes},
           {"file", or_null(task.file)},
           {"lines", task.lines},

@@ -5,13 +5,19 @@
 
 namespace primgr::ops {
 
+Strings postgres_command(const Host& host, const Strings& arguments) {
+  Strings command = {"sh", "-c", R"(ulimit -S -s $(ulimit -H -s); exec "$0" "$@")",
+                     host.server_program("postgres")};
+  command.insert(command.end(), arguments.begin(), arguments.end());
+  return command;
+}
+
 Program_Result show_setting(const Host& host, const std::string& name, const Strings& options) {
   const Postgres& postgres = host.postgres;
-  Strings command = {
-      host.server_program("postgres"),      "-C", name, "-D", postgres.data_directory, "-c",
-      "config_file=" + postgres.config_file};
+  Strings command = postgres_command(host, {"-C", name, "-D", postgres.data_directory, "-c",
+                                            "config_file=" + postgres.config_file});
   command.insert(command.end(), options.begin(), options.end());
-  return host.run(postgres.owner, command, {}, inspection_limit);
+  return host.run(postgres.owner, command, postgres.environment, inspection_limit);
 }
 
 std::string read_server_setting(const Host& host, const std::string& name) {

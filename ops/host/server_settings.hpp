@@ -10,6 +10,10 @@
 
 namespace primgr::ops {
 
+// The arguments that run the program `postgres` with these. The server's unit may raise the limit
+// of the stack, with which max_stack_depth is compared, so it is raised as far as possible.
+Strings postgres_command(const Host& host, const Strings& arguments);
+
 // `options`: further arguments of the program.
 Program_Result show_setting(const Host& host, const std::string& name, const Strings& options);
 

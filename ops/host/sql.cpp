@@ -69,7 +69,7 @@ Rows execute_script(PGconn* connection, std::string script) {
 
 // Runs in the child. Returns the error of the query, the number of columns, and the values. Throws
 // std::runtime_error if the login fails.
-Strings answer_query(const Query& query) {
+Strings answer_query(const Query& query, Time limit) {
   const Connection connection(call_with(query.login.conninfo, PQconnectdbParams), PQfinish);
   if (PQstatus(connection.get()) != CONNECTION_OK) {
     throw std::runtime_error(PQerrorMessage(connection.get()));
@@ -77,9 +77,13 @@ Strings answer_query(const Query& query) {
   Rows rows;
   try {
     if (!query.sql.empty()) {
-      // The replication protocol has no SQL.
-      if (!query.login.conninfo.contains("replication"))
-        execute(connection.get(), session_settings);
+      // The replication protocol has no SQL. A server that waits for a lock does not notice that
+      // this process has ended, so it gets the same limit.
+      const auto timeout = std::chrono::ceil<std::chrono::milliseconds>(limit).count();
+      if (!query.login.conninfo.contains("replication")) {
+        execute(connection.get(),
+                session_settings + ("; SET statement_timeout = " + std::to_string(timeout)));
+      }
       rows = query.parameters.empty() ? execute_script(connection.get(), query.sql)
                                       : execute(connection.get(), query.sql, query.parameters);
     }
@@ -108,8 +112,8 @@ Query_Result read_answer(const Call_Result& answer) {
 std::vector<Query_Result> run_queries(const std::vector<Query>& queries, Time limit) {
   std::vector<Call> calls;
   for (const Query& query : queries) {
-    calls.push_back(
-        {query.login.user, [&query] { return answer_query(query); }, query.login.environment});
+    calls.push_back({query.login.user, [&query, limit] { return answer_query(query, limit); },
+                     query.login.environment});
   }
   std::vector<Query_Result> results;
   for (const Call_Result& answer : call_all(calls, limit)) results.push_back(read_answer(answer));

@@ -92,7 +92,7 @@ void check_loss(const Repair_Context& context, Plan& plan) {
   if (!self) throw Plan_Error("primgr does not report " + host.name() + " as a standby.");
   if (const std::string veto = limit ? find_veto(*limit, account, *self) : ""; !veto.empty()) {
     plan.loss = Loss::beyond_limit;
-    plan.warnings = {"This can lose acknowledged commits: " + veto + "."};
+    plan.general_risk = "This can lose acknowledged commits: " + veto + ".";
   } else if (limit == 0U) {
     const std::string gap = find_gap_in_proof(account, *self);
     if (gap.empty()) return plan.checks.push_back(host.name() + " has every acknowledged commit");
@@ -602,7 +602,7 @@ void check_objections(const Repair_Context& context, Plan& plan) {
 Plan plan_repair(const Repair_Context& context) {
   const Advice& advice = context.advice;
   Plan plan(context.host);
-  if (const std::string risk = advice.risk(); !risk.empty()) plan.warnings = {risk};
+  plan.general_risk = advice.risk();
   try {
     check_objections(context, plan);
     planner_of(advice.repair)(context, plan);
@@ -613,6 +613,7 @@ Plan plan_repair(const Repair_Context& context) {
                      ".");
   }
   if (!plan.omission().empty()) throw Plan_Error(plan.omission());
+  if (!plan.general_risk.empty()) plan.warnings.insert(plan.warnings.begin(), plan.general_risk);
 
   const std::string& other = advice.other->row.name;
   const std::string contradiction = find_contradiction(context.evidence, advice.repair, other);

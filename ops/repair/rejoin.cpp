@@ -175,7 +175,7 @@ void fit_data_by_rewind(const Standby_Goal& goal, Plan& plan) {
   if (control && needs_rewind(context.evidence, goal.upstream.name))
     return add_rewind(goal, *control, plan);
   plan.checks.emplace_back("the data directory needs no rewind");
-  plan.warnings.clear();
+  plan.general_risk.clear();
   add_stop(host, plan);
 }
 

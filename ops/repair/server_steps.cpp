@@ -62,11 +62,6 @@ void check_configuration(const Host& host, Plan& plan) {
                       ", or a file that it includes).",
                   last_lines(parsed.output));
   }
-  const Trial_Start trial = host.trial_start(host);
-  if (trial.verdict == Trial_Start::Verdict::fails)
-    throw Plan_Error("PostgreSQL would not start with its configuration: " + trial.error + ".");
-  if (trial.verdict == Trial_Start::Verdict::unknown)
-    plan.add(Unchecked{"whether PostgreSQL starts with its configuration: " + trial.error});
   plan.checks.push_back("PostgreSQL accepts " + postgres.config_file);
 }
 
@@ -137,8 +132,8 @@ void add_standby_start(const Host& host, int abandoned_timeline, Plan& plan, boo
   plan.add(Action{"Enable restore_command again", owner, Resume_Restore_Command{}});
   add_reload(host, plan);
   plan.note("While the archive has " + abandoned_history +
-            " as its newest history file, only a repair can start a standby. Switch over, which "
-            "begins a newer timeline, or move the files of that timeline out of the archive.");
+            " as its newest history file, only a repair can start a standby. Move the files of "
+            "that timeline out of the archive.");
 }
 
 void add_reload(const Host& host, Plan& plan) {

@@ -13,7 +13,7 @@ namespace primgr::ops {
 void check_data_directory(const Host& host, Plan& plan);
 // False for a data directory that is empty, or whose files a rewind has set aside.
 bool has_own_configuration(const Host& host);
-// Throws Plan_Error if PostgreSQL would not start with its configuration files.
+// Throws Plan_Error if PostgreSQL rejects its configuration files.
 void check_configuration(const Host& host, Plan& plan);
 
 // Empty: archive_mode is off, or a library archives.

@@ -70,7 +70,7 @@ void Wal_Keeping::add_loss_record(const std::string& kept_in, bool is_moved, Pla
   const Host& host = context_.host;
   const std::string& other = context_.advice.other->row.name;
   const bool is_running = host.postgres.pid != 0;
-  std::erase(plan.warnings, context_.advice.risk());
+  plan.general_risk.clear();
   if (commits_.are_none()) {
     plan.checks.push_back("no commit exists only on " + host.name() +
                           (is_running ? " so far" : ""));

@@ -11,34 +11,55 @@ namespace primgr::ops {
 
 namespace {
 
-// A failed login to such a node says nothing about this one.
-bool is_down(const Inputs& inputs, const Node_Probe& probe) {
-  return !probe.accepts_connections && inputs.running_nodes &&
-         !inputs.running_nodes->contains(probe.node.name);
+Task refused_replication(const Inputs& inputs, const std::string& failure,
+                         const std::string& error) {
+  return {.description = failure +
+                         " for replication. Check its pg_hba.conf. If this login needs a password, "
+                         "repmgr reads it only from ~" +
+                         inputs.host.postgres.owner.name + "/.pgpass here.",
+          .output = error};
 }
 
-void compare_node_logins(const Inputs& inputs, Plan& plan) {
-  const std::string& owner = inputs.host.postgres.owner.name;
-  for (const Node_Probe& probe : inputs.probes.nodes) {
-    const std::string& name = probe.node.name;
-    if (is_down(inputs, probe)) {
-      plan.add(Unchecked{.reason = name + " is down", .is_expected = true});
-    } else if (!probe.login_error.empty()) {
-      plan.add(
-          Task{.description = "repmgr cannot log in to " + name + ": " + probe.login_error + ".",
-               .unreachable = probe.accepts_connections ? "" : name});
-    } else if (!probe.replication_error.empty()) {
-      plan.add(Task{"This node could not follow " + name + ", because " +
-                    probe.node.replication_user + " cannot log in there for replication: " +
-                    and_then(probe.replication_error,
-                             "If this login needs a password, repmgr reads it only from ~" + owner +
-                                 "/.pgpass here.")});
-    }
+// The winner of an election logs in to each node, and each node to the winner.
+void report_failed_login(const Inputs& inputs, const Node_Probe& probe, Plan& plan) {
+  const std::string& name = probe.node.name;
+  const auto& running = inputs.running_nodes;
+  const Task task{.description = "repmgr cannot log in to " + name + ".",
+                  .unreachable = probe.accepts_connections ? "" : name,
+                  .output = probe.login_error};
+  if (!probe.accepts_connections && running && !running->contains(name)) {
+    plan.add(Unchecked{.reason = name + " is down", .kind = Unchecked::Kind::expected});
+  } else if (!probe.accepts_connections && !running && inputs.host.is_rehearsal) {
+    plan.add(Unchecked{name + " is down, or cannot be reached from here"});
+  } else if (may_be_primary(probe.node) || may_be_primary(*inputs.host.row())) {
+    plan.add(task);
+  } else {
+    plan.note(task.with_output().description);
   }
 }
 
-Unchecked unreadable_rules(const std::string& node) {
-  return {.reason = "repmgr's user cannot read the pg_hba.conf of " + node, .is_expected = true};
+void compare_node_logins(const Inputs& inputs, Plan& plan) {
+  for (const Node_Probe& probe : inputs.probes.nodes) {
+    if (!probe.login_error.empty()) {
+      report_failed_login(inputs, probe, plan);
+    } else if (!probe.replication_error.empty() && probe.accepts_connections) {
+      plan.add(refused_replication(
+          inputs,
+          "This node could not follow " + probe.node.name + ", because repmgr cannot log in there",
+          probe.replication_error));
+    }
+  }
+  if (const std::string& error = inputs.probes.own_replication_error; !error.empty()) {
+    plan.add(refused_replication(
+        inputs,
+        "This node could not follow a new primary, because repmgr cannot log in to its own server",
+        error));
+  }
+}
+
+Unchecked unreadable_rules(const std::string& node,
+                           Unchecked::Kind kind = Unchecked::Kind::expected) {
+  return {.reason = "repmgr's user cannot read the pg_hba.conf of " + node, .kind = kind};
 }
 
 void compare_daemon_logins(const Inputs& inputs, Plan& plan) {
@@ -96,28 +117,42 @@ const Hba* hba_of(const Inputs& inputs, const Registered_Node& node) {
   return probe->hba ? &*probe->hba : nullptr;
 }
 
+// None: the node does not answer.
+const std::optional<Server_Probe>& server_of(const Inputs& inputs, const Registered_Node& node) {
+  const Node_Probe* const probe = inputs.probe_of(node);
+  return probe ? probe->server : inputs.probes.own_server;
+}
+
 // pg_hba.conf is not replicated.
 void compare_client_rules(const Inputs& inputs, Plan& plan) {
   const Registered_Node* const primary = inputs.primary();
   if (inputs.balancer_addresses.empty() || !primary) return;
   for (const Registered_Node& node : inputs.database().nodes) {
-    if (!node.active || node.type != "standby") continue;
+    if (!node.active || node.type != "standby" || !may_be_primary(node)) continue;
     const Hba *const before = hba_of(inputs, *primary), *const after = hba_of(inputs, node);
+    // Each standby rehearses its own rules.
+    const bool is_own = &node == inputs.host.row() && server_of(inputs, *primary);
     if (!before || !after) {
-      plan.add(unreadable_rules(before ? node.name : primary->name));
+      plan.add(unreadable_rules(before ? node.name : primary->name,
+                                is_own ? Unchecked::Kind::hindered : Unchecked::Kind::expected));
       continue;
+    }
+    if (is_own && before->is_sample) {
+      plan.add(Unchecked{.reason = "only --check-cluster compares more than " +
+                                   std::to_string(hba_sample_size) + " roles and databases",
+                         .kind = Unchecked::Kind::never_tried});
     }
     for (const std::string& address : inputs.balancer_addresses) {
       const std::optional<Refused_Client> refused = find_refused_client(*before, *after, address);
       if (!refused) continue;
-      plan.add(Task{.description = "pg_hba.conf does not admit the role " + refused->role +
-                                   " to the database " + refused->database +
-                                   " from the load balancer at " + address +
-                                   ", so that client would be refused after a failover. Copy the "
-                                   "rule from " +
-                                   refused->rule->place() + " on " + primary->name +
-                                   ", and reload PostgreSQL.",
-                    .nodes = {node.name}});
+      plan.add(Task{.description =
+                        "pg_hba.conf does not admit a client from the load balancer at " + address +
+                        ", which would be refused after a failover. Copy the rule from " +
+                        refused->rule->place() + " on " + primary->name +
+                        ", and reload PostgreSQL.",
+                    .nodes = {node.name},
+                    .output = "no rule admits the role " + refused->role + " to the database " +
+                              refused->database});
       break;
     }
   }
@@ -132,12 +167,6 @@ void compare_voters(const Inputs& inputs, Plan& plan) {
   plan.warnings.emplace_back(
       "there are only two voters, and a quorum needs both. Writes through HAProxy stop "
       "while either node is down, even the standby. Add a witness or a third node first.");
-}
-
-// None: the node does not answer.
-const std::optional<Server_Probe>& server_of(const Inputs& inputs, const Registered_Node& node) {
-  const Node_Probe* const probe = inputs.probe_of(node);
-  return probe ? probe->server : inputs.probes.own_server;
 }
 
 // An old primary keeps its slots unless it is rewound, and PostgreSQL overwrites none with a copy.

@@ -193,25 +193,13 @@ void compare_repmgrd_conninfo(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const Probes& probes = inputs.probes;
   if (probes.registrations.empty()) {
-    plan.add(Unchecked{.reason = probes.primary_error, .is_expected = true});
-    return;
-  }
-  for (const Registered_Node& node : inputs.database().nodes) {
-    const auto found = probes.registrations.find(node.id);
-    if (!node.active || found == probes.registrations.end()) continue;
-    const Registration& registration = found->second;
-    if (!registration.upstream_registered) continue;
-    if (&node != host.row()) {
-      if (!registration.repmgrd_started_before) continue;
-      plan.add(Task{
-          .description =
-              "repmgrd still uses the conninfo that its upstream node had when repmgrd started. If "
-              "that conninfo has no tcp_user_timeout, a failover can take 15 minutes.",
-          .nodes = {node.name},
-          .commands = {setup_command(host)}});
-    } else if (host.repmgrd.pid && host.repmgrd.age > *registration.upstream_registered) {
-      plan.restart_repmgrd(host.repmgrd.unit.exists && !host.repmgrd.is_stray);
-    }
+    plan.add(Unchecked{
+        .reason = "the primary's repmgr.events cannot be read",
+        .kind = probes.has_primary_login ? Unchecked::Kind::hindered : Unchecked::Kind::expected,
+        .output = probes.primary_error});
+  } else if (host.repmgrd.pid && probes.upstream_changed &&
+             host.repmgrd.age > *probes.upstream_changed) {
+    plan.restart_repmgrd(host.repmgrd.unit.exists && !host.repmgrd.is_stray);
   }
 }
 

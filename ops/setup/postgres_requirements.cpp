@@ -22,9 +22,10 @@ bool is_invalid(const Hba_Rule& rule) {
 void compare_hba_syntax(const Inputs& inputs, Plan& plan) {
   for (const Hba_Rule& rule : inputs.database().hba.rules) {
     if (!is_invalid(rule)) continue;
-    plan.add(Task{rule.place() +
-                  " is not valid, so PostgreSQL ignores changes of pg_hba.conf, and " +
-                  "would not start again: " + and_then(rule.error, "Correct the line.")});
+    plan.add(Task{.description = rule.place() +
+                                 " is not valid, so PostgreSQL ignores changes of pg_hba.conf, and "
+                                 "would not start again. Correct the line.",
+                  .output = rule.error});
   }
 }
 
@@ -206,15 +207,22 @@ void compare_server_start(const Inputs& inputs, Plan& plan) {
   const Trial_Start& trial = inputs.probes.start;
   // The row hba-syntax names the line.
   const bool has_hba_error = std::ranges::any_of(inputs.database().hba.rules, is_invalid);
-  if (trial.verdict == Trial_Start::Verdict::fails && !has_hba_error)
-    plan.add(Task{"PostgreSQL would not start again: " + trial.error + "."});
+  if (trial.verdict == Trial_Start::Verdict::fails && !has_hba_error) {
+    const std::string& place = inputs.probes.settings_error_place;
+    plan.add(Task{.description = "PostgreSQL would not start again with its configuration." +
+                                 (place.empty() ? "" : " Correct " + place + "."),
+                  .output = trial.error});
+  }
   if (trial.verdict == Trial_Start::Verdict::unknown)
-    plan.add(Unchecked{"the start of PostgreSQL: " + trial.error});
+    plan.add(Unchecked{.reason = "the trial start has no result", .output = trial.error});
+  if (trial.skips_tls) {
+    plan.add(Unchecked{.reason = "TLS is left out, because its key needs ssl_passphrase_command",
+                       .kind = Unchecked::Kind::never_tried});
+  }
   if (inputs.probes.loses_address) {
-    plan.add(
-        Task{"After a restart, no other host could connect to PostgreSQL, because its "
-             "configuration has listen_addresses = '" +
-             inputs.probes.next_settings.at("listen_addresses") + "'."});
+    plan.add(Task{
+        "After a restart, no other host could connect to PostgreSQL, because the "
+        "listen_addresses of its configuration has no address of this host that they can reach."});
   }
   report_low_limits(inputs, plan);
 }
@@ -229,12 +237,12 @@ void compare_timelines(const Inputs& inputs, Plan& plan) {
     plan.reload_postgres();
   }
   if (!probes.history_error.empty())
-    plan.add(Unchecked{"the timelines in the archive: " + probes.history_error});
+    plan.add(Unchecked{.reason = "the archive cannot be read", .output = probes.history_error});
   if (probes.abandoned_history.empty()) return;
   plan.add(Task{.description = "PostgreSQL would not start again, because it would find " +
                                probes.abandoned_history +
                                " in the archive or in pg_wal, and the primary has never been on "
-                               "that timeline. Switch over, or move that timeline's files away.",
+                               "that timeline. Move that timeline's files away.",
                 .subject = probes.abandoned_history});
 }
 
@@ -244,6 +252,14 @@ void compare_disk(const Inputs& inputs, Plan& plan) {
 }
 
 void compare_repmgr_library(const Inputs& inputs, Plan& plan) {
+  if (const Probes& probes = inputs.probes; probes.extension_version != probes.package_version) {
+    plan.add(
+        Task{"repmgr's extension has version " + probes.extension_version +
+             ", but its package has " + probes.package_version +
+             ", so repmgrd could not start, and a failover may fail. With the same package on "
+             "all nodes, run ALTER EXTENSION repmgr UPDATE on the primary and on each witness, "
+             "and restart repmgrd."});
+  }
   if (planned_value(plan, "failover") != "automatic") return;
   const bool is_reported =
       std::ranges::count(plan.tasks(), "restart-settings", &Task::requirement) > 0;
@@ -289,7 +305,7 @@ Requirements postgres_requirements() {
       {"restart-settings", "PostgreSQL has the settings that pg_rewind and repmgrd need",
        "repmgrd would not start, or the old primary could not be rewound", Severity::none,
        compare_restart_settings},
-      {"repmgr-library", "the server has repmgr's library, also after a restart",
+      {"repmgr-library", "the server has repmgr's library and its extension, also after a restart",
        "repmgrd could not run", Severity::problem, compare_repmgr_library},
       {"server-start", "the configuration on disk lets PostgreSQL start",
        "the node would stay down after a restart", Severity::problem, compare_server_start},

@@ -227,9 +227,9 @@ void compare_database_login(const Inputs& inputs, Plan& plan) {
           : inputs.socket_logins.contains(inputs.host.name()) && refuses_role(hba, rule);
   if (login.was_tried && login.role.empty()) {
     plan.add(Task{.description = "primgr cannot open a new connection, so this node will be Down "
-                                 "after the next restart of PostgreSQL or primgr: " +
-                                 login.error + ".",
-                  .commands = commands});
+                                 "after the next restart of PostgreSQL or primgr.",
+                  .commands = commands,
+                  .output = login.error});
   } else if (database && is_refused) {
     plan.add(Task{
         .description = inputs.database().setting("hba_file") +
@@ -237,7 +237,7 @@ void compare_database_login(const Inputs& inputs, Plan& plan) {
                        "next restart of PostgreSQL.",
         .commands = commands});
   } else if (!login.was_tried) {
-    plan.add(Unchecked{.reason = login.error, .is_expected = true});
+    plan.add(Unchecked{.reason = login.error, .kind = Unchecked::Kind::expected});
   }
 }
 

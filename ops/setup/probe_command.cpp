@@ -1,5 +1,7 @@
 // Whether the server's owner can run a command of repmgr.conf, found out without running it.
 
+#include <sys/utsname.h>
+
 #include <algorithm>
 #include <filesystem>
 #include <set>
@@ -17,8 +19,25 @@ using Verdict = Command_Probe::Verdict;
 
 struct Judgement {
   Verdict verdict = Verdict::runs;
-  std::string reason = {};
+  std::string reason = {};  // if it is unknown, the sentence begins with the command's key
 };
+
+const char* const runs_other_program = "runs a script or program that primgr does not know";
+const char* const needs_shell = "needs a shell to tell what it runs";
+
+// The programs for which the checks of this file are enough.
+bool is_known_program(const std::string& path) {
+  static const std::set<std::string> known = {"pg_ctl", "pg_ctlcluster", "primgr",
+                                              "repmgr", "service",       "systemctl"};
+  return known.contains(std::filesystem::path(path).filename());
+}
+
+// Otherwise each call of sudo logs an error, and mails it to root.
+bool does_host_name_resolve(const Host& host) {
+  utsname system{};
+  uname(&system);
+  return run_program(host.postgres.owner, {"getent", "ahosts", system.nodename}).succeeded();
+}
 
 bool has_word(const Strings& words, const std::string& word) {
   return std::ranges::count(words, word) > 0;
@@ -36,6 +55,8 @@ std::string find_owners_program(const Host& host, const std::string& name) {
 
 // With --list, sudo only says whether the command is allowed.
 Judgement judge_sudo(const Host& host, const std::string& sudo, const Strings& words) {
+  if (host.is_rehearsal && !does_host_name_resolve(host))
+    return {Verdict::unknown, "needs sudo, which sends mail while the host name does not resolve"};
   Strings arguments = {sudo, "-n", "-l"};
   std::copy_if(words.begin() + 1, words.end(), std::back_inserter(arguments),
                [](const std::string& word) { return word != "-n" && word != "--non-interactive"; });
@@ -48,23 +69,18 @@ Judgement judge_sudo(const Host& host, const std::string& sudo, const Strings& w
   const std::string command =
       split(allowed.output.substr(0, allowed.output.rfind('\n')), '\n').back();
   const std::optional<bool> needs_password = sudo_needs_password(rules.output, command);
-  if (!needs_password) return {Verdict::unknown, "it is not known whether sudo needs a password"};
-  return *needs_password ? refused : Judgement();
+  if (!needs_password) return {Verdict::unknown, "needs sudo, which may ask for a password"};
+  if (*needs_password) return refused;
+  if (is_known_program(split(command, ' ').front())) return {};
+  return {Verdict::unknown, runs_other_program};
 }
 
-// polkit may let the owner control a unit without sudo. Starting a unit that is already active
-// tries that and does nothing; the job mode keeps it from cancelling a stop.
-Judgement judge_systemctl(const Host& host, const std::string& systemctl, const Strings& words) {
-  const Unit& unit = host.postgres.unit;
-  const bool is_for_server = has_word(words, unit.name) || has_word(words, unit.name + ".service");
-  const Judgement refused{Verdict::fails, "systemctl needs root, so put sudo before it"};
-  if (has_word(words, "--user")) return {};
-  if (find_program("pkcheck", false).empty()) return refused;
-  if (!is_for_server || !inspect_unit(unit.name).active) {
-    return {Verdict::unknown, "without sudo, it works only if polkit allows it"};
-  }
-  const Strings start = {systemctl, "--no-ask-password", "--job-mode=fail", "start", unit.name};
-  return run_program(host.postgres.owner, start).succeeded() ? Judgement() : refused;
+// polkit may let the owner control a unit without sudo, but only root can ask it without acting.
+Judgement judge_systemctl(const Strings& words) {
+  if (has_word(words, "--user")) return {Verdict::unknown, "needs the user's own systemd"};
+  if (find_program("pkcheck", false).empty())
+    return {Verdict::fails, "systemctl needs root, so put sudo before it"};
+  return {Verdict::unknown, "works only if polkit allows it"};
 }
 
 // Empty: the command has no such option, or no absolute path in it.
@@ -124,28 +140,33 @@ std::string find_other_server(const Host& host, const Strings& words) {
 }
 
 Judgement judge_simple_command(const Host& host, Strings words) {
-  static const std::set<std::string> harmless = {":",   "cd",   "exit", "export",
-                                                 "set", "true", "umask"};
+  static const std::set<std::string> harmless = {":",   "cd",    "echo", "exit", "export",
+                                                 "set", "sleep", "true", "umask"};
   static const std::set<std::string> compound = {"!",   ".",  "case",   "eval",  "exec",
                                                  "for", "if", "source", "until", "while"};
   const auto is_assignment = [](const std::string& word) { return word.find('=') != word.npos; };
   words.erase(words.begin(), std::ranges::find_if_not(words, is_assignment));
   if (words.empty() || harmless.contains(words[0])) return {};
   const bool is_relative = words[0].find('/') != words[0].npos && !words[0].starts_with('/');
-  if (compound.contains(words[0]) || is_relative) {
-    return {Verdict::unknown, "only a shell can tell what it runs"};
-  }
+  if (compound.contains(words[0]) || is_relative) return {Verdict::unknown, needs_shell};
   const std::string program = find_owners_program(host, words[0]);
-  if (program.empty()) return {Verdict::fails, words[0] + " is missing or not executable"};
+  if (program.empty()) {
+    // After a mistake in the quotes, any other first word may be a secret.
+    const bool is_program =
+        words[0].starts_with('/') || is_known_program(words[0]) || words[0] == "sudo";
+    return {Verdict::fails,
+            (is_program ? words[0] : "its program") + " is missing or not executable"};
+  }
   const std::string name = std::filesystem::path(program).filename();
   if (name == "sudo") return judge_sudo(host, program, words);
-  if (name == "systemctl") return judge_systemctl(host, program, words);
+  if (name == "systemctl") return judge_systemctl(words);
   if (name == "service") return {Verdict::fails, "service needs root, so put sudo before it"};
   if (name == "pg_ctlcluster" && has_word(words, "restart") && host.postgres.unit.active &&
       !has_word(words, "--skip-systemctl-redirect")) {
     return {Verdict::fails, "pg_ctlcluster needs sudo to restart a server that systemd started"};
   }
-  return {};
+  if (is_known_program(program) || program == host.agent.program) return {};
+  return {Verdict::unknown, runs_other_program};
 }
 
 }  // namespace
@@ -161,14 +182,17 @@ bool is_other_version(const Host& host, const std::string& path) {
 
 Command_Probe probe_command(const Host& host, const std::string& key, const std::string& command) {
   const auto commands = split_commands(command);
-  if (!commands) return {key, Verdict::unknown, "only a shell can tell what it runs"};
+  if (!commands) return {key, Verdict::unknown, needs_shell};
+  Command_Probe probe{key};
   for (const Strings& words : *commands) {
     const std::string other = words.empty() ? "" : find_other_server(host, words);
     if (!other.empty()) return {key, Verdict::fails, other, true};
     const Judgement judgement = judge_simple_command(host, words);
-    if (judgement.verdict != Verdict::runs) return {key, judgement.verdict, judgement.reason};
+    if (judgement.verdict != Verdict::runs) probe = {key, judgement.verdict, judgement.reason};
+    // What follows a keyword of the shell may be an argument, or may never run.
+    if (probe.verdict == Verdict::fails || probe.reason == needs_shell) break;
   }
-  return {key};
+  return probe;
 }
 
 }  // namespace primgr::ops

@@ -5,30 +5,30 @@
 #include <algorithm>
 
 #include "base/text.hpp"
+#include "cluster/rehearsal.hpp"
+#include "config/loss_limit.hpp"
+#include "config/repmgrd_times.hpp"
 #include "ops/host/abandoned_timeline.hpp"
 #include "ops/host/logins.hpp"
-#include "ops/host/plan_error.hpp"
 #include "ops/setup/database_access.hpp"
 
 namespace primgr::ops {
 
 namespace {
 
+// A node that does not answer must leave the rehearsal the time for the rest.
+constexpr Time probe_limit = 5s;
+
 // repmgrd reads the row of its upstream node when it starts, and when it gets another upstream.
 // The primary stamps all events with its own clock.
 constexpr const char* registrations_sql = R"(
 SELECT node.node_id, node.conninfo,
   CASE WHEN registered > coalesce(changed, '-infinity')
-    THEN (extract(epoch FROM now() - registered) * 1000)::bigint END,
-  started < registered AND started > coalesce(stopped, '-infinity')
+    THEN (extract(epoch FROM now() - registered) * 1000)::bigint END
 FROM repmgr.nodes AS node, LATERAL (
   SELECT
     max(event_timestamp) FILTER (WHERE node_id = node.upstream_node_id
       AND event IN ('primary_register', 'standby_register', 'primgr_conninfo')) AS registered,
-    max(event_timestamp) FILTER (WHERE node_id = node.node_id AND event = 'repmgrd_start')
-      AS started,
-    max(event_timestamp) FILTER (WHERE node_id = node.node_id AND event = 'repmgrd_shutdown')
-      AS stopped,
     max(event_timestamp) FILTER (WHERE node_id = node.upstream_node_id AND event = 'standby_promote'
       OR node_id = node.node_id AND event IN
         ('repmgrd_shutdown', 'repmgrd_failover_follow', 'standby_follow', 'node_rejoin')) AS changed
@@ -42,7 +42,8 @@ SELECT EXISTS (SELECT FROM pg_stat_activity WHERE 'primgr' IN (usename::text, ap
   string_agg(slot_name, ' ') FILTER (WHERE to_jsonb(s)->>'failover' = 'true'),
   string_agg(slot_name, ' ') FILTER (WHERE to_jsonb(s)->>'synced' = 'true'),
   (SELECT string_agg(current_setting(name), ' ') FROM unnest(string_to_array($1, ' ')) AS name),
-  CASE WHEN NOT pg_is_in_recovery() THEN left(pg_walfile_name(pg_current_wal_lsn()), 8) END
+  CASE WHEN NOT pg_is_in_recovery() THEN left(pg_walfile_name(pg_current_wal_lsn()), 8) END,
+  current_setting('is_superuser')
 FROM pg_replication_slots AS s
 WHERE slot_type = 'logical' AND NOT temporary AND wal_status IS DISTINCT FROM 'lost')";
 
@@ -51,7 +52,7 @@ Query server_query(const Login& login) {
 }
 
 std::optional<Server_Probe> read_server(const Query_Result& result) {
-  if (result.rows.size() != 1 || result.rows[0].size() != 6) return std::nullopt;
+  if (result.rows.size() != 1 || result.rows[0].size() != 7) return std::nullopt;
   const Strings& row = result.rows[0];
   const auto read_names = [](const std::string& text) {
     const Strings names = text.empty() ? Strings() : split(text, ' ');
@@ -62,6 +63,7 @@ std::optional<Server_Probe> read_server(const Query_Result& result) {
   for (std::size_t i = 0; i < std::min(limits.size(), std::size(standby_limits)); ++i)
     server.limits[standby_limits[i]] = whole_number(limits[i]).value_or(0);
   server.timeline = whole_number(row[5], 16).value_or(0);
+  server.is_superuser = row[6] == "on";
   return server;
 }
 
@@ -107,61 +109,105 @@ Login follower_login(const Host& host, const Registered_Node& node) {
   return login;
 }
 
-void read_registrations(const Query_Result& result, Probes& probes) {
+void read_registrations(const Host& host, const Query_Result& result, Probes& probes) {
   for (const Strings& row : result.rows) {
-    Registration& registration = probes.registrations[whole_number(row.at(0)).value_or(0)];
-    registration.conninfo = row.at(1);
+    const int node_id = whole_number(row.at(0)).value_or(0);
+    probes.registrations[node_id] = row.at(1);
+    const auto milliseconds = whole_number<long long>(row.at(2));
+    if (node_id != host.repmgr.conf.node_id || !milliseconds) continue;
     // Limited, so that a wrong clock cannot make the duration overflow.
     constexpr long long ten_years = 10LL * 365 * 24 * 3600 * 1000;
-    if (const auto milliseconds = whole_number<long long>(row.at(2))) {
-      registration.upstream_registered =
-          std::chrono::milliseconds(std::clamp(*milliseconds, 0LL, ten_years));
-    }
-    registration.repmgrd_started_before = row.at(3) == "t";
+    probes.upstream_changed = std::chrono::milliseconds(std::clamp(*milliseconds, 0LL, ten_years));
   }
   if (!result.rows.empty()) return;
+  probes.has_primary_login = result.logged_in && !result.error.empty();
   probes.primary_error = result.error.empty()
                              ? "the node that repmgr.nodes lists as the primary is a standby"
-                             : without_passwords(result.error);
+                             : result.error;
 }
 
+// A node that is registered again may keep its conninfo. The mark has the conninfo that the last
+// rehearsal saw, after a line with the latest time since boot at which it can have changed.
+void apply_upstream_mark(const Host& host, Probes& probes) {
+  const auto upstream = probes.registrations.find(host.row()->upstream);
+  if (upstream == probes.registrations.end()) return;
+  const std::string path = upstream_mark_path(host.name(), host.agent.config.listen.port);
+  const std::string mark = host.file(host.postgres.owner, path).text.value_or("");
+  const std::size_t line_end = mark.find('\n');
+  const Time now = kernel_boottime();
+  const auto marked = whole_number<long long>(mark.substr(0, line_end));
+  std::optional<Time>& age = probes.upstream_changed;
+  if (age && marked && mark.substr(line_end + 1) == upstream->second)
+    age = std::max(*age, now - from_seconds(static_cast<double>(*marked) / 1000));
+  const Time changed = std::max(now - age.value_or(now), Time::zero());
+  probes.upstream_mark = print_milliseconds(changed) + "\n" + upstream->second;
+}
+
+// Queries that run in parallel. Each has a function that takes its result.
+class Query_Batch {
+ public:
+  void add(Query query, std::function<void(const Query_Result&)> take) {
+    queries_.push_back(std::move(query));
+    takers_.push_back(std::move(take));
+  }
+  void run() const {
+    const std::vector<Query_Result> results = run_queries(queries_, probe_limit);
+    for (std::size_t i = 0; i < results.size(); ++i) takers_[i](results[i]);
+  }
+
+ private:
+  std::vector<Query> queries_;
+  std::vector<std::function<void(const Query_Result&)>> takers_;
+};
+
+// `repmgr standby follow --dry-run` cannot replace these logins: it tries only the present primary,
+// and fails for reasons that a failover removes, such as a sibling's position.
 void probe_nodes(const Host& host, Probes& probes) {
   const Database_Facts& database = *host.postgres.database;
-  const Registered_Node* const self = host.row();
-  const bool replicates = self && self->type != "witness";
-  // The queries run in parallel, and each has a function that takes its result.
-  std::vector<Query> queries;
-  std::vector<std::function<void(const Query_Result&)>> takers;
-  const auto ask = [&](Query query, std::function<void(const Query_Result&)> take) {
-    queries.push_back(std::move(query));
-    takers.push_back(std::move(take));
-  };
+  const Registered_Node& self = *host.row();
+  Query_Batch batch;
+  bool may_follow_sibling = false;
   probes.primary_error = "repmgr.nodes lists no active primary";
-  probes.nodes.reserve(database.nodes.size());  // the takers keep references
-  ask(server_query(database.superuser),
-      [&](const Query_Result& result) { probes.own_server = read_server(result); });
+  probes.nodes.reserve(database.nodes.size());  // the batch keeps references
+  batch.add(server_query(database.superuser),
+            [&](const Query_Result& result) { probes.own_server = read_server(result); });
   for (const Registered_Node& node : database.nodes) {
     if (!node.active) continue;
     if (node.type == "primary") {
-      ask({&node == self ? database.superuser : repmgr_login(host, node), registrations_sql},
-          [&](const Query_Result& result) { read_registrations(result, probes); });
+      batch.add({&node == &self ? database.superuser : repmgr_login(host, node), registrations_sql},
+                [&](const Query_Result& result) { read_registrations(host, result, probes); });
     }
-    if (&node == self) continue;
+    if (&node == &self) continue;
     Node_Probe& probe = probes.nodes.emplace_back(Node_Probe{node});
-    ask(hba_query(repmgr_login(host, node), primgr_name), [&probe](const Query_Result& result) {
-      if (!result.logged_in) probe.login_error = without_passwords(result.error);
-      if (result.error.empty()) probe.hba = read_hba(result.rows, primgr_name);
+    batch.add(server_query(repmgr_login(host, node)), [&probe](const Query_Result& result) {
+      if (!result.logged_in) probe.login_error = result.error;
+      probe.server = read_server(result);
     });
-    if (node.type == "witness") continue;
-    ask(server_query(repmgr_login(host, node)),
-        [&probe](const Query_Result& result) { probe.server = read_server(result); });
-    if (!replicates) continue;
-    ask({follower_login(host, node)}, [&probe](const Query_Result& result) {
-      probe.replication_error = without_passwords(result.error);
-    });
+    if (self.type == "witness" || !(may_be_primary(node) || node.id == self.upstream)) continue;
+    may_follow_sibling |= node.type == "standby";
+    batch.add({follower_login(host, node)},
+              [&probe](const Query_Result& result) { probe.replication_error = result.error; });
   }
-  const std::vector<Query_Result> results = run_queries(queries);
-  for (std::size_t i = 0; i < results.size(); ++i) takers[i](results[i]);
+  if (may_follow_sibling && database.in_recovery) {
+    Registered_Node own = self;
+    own.conninfo = host.repmgr.conf.conninfo;
+    batch.add({follower_login(host, own)},
+              [&](const Query_Result& result) { probes.own_replication_error = result.error; });
+  }
+  batch.run();
+}
+
+// Any other role would leave an error in that server's log.
+void probe_rules_as_superuser(const Host& host, Probes& probes) {
+  Query_Batch batch;
+  for (Node_Probe& probe : probes.nodes) {
+    if (!probe.server || !probe.server->is_superuser) continue;
+    batch.add(hba_query(repmgr_login(host, probe.node), primgr_name, host.is_rehearsal),
+              [&probe](const Query_Result& result) {
+                if (result.error.empty()) probe.hba = read_hba(result.rows, primgr_name);
+              });
+  }
+  batch.run();
 }
 
 // Tells a server that refuses a login from one that is not there.
@@ -183,7 +229,7 @@ void retry_primary_on_witness(const Host& host, Probes& probes) {
   for (const Node_Probe& probe : probes.nodes) {
     if (probe.node.type != "primary" || !probe.accepts_connections) continue;
     const Query query{as_repmgrd(host, login_at(host, probe.node)), registrations_sql};
-    read_registrations(host.try_query(query), probes);
+    read_registrations(host, host.try_query(query), probes);
     probes.has_outdated_primary_row = !probes.registrations.empty();
   }
 }
@@ -195,7 +241,8 @@ void probe_timelines(const Host& host, Probes& probes) {
   if (!database.in_recovery || database.setting("recovery_target_timeline") != "latest") return;
   std::vector<int> timelines;
   for (const Node_Probe& probe : probes.nodes) {
-    if (probe.server && probe.server->timeline != 0) timelines.push_back(probe.server->timeline);
+    if (probe.node.type != "witness" && probe.server && probe.server->timeline != 0)
+      timelines.push_back(probe.server->timeline);
   }
   if (timelines.size() != 1) return;
   const std::string name = history_file_name(timelines.front() + 1);
@@ -209,8 +256,8 @@ void probe_timelines(const Host& host, Probes& probes) {
   }
 }
 
-// Like a promotion, this parses repmgr.conf, logs in with its conninfo, and compares repmgr's
-// version with that of its extension. It also compares data_directory with the server's.
+// Like a promotion, this parses repmgr.conf and logs in with its conninfo. It also compares
+// data_directory with the server's.
 std::string probe_repmgr(const Host& host) {
   const Program_Result result = host.run(
       host.postgres.owner,
@@ -220,26 +267,53 @@ std::string probe_repmgr(const Host& host) {
   return one_line(last_lines(result.output.empty() ? result.error : result.output));
 }
 
+// A rehearsal leaves out what no failover runs on this node.
+void probe_commands(const Host& host, Probes& probes) {
+  const Repmgr_Conf& conf = host.repmgr.conf;
+  // Returns whether the command fails.
+  const auto probe = [&](const std::string& key, bool is_needed) {
+    if (conf.value(key).empty() || (host.is_rehearsal && !is_needed)) return false;
+    Command_Probe& result = probes.commands.emplace_back(probe_command(host, key, conf.value(key)));
+    result.is_needed = is_needed;
+    return result.verdict == Command_Probe::Verdict::fails;
+  };
+  const bool follows = host.row()->type != "witness", is_candidate = may_be_primary(*host.row());
+  if (conf.value("failover") == "automatic") {
+    probe("promote_command", is_candidate);
+    probe(validation_key, is_candidate);
+    probe("follow_command", follows);
+  }
+  probe("service_promote_command", is_candidate);
+  // repmgr follows with a reload, and with a restart if that fails.
+  const bool reloads = follows && !setting_is_on(conf.settings, "standby_follow_restart");
+  const bool reload_fails = probe("service_reload_command", reloads);
+  const std::size_t reload = probes.commands.size() - 1;
+  const bool restart_fails =
+      probe("service_restart_command", follows && (!reloads || reload_fails));
+  if (reload_fails && !restart_fails) probes.commands[reload].is_needed = false;
+  for (const char* key : {"service_start_command", "service_stop_command",
+                          "event_notification_command", "child_nodes_disconnect_command"})
+    probe(key, false);
+}
+
 }  // namespace
+
+bool may_be_primary(const Registered_Node& node) {
+  return node.type == "primary" || (node.type == "standby" && node.priority > 0);
+}
 
 Probes probe_host(const Host& host) {
   Probes probes{probe_daemon_login(host)};
   probe_nodes(host, probes);
+  probe_rules_as_superuser(host, probes);
   ping_failed_nodes(host, probes);
   retry_primary_on_witness(host, probes);
+  apply_upstream_mark(host, probes);
   probe_own_server(host, probes);
   probe_timelines(host, probes);
   probes.repmgr_error = probe_repmgr(host);
   probes.has_role = has_complete_role(host, host.postgres.database->superuser);
-  Strings keys = {"service_start_command", "service_stop_command", "service_restart_command",
-                  "service_reload_command", "service_promote_command"};
-  if (host.repmgr.conf.value("failover") == "automatic") {
-    keys.insert(keys.begin(), {"promote_command", "follow_command"});
-  }
-  for (const std::string& key : keys) {
-    const std::string command = host.repmgr.conf.value(key);
-    if (!command.empty()) probes.commands.push_back(probe_command(host, key, command));
-  }
+  probe_commands(host, probes);
   return probes;
 }
 

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "ops/host/host.hpp"
+#include "ops/host/trial_start.hpp"
 
 namespace primgr::ops {
 
@@ -30,6 +31,7 @@ struct Server_Probe {
   std::set<std::string> failover_slots = {}, synced_slots = {};  // of these, from version 17 on
   std::map<std::string, int> limits = {};                        // as standby_limits
   int timeline = 0;                                              // 0: it is in recovery
+  bool is_superuser = false;                                     // the role that has asked
 };
 
 // The logins that repmgr makes from this host to another node. An empty error means success.
@@ -41,28 +43,28 @@ struct Node_Probe {
   bool accepts_connections = true;  // false: it is down, or not at that address
 };
 
-// What the primary's database knows of a node. A standby's own copy may lag.
-struct Registration {
-  std::string conninfo = {};
-  // How long ago the row of its upstream node was last written. None: repmgrd has had a reason to
-  // read that row since, such as a failover.
-  std::optional<Time> upstream_registered = {};
-  bool repmgrd_started_before = false;  // according to repmgr.events
-};
-
 // Whether the server's owner can run a command of repmgr.conf.
 struct Command_Probe {
   std::string key;
   enum class Verdict { runs, fails, unknown } verdict = Verdict::runs;
   std::string reason = {};
   bool is_for_other_server = false;  // it fails because of its paths, its version or its unit
+  bool is_needed = true;             // a failover depends on it
 };
 
 struct Probes {
   Daemon_Login daemon_login = {};
-  std::vector<Node_Probe> nodes = {};              // the other active ones
-  std::map<int, Registration> registrations = {};  // by node_id; empty: see `primary_error`
+  std::vector<Node_Probe> nodes = {};  // the other active ones
+  // The conninfo of each node_id on the primary, since a standby's own copy may lag. Empty: see
+  // `primary_error`.
+  std::map<int, std::string> registrations = {};
   std::string primary_error = {};
+  bool has_primary_login = false;
+  // How long ago the conninfo of this node's upstream may have changed. None: repmgrd has had a
+  // reason to read it since, such as a failover.
+  std::optional<Time> upstream_changed = {};
+  std::string upstream_mark = {};          // for upstream_mark_path(); empty: the old one stays
+  std::string own_replication_error = {};  // a standby logs in to itself before it follows
   std::vector<Command_Probe> commands = {};
   std::optional<Server_Probe> own_server = {};
   bool has_role = false;  // this node's database has all that deploy/primgr.sql creates
@@ -75,7 +77,10 @@ struct Probes {
   std::string history_error = {};  // why it could not be looked for
 
   Trial_Start start = {};
-  std::map<std::string, std::string> next_settings = {};  // those that a restart would apply
+  // Those that a restart would apply. Empty if the configuration files have an error.
+  std::map<std::string, std::string> next_settings = {};
+  std::string settings_error_place = {};                     // the file and line of the first one
+  std::string extension_version = {}, package_version = {};  // of repmgr
   bool loses_address = false;    // after a restart, it would listen for no other host
   bool may_update_nodes = true;  // repmgr's role may change repmgr.nodes
   // Empty if the disk takes new WAL, repmgr can open its log, and repmgr runs and finds the server.
@@ -87,6 +92,9 @@ Probes probe_host(const Host& host);
 
 // The part of probe_host() from Probes::start to Probes::log_error.
 void probe_own_server(const Host& host, Probes& probes);
+
+// Whether the node is the primary, or repmgrd may make it so.
+bool may_be_primary(const Registered_Node& node);
 
 // Whether the path is among the programs of another major version than the server's, in the
 // layouts of Debian and Red Hat.

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/text.hpp"
-#include "ops/host/plan_error.hpp"
 #include "ops/setup/timer_units.hpp"
 
 namespace primgr::ops {
@@ -69,29 +68,47 @@ std::string find_obstacle(const Host& host) {
   return {};
 }
 
-void add_failures(const Requirement& requirement, const Inputs& inputs, Rehearsal& rehearsal) {
+void add_failures(const Requirement& requirement, const Inputs& inputs, bool with_output,
+                  Rehearsal& rehearsal) {
   const Plan plan = compare_alone(requirement, inputs);
   if (!plan.actions().empty())
     rehearsal.failures.push_back({requirement.name, describe_unmet(requirement, inputs), true});
   for (const Task& task : plan.tasks()) {
     // Each node rehearses its own part.
     if (!task.nodes.empty() && std::ranges::count(task.nodes, inputs.host.name()) == 0) continue;
-    const bool needs_setup =
-        task.commands.size() == 1 && task.commands[0].text == setup_command(inputs.host).text;
-    rehearsal.failures.push_back({requirement.name, without_passwords(describe_task(task)),
+    const bool needs_setup = task.commands.size() == 1 && task.commands[0].is_setup;
+    rehearsal.failures.push_back({requirement.name,
+                                  describe_task(with_output ? task.with_output() : task),
                                   needs_setup, task.unreachable, task.subject});
   }
   for (const Unchecked& unchecked : plan.unchecked()) {
-    if (!unchecked.is_expected) rehearsal.unchecked.push_back(without_passwords(unchecked.reason));
+    if (unchecked.kind == Unchecked::Kind::expected) continue;
+    rehearsal.unchecked.push_back(
+        describe_unchecked(requirement, with_output ? unchecked.with_output() : unchecked));
   }
+}
+
+// Nothing is recorded without that directory.
+void remove_results(const Host& host, Plan& plan) {
+  plan.add(Action{"Remove the result of the last rehearsal",
+                  {},
+                  Remove_Path{rehearsal_directory(host.agent.config.listen.port)}});
 }
 
 }  // namespace
 
-Rehearsal judge_rehearsal(const Inputs& inputs) {
+Rehearsal judge_rehearsal(const Inputs& inputs, bool with_output) {
   Rehearsal rehearsal;
   for (const Requirement& requirement : requirements()) {
-    if (requirement.severity == Severity::problem) add_failures(requirement, inputs, rehearsal);
+    if (requirement.severity == Severity::problem)
+      add_failures(requirement, inputs, with_output, rehearsal);
+  }
+  if (!inputs.running_nodes) {
+    const bool needs_key = !inputs.host.agent.config.tls.ca.empty();
+    rehearsal.unchecked.push_back(
+        "which nodes are down, and whether pg_hba.conf admits primgr and the clients: " +
+        inputs.host.postgres.owner.name + " cannot ask the daemon" +
+        (needs_key ? " without reading tls_key" : ""));
   }
   return rehearsal;
 }
@@ -105,6 +122,7 @@ void compare_rehearsal_timer(const Inputs& inputs, Plan& plan) {
     return;
   }
   const Timer_Units units = rehearsal_units(host);
+  if (units.is_masked(host)) remove_results(host, plan);
   if (!units.install(service_text(host), timer_text, plan)) return;
   units.start(plan);
   // The service does this too, but --setup and --check-cluster may come first.
@@ -117,9 +135,7 @@ void compare_rehearsal_timer(const Inputs& inputs, Plan& plan) {
 
 void plan_rehearsal_removal(const Host& host, Plan& plan) {
   rehearsal_units(host).remove(plan);
-  plan.add(Action{"Remove the result of the last rehearsal",
-                  {},
-                  Remove_Path{rehearsal_directory(host.agent.config.listen.port)}});
+  remove_results(host, plan);
 }
 
 }  // namespace primgr::ops

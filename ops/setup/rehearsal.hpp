@@ -8,8 +8,9 @@
 
 namespace primgr::ops {
 
-// Judges the probes of the inputs.
-Rehearsal judge_rehearsal(const Inputs& inputs);
+// Judges the probes of the inputs. With the output of other programs, which may quote a secret, the
+// result must stay on this host.
+Rehearsal judge_rehearsal(const Inputs& inputs, bool with_output = false);
 
 // The row `rehearsal`, and its part of --remove.
 void compare_rehearsal_timer(const Inputs& inputs, Plan& plan);

@@ -250,18 +250,15 @@ void compare_repmgrd_service(const Inputs& inputs, Plan& plan) {
 }
 
 // The commands of repmgr.conf that fail for one reason.
-void report_failed_commands(const Inputs& inputs, const Strings& keys, const std::string& reason,
-                            Plan& plan) {
+Task describe_failed_commands(const Inputs& inputs, const Strings& keys,
+                              const std::string& reason) {
   const Host& host = inputs.host;
   const std::string failure = "The user " + host.postgres.owner.name + " cannot run " +
                               joined(keys) + " of " + host.repmgr.conf_path + ": " + reason + ".";
-  if (std::ranges::any_of(keys, [&](const std::string& key) { return is_outdated(inputs, key); })) {
-    plan.add(Task{.description = failure, .commands = {setup_command(host)}});
-  } else {
-    plan.add(Task{failure + " Correct that, or remove the " +
-                  (keys.size() == 1 ? "setting" : "settings") + " and run `" +
-                  setup_command(host).text + "`."});
-  }
+  if (std::ranges::any_of(keys, [&](const std::string& key) { return is_outdated(inputs, key); }))
+    return {.description = failure, .commands = {setup_command(host)}};
+  return {failure + " Correct that, or remove the " + (keys.size() == 1 ? "setting" : "settings") +
+          " and run `" + setup_command(host).text + "`."};
 }
 
 void compare_commands(const Inputs& inputs, Plan& plan) {
@@ -269,7 +266,8 @@ void compare_commands(const Inputs& inputs, Plan& plan) {
   const Probes& probes = inputs.probes;
   const std::string& owner = host.postgres.owner.name;
   if (!probes.repmgr_error.empty() && !has_action(plan, "failover-settings"))
-    plan.add(Task{"repmgr fails with " + host.repmgr.conf_path + ": " + probes.repmgr_error});
+    plan.add(Task{.description = "repmgr fails with " + host.repmgr.conf_path + ".",
+                  .output = probes.repmgr_error});
   if (!probes.may_update_nodes)
     plan.add(Task{"repmgr's role may not update repmgr.nodes, so it could not record a failover."});
   if (!probes.log_error.empty()) {
@@ -278,17 +276,21 @@ void compare_commands(const Inputs& inputs, Plan& plan) {
                   ", so repmgrd could not start again: " + probes.log_error +
                   ". If logrotate creates that file, let it do so for " + owner + "."});
   }
-  if (has_action(plan, "sudo-rule")) return;  // the commands were tried without that rule
-  std::map<std::string, Strings> failed;      // by reason
+  if (has_action(plan, "sudo-rule")) return;        // the commands were tried without that rule
+  std::map<std::string, Strings> failed, harmless;  // by reason
   for (const Command_Probe& probe : probes.commands) {
     if (planned_value(plan, probe.key) != host.repmgr.conf.value(probe.key)) continue;
-    if (probe.verdict == Command_Probe::Verdict::unknown) {
-      plan.add(Unchecked{probe.key + ": " + probe.reason});
-    } else if (probe.verdict == Command_Probe::Verdict::fails) {
-      failed[probe.reason].push_back(probe.key);
+    if (probe.verdict == Command_Probe::Verdict::fails) {
+      (probe.is_needed ? failed : harmless)[probe.reason].push_back(probe.key);
+    } else if (probe.verdict == Command_Probe::Verdict::unknown && probe.is_needed) {
+      plan.add(Unchecked{.reason = probe.key + " " + probe.reason,
+                         .kind = Unchecked::Kind::never_tried});
     }
   }
-  for (const auto& [reason, keys] : failed) report_failed_commands(inputs, keys, reason, plan);
+  for (const auto& [reason, keys] : failed)
+    plan.add(describe_failed_commands(inputs, keys, reason));
+  for (const auto& [reason, keys] : harmless)
+    plan.note(describe_task(describe_failed_commands(inputs, keys, reason)));
 }
 
 }  // namespace
@@ -340,7 +342,7 @@ Requirements repmgr_requirements() {
        Severity::warning, compare_repmgrd_restart},
       {"repmgrd-service", "repmgrd is running, and starts at boot", "no standby would be promoted",
        Severity::none, compare_repmgrd_service},
-      {"repmgrd-conninfo", "each repmgrd uses the current conninfo of its upstream node",
+      {"repmgrd-conninfo", "repmgrd uses the current conninfo of its upstream node",
        "repmgrd still uses the old conninfo of its upstream node, so a failover can take 15 "
        "minutes",
        Severity::problem, compare_repmgrd_conninfo},

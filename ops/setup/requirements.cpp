@@ -10,7 +10,7 @@ namespace primgr::ops {
 
 const std::string& Inputs::registered_conninfo(const Registered_Node& node) const {
   const auto on_primary = probes.registrations.find(node.id);
-  return on_primary == probes.registrations.end() ? node.conninfo : on_primary->second.conninfo;
+  return on_primary == probes.registrations.end() ? node.conninfo : on_primary->second;
 }
 
 const Registered_Node* Inputs::primary() const {
@@ -80,7 +80,7 @@ Plan compare_alone(const Requirement& requirement, const Inputs& inputs) {
   try {
     requirement.compare(inputs, plan);
   } catch (const std::exception& error) {
-    plan.add(Unchecked{error.what()});
+    plan.add(Unchecked{.reason = "the check has met an error", .output = error.what()});
   }
   return plan;
 }
@@ -94,6 +94,10 @@ std::string describe_task(const Task& task) {
          (task.commands.size() == 1 ? " Run `" + task.commands[0].text + "` there." : "");
 }
 
+std::string describe_unchecked(const Requirement& requirement, const Unchecked& unchecked) {
+  return "whether " + (requirement.what + (": " + unchecked.reason));
+}
+
 bool has_action(const Plan& plan, const std::string& requirement) {
   return std::ranges::count(plan.actions(), requirement, &Action::requirement) > 0;
 }
@@ -104,7 +108,7 @@ std::string planned_value(const Plan& plan, const std::string& key) {
 }
 
 Typed_Command setup_command(const Host& host) {
-  return {"root", quote_command(host.primgr_command({"--setup"}))};
+  return {"root", quote_command(host.primgr_command({"--setup"})), true};
 }
 
 }  // namespace primgr::ops

@@ -26,7 +26,7 @@ struct Inputs {
   // Asks this host's daemon which registered nodes do not answer with this version or a later one.
   // None: that is not known.
   std::function<std::optional<Strings>()> find_older_nodes = [] { return std::nullopt; };
-  // What the daemons report, which --setup does not know:
+  // What the daemons report. --setup does not know that, nor does a user who cannot ask them.
   std::optional<std::set<std::string>> running_nodes = {};  // since before the probes began
   std::set<std::string> balancer_addresses = {};
   std::set<std::string> socket_logins = {};  // the nodes that log in as primgr over the Unix socket
@@ -85,6 +85,8 @@ Plan compare_alone(const Requirement& requirement, const Inputs& inputs);
 // Sentences for a requirement that needs actions of --setup, and for a task.
 std::string describe_unmet(const Requirement& requirement, const Inputs& inputs);
 std::string describe_task(const Task& task);
+// The end of the sentence "could not check …".
+std::string describe_unchecked(const Requirement& requirement, const Unchecked& unchecked);
 
 // Adds what takes primgr off this host, and notes what stays.
 void plan_removal(const Host& host, Plan& plan);

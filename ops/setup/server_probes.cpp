@@ -18,14 +18,26 @@ namespace primgr::ops {
 
 namespace {
 
-// What the server would use after a restart, for the settings that need one.
+// What the server would use after a restart, for the settings that need one and those of TLS.
 constexpr const char* next_settings_sql = R"(
 SELECT s.name, CASE WHEN s.source IN ('command line', 'environment variable') THEN s.setting
                     ELSE coalesce(f.setting, s.boot_val) END
 FROM pg_settings AS s LEFT JOIN (
   SELECT DISTINCT ON (lower(name)) lower(name) AS name, setting FROM pg_file_settings
   ORDER BY lower(name), seqno DESC) AS f USING (name)
-WHERE s.context = 'postmaster')";
+WHERE s.context = 'postmaster' OR s.name LIKE 'ssl%')";
+
+// The view also calls it an error if a valid setting waits for a restart.
+constexpr const char* settings_error_sql = R"(
+SELECT sourcefile || ':' || sourceline FROM pg_file_settings AS f
+WHERE error IS NOT NULL
+  AND NOT EXISTS (SELECT FROM pg_settings WHERE name = lower(f.name) AND context = 'postmaster')
+ORDER BY seqno LIMIT 1)";
+
+// repmgr compares the first two numbers.
+constexpr const char* extension_sql = R"(
+SELECT substring(installed_version FROM '^\d+\.\d+'), substring(default_version FROM '^\d+\.\d+')
+FROM pg_available_extensions WHERE name = 'repmgr')";
 
 // The space is only looked at: taking it, even for a moment, could make the server itself run out.
 // Empty: the directory takes a file of that size.
@@ -116,10 +128,20 @@ bool may_update_nodes(const Host& host) {
 }  // namespace
 
 void probe_own_server(const Host& host, Probes& probes) {
-  probes.start = host.trial_start(host);
-  for (const Strings& row : host.query({host.postgres.database->superuser, next_settings_sql}))
-    probes.next_settings[row.at(0)] = row.at(1);
-  probes.loses_address = loses_address(host, probes.next_settings["listen_addresses"]);
+  const Login& login = host.postgres.database->superuser;
+  std::map<std::string, std::string> next;
+  for (const Strings& row : host.query({login, next_settings_sql})) next[row.at(0)] = row.at(1);
+  probes.start = try_start(host, next);
+  if (const Rows errors = host.query({login, settings_error_sql}); errors.empty()) {
+    probes.next_settings = next;
+    probes.loses_address = loses_address(host, next["listen_addresses"]);
+  } else {
+    probes.settings_error_place = errors.front().at(0);
+  }
+  for (const Strings& row : host.query({login, extension_sql})) {
+    probes.extension_version = row.at(0);
+    probes.package_version = row.at(1);
+  }
   probes.may_update_nodes = may_update_nodes(host);
   probes.disk_error = probe_disk(host);
   probes.log_error = probe_log_file(host);

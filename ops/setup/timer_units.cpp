@@ -13,8 +13,18 @@ std::string unit_file(const Unit& timer, const std::string& kind) {
 
 }  // namespace
 
+bool Timer_Units::is_masked(const Host& host) const {
+  return host.file({}, unit_file(timer, "timer")).link == "/dev/null" ||
+         host.file({}, unit_file(timer, "service")).link == "/dev/null";
+}
+
 bool Timer_Units::install(const std::string& service_text, const std::string& timer_text,
                           Plan& plan) const {
+  if (is_masked(plan.host())) {
+    plan.add(Unchecked{.reason = timer.name + " or its service is masked",
+                       .kind = Unchecked::Kind::never_tried});
+    return false;
+  }
   const auto write_unit = [&](const std::string& kind, const std::string& text) {
     const std::string path = unit_file(timer, kind);
     return plan.add(Action{"Install the " + kind + " for " + purpose,

@@ -12,7 +12,9 @@ struct Timer_Units {
   const Unit& timer;
   std::string purpose;  // for the descriptions of the actions: "automatic rejoin"
 
-  // Returns whether both files will be there.
+  // Whether the operator has masked the timer or its service.
+  bool is_masked(const Host& host) const;
+  // Returns whether both files will be there. A masked unit is left as it is.
   bool install(const std::string& service_text, const std::string& timer_text, Plan& plan) const;
   // Returns whether the timer had to be started or enabled.
   bool start(Plan& plan) const;

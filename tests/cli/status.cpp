@@ -53,13 +53,32 @@ bool has_text(const std::string& text, const std::string& part) {
   return text.find(part) != std::string::npos;
 }
 
+// The golden files are older than `problemDetails`.
+Json read_with_causes(const std::string& path) {
+  Json cluster = Json::parse(read_file(path));
+  const auto add_details = [](Json& owner, const char* phrase, const char* cause) {
+    for (const std::string text : owner["problems"]) {
+      const Json detail = {{"cause", cause}, {"subject", text.substr(0, 2)}};
+      owner["problemDetails"].push_back(has_text(text, phrase) ? detail : Json::object());
+    }
+  };
+  Json& site = cluster["sites"][0];
+  add_details(site["failover"], "could not take over", "tooFewVotes");
+  for (Json& node : site["nodes"]) {
+    const bool is_primary = node["state"] == "Primary";
+    add_details(node, is_primary ? "not voting" : "WAL receiver",
+                is_primary ? "missingVotes" : "replication");
+  }
+  return cluster;
+}
+
 }  // namespace
 
 TEST_CASE("--status reports a failure once, and no forecast that does not apply") {
   const auto screen = [](const Json& cluster) {
     return print_status(read_cluster_status(cluster), {});
   };
-  Json lost = Json::parse(read_file("tests/golden/cluster-host-lost.json"));
+  Json lost = read_with_causes("tests/golden/cluster-host-lost.json");
   CHECK(has_text(screen(lost), "n1: unreachable: timed out"));
   CHECK_FALSE(has_text(screen(lost), "n1 is not voting"));
   CHECK_FALSE(has_text(screen(lost), "could not take over"));
@@ -70,7 +89,7 @@ TEST_CASE("--status reports a failure once, and no forecast that does not apply"
   CHECK(has_text(screen(lost), "n1 is not voting"));
   CHECK(has_text(screen(lost), "could not take over"));
 
-  Json crashed = Json::parse(read_file("tests/golden/cluster-no-primary.json"));
+  Json crashed = read_with_causes("tests/golden/cluster-no-primary.json");
   CHECK(has_text(screen(crashed), "If repmgr promotes a standby"));
   CHECK_FALSE(has_text(screen(crashed), "no WAL receiver"));
   Json& site = crashed["sites"][0];

@@ -145,9 +145,9 @@ TEST_CASE("with synchronous pgBackRest on Red Hat, rejoins do the same") {
   if (hosts_possible("synchronous pgBackRest")) check_rejoins_with_pgbackrest("redhat", "");
 }
 
-TEST_CASE("standbys start in spite of an abandoned timeline in the archive, until a switchover") {
+TEST_CASE("standbys start in spite of an abandoned timeline in the archive, until it is removed") {
   if (!hosts_possible("an abandoned timeline")) return;
-  const Archiving_Cluster cluster("--hosts debian --ssh", "");
+  const Archiving_Cluster cluster("--hosts debian", "");
   const Lab& lab = cluster.lab;
   lab.sql("n3", "SELECT pg_promote()");
   cluster.as_postgres("n3", "pgbackrest --stanza=main check");
@@ -160,11 +160,15 @@ TEST_CASE("standbys start in spite of an abandoned timeline in the archive, unti
   for (const char* node : {"n1", "n2"}) lab.sql(node, "CHECKPOINT");
   CHECK(lab.attempt("restart n2").status != 0);
   cluster.repair("n2", "start");
-  cluster.repair("n[23]", "switchover");
-  for (const std::string& node : lab.nodes()) cluster.hosts.must(node, "root", "primgr --rehearse");
+  CHECK(mentions(cluster.status(), "Move 00000002.history"));
+  cluster.as_postgres(
+      "n1",
+      "rm -r $(sed -n 's/^repo1-path *= *//p' /etc/pgbackrest.conf)/archive/main/*/00000002*");
+  for (const char* node : {"n2", "n3"})
+    cluster.as_postgres(node, "rm -f */main/pg_wal/00000002.history && primgr --rehearse");
   cluster.await_health();
-  lab.run("restart n1");
-  CHECK(lab.answers("n1", 200, "/replica?name=test"));
+  lab.run("restart n2");
+  CHECK(lab.answers("n2", 202));
 }
 
 TEST_CASE("a damaged segment is not archived, and a rejoin that fails leaves no slot") {

@@ -3,6 +3,7 @@
 # --setup and the line that it prints, neither of them restarts or upgrades PostgreSQL.
 #
 # Errors: status 1, with the step that failed.
+# shellcheck disable=SC2016 # the host's shell expands these
 set -euo pipefail
 export LAB=updates-$$ LAB_DIR=/tmp/primgr-lab-updates-$$
 trap 'lab/lab down' EXIT
@@ -20,8 +21,10 @@ version=$(on 'ls /etc/postgresql')
 # A repository with a newer version of the server's package.
 on "mkdir -p /srv/new/DEBIAN /srv/repository && cd /srv/repository &&
   printf '%s\n' 'Package: postgresql-$version' 'Version: $version.99' 'Architecture: all' 'Maintainer: none' 'Description: none' >../new/DEBIAN/control &&
-  dpkg-deb -b ../new new.deb && apt-ftparchive packages . >Packages && apt-ftparchive -o APT::FTPArchive::Release::Origin=lab release . >../Release &&
-  mv ../Release . && rm -f /etc/apt/sources.list.d/* && echo 'deb [trusted=yes] file:/srv/repository ./' >/etc/apt/sources.list && apt-get update &&
+  dpkg-deb -b ../new new.deb && cp ../new/DEBIAN/control Packages &&
+  printf 'Filename: ./new.deb\nSize: %s\nSHA256: %.64s\n' \$(stat -c %s new.deb) \"\$(sha256sum new.deb)\" >>Packages &&
+  printf 'Origin: lab\nDate: %s\nSHA256:\n %.64s %s Packages\n' \"\$(date -Ru)\" \"\$(sha256sum Packages)\" \$(stat -c %s Packages) >Release &&
+  rm -f /etc/apt/sources.list.d/* && echo 'deb [trusted=yes] file:/srv/repository ./' >/etc/apt/sources.list && apt-get update &&
   echo 'Unattended-Upgrade::Origins-Pattern { \"origin=lab\"; };' >/etc/apt/apt.conf.d/52lab" >/dev/null
 would_upgrade() { [[ $(on 'unattended-upgrade --dry-run -v 2>&1') == *"will be upgraded: postgresql-$version"* ]]; }
 # As an upgrade of a library leaves it.

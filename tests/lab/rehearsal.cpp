@@ -35,6 +35,14 @@ std::vector<Routine_Change> routine_changes() {
       edit("n2", "/etc/repmgr.conf", "$a log_status_interval = often", "log_status_interval"),
       edit("n3", "/etc/postgresql/*/main/pg_hba.conf", "/^host.*replication/d",
            "could not follow n3", as_superuser("SELECT pg_reload_conf()")),
+      edit("n2", "/etc/postgresql/*/main/pg_hba.conf", "1i host replication all samehost reject",
+           "its own server", as_superuser("SELECT pg_reload_conf()")),
+      {"n1",
+       as_superuser("UPDATE pg_extension SET extversion = '0' || '.' || extversion WHERE extname = "
+                    "'repmgr'"),
+       as_superuser(
+           "UPDATE pg_extension SET extversion = substr(extversion, 3) WHERE extname = 'repmgr'"),
+       "ALTER EXTENSION"},
       edit("n2", settings, "$a shared_preload_libraries = 'repmgr, removed'", "removed"),
       {"n2", "chmod 500 " + wal, "chmod 700 " + wal, "no file can be written"},
       {"n2", "cp /etc/hosts /root && sed '/ n3$/s/^[0-9.]*/10.99.0.77/' /root/hosts >/etc/hosts",
@@ -48,6 +56,20 @@ std::vector<Routine_Change> routine_changes() {
        as_superuser("ALTER ROLE repmgr SUPERUSER"), "repmgr.nodes"},
       {"n2", "chown root " + log, "chown postgres " + log, "cannot open the log_file"},
       edit("n2", settings, "$a max_locks_per_transaction = 10", "max_locks_per_transaction = 10")};
+}
+
+// The rehearsal must pass after each of these, and print `error`.
+std::vector<Routine_Change> harmless_changes() {
+  const std::string settings = "/etc/postgresql/*/main/postgresql.conf";
+  return {{"n1", "runuser -u postgres -- repmgr -q primary register --force", "true", "has passed"},
+          edit("n2", "/etc/repmgr.conf", "$a service_restart_command = '/missing'", "has passed"),
+          edit("n2", "/etc/repmgr.conf", "$a promote_command = '/bin/cat'", "runs a script"),
+          edit("n2", settings, "$a max_stack_depth = '16MB'", "has passed"),
+          edit("n2", settings, "$a ssl = on\\nssl_passphrase_command = 'false'", "TLS is left out"),
+          {"n2",
+           "cp /etc/hosts /root && sed '/ n2$/s/n2$/other/' /root/hosts >/etc/hosts && cp "
+           "/etc/repmgr.conf /root && sed -i 's/host=n2/host=other/' /etc/repmgr.conf",
+           "cat /root/hosts >/etc/hosts && cat /root/repmgr.conf >/etc/repmgr.conf", "sends mail"}};
 }
 
 void set_up_with_passwords(const Repair_Lab& cluster) {
@@ -91,7 +113,14 @@ TEST_CASE("the rehearsal meets the error of each routine change, and the timer r
     REQUIRE_MESSAGE(eventually(20, rehearse), rehearsed.output);
   }
 
-  hosts.must("n2", "root", "mv /etc/sudoers.d/repmgr /root");
+  for (const Routine_Change& change : harmless_changes()) {
+    CAPTURE(change.change);
+    hosts.must(change.host, "root", change.change);
+    CHECK_MESSAGE((rehearse() && mentions(rehearsed, change.error)), rehearsed.output);
+    hosts.must(change.host, "root", change.undo);
+  }
+
+  hosts.must("n2", "root", "mv /etc/sudoers.d/repmgr /root && systemctl restart primgr-rehearsal");
   await_verdict(cluster, "n2: the rehearsal failed", 75);
   CHECK(mentions(cluster.status(), "the failover may not work"));
   CHECK(cluster.lab.metric("n2", "primgr_rehearsal_failed") == 1);
@@ -101,6 +130,45 @@ TEST_CASE("the rehearsal meets the error of each routine change, and the timer r
 
   cluster.lab.run("poweroff n3");
   CHECK_MESSAGE(rehearse(), rehearsed.output);
+}
+
+TEST_CASE("the rehearsal keeps secrets, leaves no session, and can be turned off") {
+  if (!hosts_possible("the limits of the rehearsal")) return;
+  const Repair_Lab cluster(hosts_with_quick_failover);
+  const Hosts& hosts = cluster.hosts;
+  for (const std::string& node : cluster.lab.nodes())
+    hosts.must(node, "root",
+               "chown postgres /etc/repmgr.conf && chmod 600 /etc/repmgr.conf && primgr --setup");
+  await_verdict(cluster, "HEALTHY", 60);
+
+  const std::string added = "$(echo /etc/postgresql/*/main/conf.d)/added.conf";
+  cluster.as_postgres("n2", "echo \"archive_command = 'KEY=Hunter2 push\" >" + added);
+  CHECK(mentions(hosts.run("n2", "root", "primgr --rehearse"), "would not start"));
+  await_verdict(cluster, "added.conf:1", 20);
+  CHECK_FALSE(
+      mentions(hosts.run("lb", "root", "curl -sS n2:5999/node n1:5999/cluster"), "Hunter2"));
+  cluster.as_postgres("n2", "rm " + added);
+
+  cluster.as_postgres("n1",
+                      "setsid psql -Xq repmgr -c BEGIN -c 'LOCK repmgr.events' -c 'SELECT "
+                      "pg_sleep(100)' >/dev/null 2>&1 &");
+  const auto is_waiting = [&](const std::string& event) {
+    return cluster.lab.sql("n1", "SELECT count(*) FROM pg_stat_activity WHERE wait_event = '" +
+                                     event + "' AND query LIKE '%SELECT%'") != "0";
+  };
+  REQUIRE(eventually(10, [&] { return is_waiting("PgSleep"); }));
+  CHECK(mentions(hosts.run("n2", "root", "primgr --rehearse"), "repmgr.events cannot be read"));
+  CHECK(eventually(20, [&] { return !is_waiting("relation"); }));
+  cluster.lab.sql(
+      "n1", "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'");
+
+  hosts.must("n2", "root",
+             "chmod 644 /etc/repmgr.conf && systemctl disable --now primgr-rehearsal.timer && rm "
+             "/etc/systemd/system/primgr-rehearsal.timer && "
+             "systemctl mask primgr-rehearsal.timer && primgr --setup && test -L "
+             "/etc/systemd/system/primgr-rehearsal.timer");
+  await_verdict(cluster, "not rehearsed on n2", 20);
+  await_verdict(cluster, "HEALTHY", 20);
 }
 
 TEST_CASE("--setup follows a moved data directory, and the failover then works") {

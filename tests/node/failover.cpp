@@ -217,8 +217,9 @@ TEST_CASE("which nodes can take over, and how many may be lost") {
   broken.documents[1]["failover"] = votes(1, 2, 3, no_answer);
   CHECK(broken.outlook().candidates == std::vector<std::string>{"n3"});
   CHECK(broken.outlook().losses == 1);
-  CHECK(joined(broken.outlook().problems).find("n2 could not take over") != std::string::npos);
-  CHECK(joined(broken.outlook().problems).find("n3: timed out") != std::string::npos);
+  CHECK(joined(texts_of(broken.outlook().problems)).find("n2 could not take over") !=
+        std::string::npos);
+  CHECK(joined(texts_of(broken.outlook().problems)).find("n3: timed out") != std::string::npos);
   broken.documents[2]["failover"] = votes(1, 2, 3);
   CHECK(broken.outlook().losses == 0);
   CHECK(broken.outlook().summary ==
@@ -252,7 +253,7 @@ TEST_CASE("as many nodes may be lost as the outlook says, whichever they are") {
 }
 
 TEST_CASE("mistakes of a set-up that no node sees alone") {
-  const auto problems = [](const Site& site) { return joined(site.outlook().problems); };
+  const auto problems = [](const Site& site) { return joined(texts_of(site.outlook().problems)); };
   Site site(3);
   site.documents[2]["consensus"] = "cluster";
   site.documents[1]["consensus"] = "site";
@@ -269,7 +270,8 @@ TEST_CASE("mistakes of a set-up that no node sees alone") {
 
   const Node witness = make_node(9, "w", "witness", "elsewhere");
   const auto alone = {read_node_status(witness, {{"state", "Unknown"}, {"consensus", "site"}})};
-  CHECK(joined(find_outlook(alone, nullptr).problems).find("only witnesses") != std::string::npos);
+  CHECK(joined(texts_of(find_outlook(alone, nullptr).problems)).find("only witnesses") !=
+        std::string::npos);
 }
 
 // Three nodes with repmgrd, as a test changes them.
@@ -302,7 +304,7 @@ struct Guarded : Site {
     const auto all = members();
     return find_outlook(all, &all[0], promotion());
   }
-  std::string problems() const { return joined(outlook().problems, "\n"); }
+  std::string problems() const { return joined(texts_of(outlook().problems), "\n"); }
 };
 
 TEST_CASE("the forecast has a time after a crash, and one if the host is lost") {
@@ -584,8 +586,9 @@ TEST_CASE("--check-cluster finds what a first set-up gets wrong") {
       {"lb1 checks other nodes, and not n2",
        [](Json&, Json& s, Json& n) {
          n["loadBalancers"] = Json::array();
-         s["nodes"][0]["loadBalancers"] = {{{"name", "lb1"}, {"server", "w/n1"}, {"up", true}},
-                                           {{"name", "lb2"}}};
+         s["nodes"][0]["loadBalancers"] = {
+             {{"name", "lb1"}, {"server", "w/n1"}, {"up", true}, {"ageSeconds", 0}},
+             {{"name", "lb2"}}};
        }},
       {"lb1 (w): odd", [](Json& c, Json&, Json&) { c["loadBalancers"][0]["problem"] = "odd"; }},
   };

@@ -8,7 +8,7 @@ TEST_SUITE_BEGIN("report");
 TEST_CASE("each problem of a node is listed, and a healthy node has none") {
   using Problems = std::vector<std::string>;
   World world;
-  const auto problems = [&] { return find_problems(world.node.get_report()); };
+  const auto problems = [&] { return texts_of(find_problems(world.node.get_report())); };
   CHECK(problems() == Problems{"the database was not asked yet"});
   world.look(make_facts(make_site(3)));
   CHECK(problems().at(0).starts_with("it has no quorum (1 of 3 votes, 2 needed: "));
@@ -137,7 +137,7 @@ TEST_CASE("a standby says that repmgr.nodes names no primary") {
   Facts facts = standby_facts(0x1000, 0x1000, 0x1000);
   facts.nodes[1].type = "primary";
   world.look(facts);
-  CHECK(find_problems(world.node.get_report()) ==
+  CHECK(texts_of(find_problems(world.node.get_report())) ==
         std::vector<std::string>{"in recovery: repmgr.nodes has 2 active primary rows (n1, n2)"});
 }
 
@@ -170,13 +170,13 @@ TEST_CASE("an old list of nodes is a problem") {
   CHECK(find_problems(report).empty());
   report.nodes_problem = "locked";
   report.nodes_age = 75s;
-  CHECK(find_problems(report) ==
+  CHECK(texts_of(find_problems(report)) ==
         std::vector<std::string>{"repmgr.nodes cannot be used (locked): primgr still uses the rows "
                                  "that it read 1 min 15 s ago"});
   // The reason why the node is Down explains that too.
   report.decision.state = State::down;
   report.decision.reason = "it refuses the login";
-  CHECK(find_problems(report) == std::vector<std::string>{"it refuses the login"});
+  CHECK(texts_of(find_problems(report)) == std::vector<std::string>{"it refuses the login"});
 }
 
 TEST_SUITE_END();

@@ -602,7 +602,7 @@ TEST_CASE("a primary that unregisters the voters that it lacks is not Primary by
   nodes.turn(10);
   CHECK(nodes.primaries() == "");
   CHECK(nodes.members("n1") == Members{1, 2, 3});
-  const auto problems = find_problems(nodes["n1"].node.get_report());
+  const auto problems = texts_of(find_problems(nodes["n1"].node.get_report()));
   REQUIRE(problems.size() == 1);
   CAPTURE(problems[0]);
   CHECK(problems[0].find("1 of 3 votes, 2 needed") != std::string::npos);
@@ -744,7 +744,7 @@ TEST_CASE("an operator who declares voters lost makes it Primary, and is told if
   const std::string alive =
       "n2 was declared lost at 2026-11-28T06:00:00Z, but it answers, and its state is Primary";
   CHECK(n1.logged(alive) == 1);
-  const auto problems = find_problems(n1.node.get_report());
+  const auto problems = texts_of(find_problems(n1.node.get_report()));
   REQUIRE(problems.size() == 2);
   CHECK(problems[0] == "n2 also reports the state Primary");
   CHECK(problems[1].starts_with(alive));

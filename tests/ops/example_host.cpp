@@ -17,7 +17,7 @@ Printed_Plan print_whole(const ops::Plan& plan, const std::string& node) {
     text.actions += ops::print_action(action, 1, node);
   for (const ops::Task& task : plan.tasks()) text.tasks += ops::print_task(task, node);
   for (const ops::Unchecked& unchecked : plan.unchecked()) {
-    text.remarks += "unchecked: " + unchecked.reason + "\n";
+    text.remarks += "unchecked: " + unchecked.with_output().reason + "\n";
   }
   for (const std::string& warning : plan.warnings) text.remarks += "Warning: " + warning + "\n";
   for (const std::string& note : plan.notes()) text.remarks += note + "\n";
@@ -50,6 +50,7 @@ ops::Registered_Node example_row(int node_id) {
                  .site = "a",
                  .type = is_primary ? "primary" : "standby",
                  .active = true,
+                 .priority = 100,
                  .upstream = is_primary ? 0 : 1};
   return {ops::with_address(row, "host=" + name), "host=" + name, "repmgr"};
 }
@@ -62,7 +63,6 @@ Example_Host::Example_Host(int node_id) {
     return files.contains(path) ? files.at(path) : ops::File_State();
   };
   host.kept = [this](const auto& /*user*/, const auto& /*areas*/) { return kept_directories; };
-  host.trial_start = [this](const ops::Host& /*host*/) { return trial_start; };
   host.queries = [this](const std::vector<ops::Query>& queries, Time /*limit*/) {
     std::vector<ops::Query_Result> results;
     for (const ops::Query& query : queries) {
@@ -108,7 +108,7 @@ Example_Host::Example_Host(int node_id) {
                           .hba = debians_hba()};
   probes.own_server.emplace();
   for (const ops::Registered_Node& node : database().nodes) {
-    probes.registrations[node.id] = {node.conninfo};
+    probes.registrations[node.id] = node.conninfo;
     if (node.id != node_id)
       probes.nodes.push_back({node, "", "", debians_hba(), ops::Server_Probe()});
   }
@@ -161,7 +161,7 @@ void Example_Host::set_repmgr_key(const std::string& key, const std::string& val
 void Example_Host::register_conninfo(int node_id, const std::string& conninfo) {
   ops::Registered_Node& row = database().nodes.at(static_cast<std::size_t>(node_id) - 1);
   row = {ops::with_address(row, conninfo), conninfo, row.replication_user};
-  probes.registrations.at(node_id).conninfo = conninfo;
+  probes.registrations.at(node_id) = conninfo;
 }
 
 void Example_Host::write_files(const ops::Plan& plan) {

@@ -55,7 +55,6 @@ class Example_Host {
   primgr::ops::Probes& probes = inputs.probes;
   std::map<std::string, primgr::ops::File_State> files;
   std::vector<primgr::ops::Kept_Directory> kept_directories;
-  primgr::ops::Trial_Start trial_start;
   Example_Database own_database, primary_database;
 
  private:

@@ -68,13 +68,56 @@ TEST_CASE_FIXTURE(Rehearsed_Standby, "a failed login is no failure if that node 
   CHECK(result().failures[0].unreachable.empty());
 }
 
-TEST_CASE_FIXTURE(Rehearsed_Standby, "a rehearsal records its own node's faults, and no password") {
-  probes.registrations.at(3) = {limited_conninfo(3), 5s, true};
+TEST_CASE_FIXTURE(Rehearsed_Standby, "without the daemon, a silent node is named as not checked") {
+  host.is_rehearsal = true;
+  inputs.running_nodes.reset();
+  probes.nodes.at(0).login_error = "connection refused";
+  probes.nodes.at(0).accepts_connections = false;
   CHECK(result().has_passed());
-  probes.repmgr_error = "cannot connect with password=secret";
-  REQUIRE(result().failures.size() == 1);
-  CHECK(result().failures[0].check == "commands");
-  CHECK(print_rehearsal(result(), 0s).find("secret") == std::string::npos);
+  REQUIRE(result().unchecked.size() == 2);
+  CHECK(result().unchecked[0].ends_with("n1 is down, or cannot be reached from here"));
+  CHECK(result().unchecked[1].ends_with("postgres cannot ask the daemon"));
+}
+
+TEST_CASE_FIXTURE(Rehearsed_Standby, "nodes that are never promoted need no login to each other") {
+  probes.nodes.at(1).login_error = "refused";
+  probes.nodes.at(1).node.priority = 0;
+  CHECK_FALSE(result().has_passed());
+  database().nodes.at(1).priority = 0;
+  CHECK(result().has_passed());
+}
+
+TEST_CASE_FIXTURE(Rehearsed_Standby,
+                  "a rehearsal publishes nothing that another program has printed") {
+  const std::string secret = "Hunter2";
+  const std::function<void()> faults[] = {
+      [&] { probes.repmgr_error = secret; },
+      [&] {
+        probes.start = {ops::Trial_Start::Verdict::fails, secret};
+      },
+      [&] {
+        probes.start = {ops::Trial_Start::Verdict::unknown, secret};
+      },
+      [&] {
+        probes.daemon_login = {true, "", secret};
+      },
+      [&] { probes.history_error = secret; },
+      [&] { probes.own_replication_error = secret; },
+      [&] { probes.nodes.at(0).login_error = secret; },
+      [&] { probes.nodes.at(0).replication_error = secret; },
+      [&] {
+        probes.registrations.clear(), probes.has_primary_login = true,
+                                      probes.primary_error = secret;
+      },
+      [&] { database().hba.rules.push_back({.error = secret}); }};
+  const ops::Probes sound = probes;
+  for (const auto& add_fault : faults) {
+    probes = sound;
+    add_fault();
+    const std::string on_host = print_rehearsal(ops::judge_rehearsal(inputs, true), 0s);
+    CHECK_MESSAGE(on_host.find(secret) != std::string::npos, on_host);
+    CHECK_MESSAGE(print_rehearsal(result(), 0s).find(secret) == std::string::npos, on_host);
+  }
 }
 
 TEST_CASE("the record of a rehearsal is not trusted, and does not pass when it is old") {
@@ -111,11 +154,12 @@ TEST_CASE_FIXTURE(Rehearsed_Nodes, "no standby is said to take over after a fail
         "If n1 fails: the failover may not work, because the rehearsal has not passed on n3.");
 }
 
-TEST_CASE_FIXTURE(Rehearsed_Nodes, "a switchover is advised until it has passed that timeline") {
+TEST_CASE_FIXTURE(Rehearsed_Nodes,
+                  "an abandoned timeline is named until the primary has passed it") {
   fail(3, {{"check", "timelines"}, {"subject", "00000002.history"}});
-  CHECK(advice() == Repair::switchover);
+  CHECK(next().starts_with("Move 00000002.history"));
   for (Json& document : documents) document["timeline"] = 3;
-  CHECK(advice() != Repair::switchover);
+  CHECK_FALSE(next().starts_with("Move"));
 }
 
 TEST_CASE_FIXTURE(Rehearsed_Nodes, "a node without a rehearsal is judged by its settings") {
@@ -163,6 +207,40 @@ TEST_CASE_FIXTURE(Rehearsed_Nodes, "a start comes before a promotion that would 
   REQUIRE(advice() == Repair::promote);
   for (const int id : {2, 3}) at(id)["failover"]["counted"] = 1;
   CHECK(advice() == Repair::start);
+}
+
+TEST_CASE("every verdict other than HEALTHY has a next step that knows its cause") {
+  // Each change sets one value of the reports, on one node or on all.
+  using Change = std::tuple<int, std::string, Json>;
+  std::vector<Change> changes;
+  Json leaves = Rehearsed_Nodes().at(1).flatten();
+  leaves.update(Rehearsed_Nodes().at(2).flatten());
+  for (const char* more : {"/drain", "/readOnly", "/repmgr/findsRewind", "/problems/0", "/version",
+                           "/repmgr", "/synchronousStandbyNames"})
+    leaves[more] = nullptr;
+  for (const auto& [path, old] : leaves.items()) {
+    for (const Json& value : {Json(), Json(true), Json(false), Json(0), Json(500), Json("other")}) {
+      if (path == "/repmgr" && !value.is_null()) continue;
+      for (const int id : {0, 1, 2}) changes.emplace_back(id, path, value);
+    }
+  }
+  int unhealthy = 0;
+  for (const auto& [id, path, value] : changes) {
+    Rehearsed_Nodes nodes;
+    for (const int each : {1, 2, 3}) {
+      if (id == 0 || id == each) nodes.at(each)[Json::json_pointer(path)] = value;
+    }
+    const std::vector<Node_Status> reports = nodes.told();
+    const Assessment assessment(reports);
+    const Cluster_Verdict verdict = find_verdict(assessment);
+    if (verdict.health == Health::healthy) continue;
+    ++unhealthy;
+    const std::string change = std::to_string(id) + path + " = " + value.dump();
+    INFO(change, ": ", verdict.summary);
+    REQUIRE_FALSE(make_steps(assessment.next_steps()).empty());
+    CHECK_FALSE(assessment.next_steps().front().why.starts_with("Run primgr --check-cluster"));
+  }
+  CHECK(unhealthy > 100);
 }
 
 TEST_SUITE_END();

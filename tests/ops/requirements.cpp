@@ -216,7 +216,7 @@ TEST_CASE("--check-cluster reports each probe that fails as a problem") {
   CHECK(problems_of(example.inputs).empty());
   example.probes.daemon_login = {true, "", "refused"};
   example.probes.nodes[0] = {example.database().nodes[1], "", "no password", ops::Hba()};
-  example.probes.registrations[2] = {"host=n2", 5s, true};
+  example.probes.upstream_changed = 5s;
   example.probes.commands = {{"follow_command", ops::Command_Probe::Verdict::fails}};
   example.inputs.socket_logins = {"n2"};
   example.database().hba.rules = {{.error = "bad"}};

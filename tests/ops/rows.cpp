@@ -2,6 +2,7 @@
 // changes one thing, and states what the row plans then.
 
 #include <doctest/doctest.h>
+#include <unistd.h>
 
 #include <functional>
 #include <set>
@@ -801,20 +802,13 @@ Row_Cases conninfo_cases() {
       {"repmgrd-conninfo",
        "older than the row",
        on_standby,
-       [](auto& e) { e.probes.registrations[2].upstream_registered = 5s; },
+       [](auto& e) { e.probes.upstream_changed = 5s; },
        {"systemctl restart repmgrd"}},
       {"repmgrd-conninfo",
        "younger than the row",
        on_standby,
-       [](auto& e) { e.probes.registrations[2].upstream_registered = 1h; },
+       [](auto& e) { e.probes.upstream_changed = 1h; },
        {}},
-      {"repmgrd-conninfo",
-       "on another node",
-       on_primary,
-       [](auto& e) {
-         e.probes.registrations[3] = {"", 5s, true};
-       },
-       {.task = "To do on n3"}},
       {"repmgrd-conninfo",
        "no primary",
        on_standby,
@@ -822,7 +816,7 @@ Row_Cases conninfo_cases() {
          e.probes.registrations.clear();
          e.probes.primary_error = "down";
        },
-       {.remark = "unchecked: down"}},
+       {.remark = "repmgr.events cannot be read: down"}},
   };
 }
 
@@ -841,7 +835,7 @@ Row_Cases cluster_cases() {
        "no login",
        on_primary,
        [](auto& e) { e.probes.nodes[0].login_error = "refused"; },
-       {.task = "cannot log in to n2: refused"}},
+       {.task = "cannot log in to n2. The error is: refused"}},
       {"node-logins",
        "no replication",
        on_primary,
@@ -940,7 +934,15 @@ Row_Cases next_failover_cases() {
        "only on the primary",
        on_primary,
        admit_application,
-       {"", "on n2,n3: pg_hba.conf does not admit the role app to the database orders"}},
+       {"", "no rule admits the role app to the database orders"}},
+      {"client-rules",
+       "standbys that are never promoted",
+       on_primary,
+       [](auto& e) {
+         admit_application(e);
+         for (ops::Registered_Node& node : e.database().nodes) node.priority = 0;
+       },
+       {}},
       {"client-rules",
        "on all nodes",
        on_primary,
@@ -1027,7 +1029,50 @@ Row_Cases rehearsed_cases() {
            [](auto& e) {
              e.probes.start = {ops::Trial_Start::Verdict::fails, "bad key"};
            },
-           {.task = "would not start again: bad key"}},
+           {.task = "The error is: bad key"}},
+          {"server-start",
+           "a key with a passphrase",
+           on_primary,
+           [](auto& e) { e.probes.start.skips_tls = true; },
+           {.remark = "TLS is left out"}},
+          {"repmgr-library",
+           "an outdated extension",
+           on_standby,
+           [](auto& e) {
+             e.probes.extension_version = "5.2";
+             e.probes.package_version = "5.3";
+           },
+           {.task = "ALTER EXTENSION repmgr UPDATE"}},
+          {"node-logins",
+           "no replication to its own server",
+           on_standby,
+           [](auto& e) { e.probes.own_replication_error = "refused"; },
+           {.task = "its own server"}},
+          {"commands",
+           "one that no failover runs",
+           on_standby,
+           [](auto& e) {
+             e.probes.commands = {
+                 {"service_stop_command", ops::Command_Probe::Verdict::fails, "no", false, false}};
+           },
+           {.remark = "cannot run service_stop_command"}},
+          {"commands",
+           "the operator's script",
+           on_standby,
+           [](auto& e) {
+             e.host.postgres.owner = ops::user_with_id(geteuid());
+             break_command(e, "promote_command", "/bin/cat promote");
+           },
+           {.remark = "promote_command runs a script"}},
+          {"rehearsal",
+           "a masked timer",
+           on_standby,
+           [](auto& e) {
+             e.files["/etc/systemd/system/primgr-rehearsal.timer"] = {.exists = true,
+                                                                      .link = "/dev/null"};
+             e.host.agent.rehearsal_timer.active = false;
+           },
+           {"rm -r /run/primgr-rehearsal/5999", "", "is masked"}},
           {"server-start",
            "a limit below the primary's",
            on_standby,

@@ -40,8 +40,10 @@ struct Repair_Scene {
     };
     host.run = [this](const auto& /*user*/, const ops::Strings& arguments,
                       const auto& /*environment*/, Time /*limit*/) {
-      const bool asks_setting = arguments.at(1) == "-C" && arguments.at(2) != "port";
-      return asks_setting ? ops::Program_Result{"", settings[arguments.at(2)] + "\n"} : program;
+      const auto option = std::ranges::find(arguments, "-C");
+      const bool asks_setting =
+          option != arguments.end() && option[-1].ends_with("postgres") && option[1] != "port";
+      return asks_setting ? ops::Program_Result{"", settings[option[1]] + "\n"} : program;
     };
     host.survey = [this](const auto& /*user*/, const ops::Data_Areas& areas,
                          const ops::Keep_Request& request) {
@@ -343,11 +345,6 @@ std::vector<Plan_Case> standby_cases() {
        "Part of the WAL after 0/2005000 has been recycled"},
       {Repair::rejoin, 1, "n2", [](S& s) { s.settings["max_connections"] = "50"; },
        "max_connections = 100"},
-      {Repair::clone, 1, "n2",
-       [](S& s) {
-         s.example.trial_start = {ops::Trial_Start::Verdict::fails, "no key"};
-       },
-       "refused: PostgreSQL would not start with its configuration: no key"},
       {Repair::rejoin, 1, "n2", [](S& s) { s.postgres.data.error = "it did not finish in time"; },
        "whether its disk hangs"},
       {Repair::rejoin, 1, "n2", [](S& s) { s.survey.needs_spare_home = true; },
