@@ -80,8 +80,8 @@ int run_validate_failover(const Options& options) {
   const std::string promoted = ops::find_promoted_sibling(host);
   const int status = print_veto(promoted.empty() ? veto : promoted + " has been promoted already");
   if (!ops::is_run_by_repmgrd()) return status;
+  ops::withdraw_notices_in_background(host);
   if (promoted.empty()) {
-    ops::withdraw_notices_in_background(host);
     ops::prolong_veto(host, [&] { return !judge_this_node(host, *limit).empty(); });
     return status;
   }

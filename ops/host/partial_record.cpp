@@ -75,8 +75,8 @@ void copy_segment(const Host& host, const Login& primary, const Wal_Segment& seg
     throw std::runtime_error("cannot write " + copy.string() + ". Is the disk full?");
 }
 
-// Whether that server was promoted within a complete segment of an earlier timeline. Only a complete
-// segment has a status file.
+// Whether that server was promoted within a complete segment of an earlier timeline. Only a
+// complete segment has a status file.
 bool has_fork_in_complete_segment(const Login& primary) {
   return !run_query({primary, R"(
 SELECT name FROM pg_walfile_name(pg_last_wal_replay_lsn()) AS own, pg_ls_archive_statusdir()
@@ -117,10 +117,18 @@ void await_replay(const Login& standby, Lsn fork) {
   const Query query{standby, "SELECT pg_last_wal_replay_lsn(), " + std::string(waits_to_retry_sql)};
   Lsn replayed = 0;
   bool is_done = false;
+  // The standby's last look at the archive may be seconds old. A reload begins the next one.
+  constexpr int attempts = 4;
+  int attempts_left = attempts;
   const auto advances = [&] {
     const Strings row = run_query(query).at(0);
     const Lsn before = std::exchange(replayed, parse_lsn(row.at(0)).value_or(0));
-    is_done = replayed >= fork || (replayed == before && row.at(1) == "t");
+    if (replayed > before) attempts_left = attempts;
+    const bool waits = replayed < fork && replayed == before && row.at(1) == "t";
+    is_done = replayed >= fork || (waits && attempts_left-- == 0);
+    if (waits && !is_done) {
+      run_queries({{standby, "SELECT pg_reload_conf(), pg_sleep(0.2)"}});
+    }
     return is_done || replayed > before;
   };
   while (holds_within(longest_standstill, advances) && !is_done) std::this_thread::sleep_for(50ms);
