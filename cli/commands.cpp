@@ -18,6 +18,7 @@
 #include "cli/validate_failover.hpp"
 #include "daemon/run/daemon.hpp"
 #include "node/database/conninfo.hpp"
+#include "ops/host/election_rerun.hpp"
 #include "ops/host/partial_record.hpp"
 #include "ops/host/plan_error.hpp"
 
@@ -27,13 +28,22 @@ namespace {
 
 using Mode = Options::Mode;
 
-// Reads no file except the configuration, because repmgr's user may not be allowed to read the TLS
+// repmgrd runs --look when it loses the primary, and so just before it reads its notices.
+void prepare_for_election(const Options& options) try {
+  if (geteuid() != 0)
+    ops::withdraw_switchover_notice(ops::inspect_configuration(options.config_file));
+} catch (const std::runtime_error&) {
+  return;  // another user may run --look, and the rehearsal reports an unusable repmgr.conf
+}
+
+// Needs no file except the configuration, because repmgr's user may not be allowed to read the TLS
 // key or the passfile.
 int run_look(const Options& options) {
   // With --listen, the configuration is not needed.
   const int port = options.listen.empty() ? read_config(options.config_file).listen.port
                                           : parse_address(options.listen, true).port;
   const int error = ask_for_look(port);
+  if (options.listen.empty()) prepare_for_election(options);
   if (error == 0) return 0;
   throw std::runtime_error(
       "--look: could not reach the daemon: " +

@@ -118,4 +118,16 @@ void withdraw_notices_in_background(const Host& host) {
   _exit(EXIT_SUCCESS);
 }
 
+void withdraw_switchover_notice(const Host& host) {
+  if (host.file(host.postgres.owner, host.postgres.data_directory + "/standby.signal").exists)
+    return;
+  host.try_query({login_by(host, host.repmgr.conf.conninfo),
+                  "SELECT repmgr.reset_voting_status() FROM repmgr.nodes WHERE node_id = $1 AND "
+                  "type = 'witness'"
+                  " AND upstream_node_id = repmgr.get_new_primary() AND upstream_node_id = "
+                  "repmgr.get_upstream_node_id()",
+                  {std::to_string(host.repmgr.conf.node_id)}},
+                 1s);
+}
+
 }  // namespace primgr::ops

@@ -30,4 +30,9 @@ void prolong_veto(const Host& host, const std::function<bool()>& is_vetoed);
 // upstream again.
 void withdraw_notices_in_background(const Host& host);
 
+// A switchover leaves a notice too: it tells a witness to follow the new primary, which its repmgrd
+// may have found already. In the next failover, repmgrd would take that notice for the result of
+// the election, and never follow the winner. This removes it, if this node is such a witness.
+void withdraw_switchover_notice(const Host& host);
+
 }  // namespace primgr::ops
