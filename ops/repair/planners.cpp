@@ -342,8 +342,9 @@ void set_and_reload(const Host& host, const std::string& name, const std::string
   plan.result = name + " is now '" + value + "' on " + host.name();
 }
 
-void set_and_restart(const Host& host, const std::string& verb, const Settings& settings,
-                     Plan& plan) {
+void set_and_restart(const Repair_Context& context, const std::string& verb,
+                     const Settings& settings, Plan& plan) {
+  const Host& host = context.host;
   if (settings.empty()) throw Plan_Error("The server has no setting that needs this change.");
   if (!host.postgres.has_standby_signal) {
     throw Plan_Error("The server of " + host.name() + " is not a standby.");
@@ -351,7 +352,7 @@ void set_and_restart(const Host& host, const std::string& verb, const Settings& 
   for (const auto& [name, value] : settings)
     plan.set_server_setting(verb + " " + name, name, value);
   add_stop(host, plan);
-  add_start(host, plan);
+  add_standby_start(host, find_timeline_to_hide(context), plan);
   plan.result = "PostgreSQL is running with the new settings on " + host.name();
 }
 
@@ -381,7 +382,7 @@ void plan_raise_limits(const Repair_Context& context, Plan& plan) {
   for (std::size_t i = 0; i < needed.size(); ++i) {
     if (whole_number(own[i].second) < whole_number(needed[i].second)) raised.push_back(needed[i]);
   }
-  set_and_restart(context.host, "Raise", raised, plan);
+  set_and_restart(context, "Raise", raised, plan);
 }
 
 void plan_clear_recovery_target(const Repair_Context& context, Plan& plan) {
@@ -389,7 +390,7 @@ void plan_clear_recovery_target(const Repair_Context& context, Plan& plan) {
   for (const Strings& row : find_recovery_targets(context.host)) {
     cleared.emplace_back(row.at(0), "");
   }
-  set_and_restart(context.host, "Clear", cleared, plan);
+  set_and_restart(context, "Clear", cleared, plan);
 }
 
 void plan_clear_apply_delay(const Repair_Context& context, Plan& plan) {

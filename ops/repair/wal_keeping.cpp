@@ -16,7 +16,7 @@ void note_abandoned_timeline(const Repair_Context& context, int own, Plan& plan)
   plan.note("The archive may have the abandoned timeline " + std::to_string(own) +
             ", which a restore follows by default. Until the next promotion, restore with "
             "recovery_target_timeline = " +
-            std::to_string(primarys) + ", or take a new base backup.");
+            std::to_string(primarys) + ".");
 }
 
 }  // namespace
