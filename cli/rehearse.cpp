@@ -9,6 +9,7 @@
 #include <iostream>
 #include <thread>
 
+#include "base/error.hpp"
 #include "base/file.hpp"
 #include "base/text.hpp"
 #include "cli/client.hpp"
@@ -102,6 +103,7 @@ void record(const ops::Host& host, const std::optional<Attempt>& attempt) {
     if (access(rehearsal_directory(port).c_str(), W_OK) != 0) return;
     write_whole(conf_notes_path(host.name(), port),
                 print_conf_notes(host.repmgr.conf_path, host.repmgr.conf), 0644);
+    fs::remove(rehearsal_path("", port));
     if (!attempt) {
       fs::remove(result_path(host));
       return;
@@ -126,6 +128,18 @@ std::optional<Attempt> rehearse(const ops::Host& host, const std::string& config
   }
   record(host, attempt);
   return attempt;
+}
+
+// repmgr could not read its configuration either, so the last pass must not simply expire.
+ops::Host inspect_or_record_failure(const std::string& config_file) try {
+  return ops::inspect_configuration(config_file);
+} catch (const Input_Error&) {
+  const int port = ops::inspect_config(config_file).listen.port;
+  if (geteuid() != 0 && access(rehearsal_directory(port).c_str(), W_OK) == 0) {
+    const Rehearsal failed{.failures = {{"host", "The server's owner cannot use repmgr.conf."}}};
+    write_whole(rehearsal_path("", port), print_rehearsal(failed, kernel_boottime()), 0644);
+  }
+  throw;
 }
 
 // Returns false for a failure, which has to repeat before it is recorded.
@@ -162,7 +176,7 @@ void refresh_rehearsal(const std::string& config_file, const ops::Inputs* probed
 }
 
 int run_rehearse(const Options& options) {
-  const ops::Host host = ops::inspect_configuration(options.config_file);
+  const ops::Host host = inspect_or_record_failure(options.config_file);
   const ops::User& owner = host.postgres.owner;
   if (!host.is_root && geteuid() != owner.uid)
     throw std::runtime_error("--rehearse: run this command as root or as " + owner.name);

@@ -55,9 +55,10 @@ Advice advise_without_situation(const Assessment& assessment) {
     if (standby->conf.automatic)
       return {Repair::set_up, *standby,
               "primgr on {node} cannot tell whether repmgrd is running. Set the node up again."};
-    return {Repair::set_up, *standby,
+    return {Repair::by_hand, *standby,
             "primgr on {node} may not read repmgr.conf, so it does not know whether repmgrd would "
-            "fail over. Let it read that file, or set the node up so that its rehearsal does."};
+            "fail over. Run primgr --setup there, so that the rehearsal reads that file. If its "
+            "timer is masked, let the user primgr read the file too."};
   }
   if (view.primary && view.primary->votes.of == 0)
     return {Repair::set_up, anywhere,

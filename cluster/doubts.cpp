@@ -117,13 +117,14 @@ std::string find_failover_doubt(const std::vector<Node_Status>& nodes, const Nod
 
 std::string describe_unrehearsed(const std::vector<Node_Status>& nodes) {
   std::vector<std::string> names, sentences;
-  std::map<std::string, std::vector<std::string>> unchecked;  // the nodes, by the first such check
+  std::map<std::string, std::vector<std::string>> unchecked;  // the nodes, by the check
   for (const Node_Status& node : nodes) {
     if (!node.is_up()) continue;
     if (!node.rehearsal) {
       names.push_back(node.row.name);
-    } else if (node.rehearsal->has_passed() && !node.rehearsal->unchecked.empty()) {
-      unchecked[node.rehearsal->unchecked.front()].push_back(node.row.name);
+    } else if (node.rehearsal->has_passed()) {
+      for (const std::string& check : node.rehearsal->unchecked)
+        unchecked[check].push_back(node.row.name);
     }
   }
   if (!names.empty()) sentences.push_back("A failover is not rehearsed on " + listed(names) + ".");

@@ -98,6 +98,11 @@ std::string print_rehearsal(Rehearsal rehearsal, Time now) {
   return dump(file) + "\n";
 }
 
+std::optional<Rehearsal> read_rehearsal(const std::string& node_name, int port) {
+  const std::optional<Rehearsal> nameless = read_rehearsal(rehearsal_path("", port));
+  return nameless ? nameless : read_rehearsal(rehearsal_path(node_name, port));
+}
+
 std::optional<Rehearsal> read_rehearsal(const std::string& path) try {
   const std::string text = read_file(path);
   const Rehearsal rehearsal = parse_rehearsal(text, kernel_boottime());

@@ -56,5 +56,7 @@ std::string print_rehearsal(Rehearsal rehearsal, Time now);
 
 // None: there is no such file, or its result is too old, as when the timer is turned off.
 std::optional<Rehearsal> read_rehearsal(const std::string& path);
+// A rehearsal that cannot read repmgr.conf does not know its node, and records an empty name.
+std::optional<Rehearsal> read_rehearsal(const std::string& node_name, int port);
 
 }  // namespace primgr

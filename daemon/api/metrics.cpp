@@ -88,7 +88,7 @@ void write_votes(Metrics& m, const Report& report, const Process& process) {
             *report.notes.repmgrd_runs && report.notes.repmgrd_paused != true);
   }
   const std::string& name = report.self ? report.self->name : report.name;
-  const auto rehearsal = read_rehearsal(rehearsal_path(name, process.config.listen.port));
+  const auto rehearsal = read_rehearsal(name, process.config.listen.port);
   m.gauge("rehearsed", "1 if this node has a recent result of a rehearsal.", rehearsal.has_value());
   m.gauge("rehearsal_failed", "1 if the last rehearsal has failed.",
           rehearsal && !rehearsal->has_passed());

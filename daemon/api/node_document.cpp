@@ -201,7 +201,7 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
       repair_record_path(status.row.name, config.listen.port), read_repair_record, now,
       {.fresh = 3s, .patience = 100ms, .takes_old = false});
   if (const auto& gap = status.repairs.archive_gap) status.problems.push_back(gap->describe());
-  status.rehearsal = read_rehearsal(rehearsal_path(status.row.name, config.listen.port));
+  status.rehearsal = read_rehearsal(status.row.name, config.listen.port);
   if (status.rehearsal && status.is_up()) {
     for (std::string& text : status.rehearsal->describe())
       status.problems.emplace_back(std::move(text), Problem::Kind::rehearsal);

@@ -140,6 +140,7 @@ void inspect_agent(Host& host) {
       agent.program = line.substr(line.find('=') + 1);
     }
   }
+  if (host.is_rehearsal) return;  // the rest is only for --setup
   std::error_code error;
   agent.own_program = std::filesystem::read_symlink("/proc/self/exe", error);
   agent.is_installed = have_same_contents("/proc/self/exe", agent.program);

@@ -181,8 +181,10 @@ void inspect_repmgr_programs(Host& host) {
   repmgr.program = !repmgr.pgdg_program.empty() ? repmgr.pgdg_program
                    : repmgr.is_in_path          ? in_path
                                                 : host.postgres.bindir + "/repmgr";
-  const Program_Result version = run_program(host.postgres.owner, {repmgr.program, "--version"});
-  if (version.succeeded()) repmgr.version = split(one_line(version.output), ' ').back();
+  if (!host.is_rehearsal) {
+    const Program_Result version = run_program(host.postgres.owner, {repmgr.program, "--version"});
+    if (version.succeeded()) repmgr.version = split(one_line(version.output), ' ').back();
+  }
   host.repmgrd.program = find_program(pgdg_bindir(host) + "/repmgrd", true);
   if (host.repmgrd.program.empty()) host.repmgrd.program = find_program("repmgrd", true);
 }

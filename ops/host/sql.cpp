@@ -70,6 +70,7 @@ Rows execute_script(PGconn* connection, std::string script) {
 // Runs in the child. Returns the error of the query, the number of columns, and the values. Throws
 // std::runtime_error if the login fails.
 Strings answer_query(const Query& query, Time limit) {
+  const Time began = boottime();
   const Connection connection(call_with(query.login.conninfo, PQconnectdbParams), PQfinish);
   if (PQstatus(connection.get()) != CONNECTION_OK) {
     throw std::runtime_error(PQerrorMessage(connection.get()));
@@ -78,8 +79,9 @@ Strings answer_query(const Query& query, Time limit) {
   try {
     if (!query.sql.empty()) {
       // The replication protocol has no SQL. A server that waits for a lock does not notice that
-      // this process has ended, so it gets the same limit.
-      const auto timeout = std::chrono::ceil<std::chrono::milliseconds>(limit).count();
+      // this process has ended, so it must give up first.
+      const Time left = limit - (boottime() - began) - std::min<Time>(limit / 5, 1s);
+      const auto timeout = std::max<Time>(left, 1ms) / 1ms;
       if (!query.login.conninfo.contains("replication")) {
         execute(connection.get(),
                 session_settings + ("; SET statement_timeout = " + std::to_string(timeout)));

@@ -288,11 +288,14 @@ void probe_commands(const Host& host, Probes& probes) {
   const bool reloads = follows && !setting_is_on(conf.settings, "standby_follow_restart");
   const bool reload_fails = probe("service_reload_command", reloads);
   const std::size_t reload = probes.commands.size() - 1;
-  const bool restart_fails =
-      probe("service_restart_command", follows && (!reloads || reload_fails));
+  const bool restarts = follows && (!reloads || reload_fails);
+  // Without a command for that, it stops and starts the server.
+  const bool stops = restarts && conf.value("service_restart_command").empty();
+  bool restart_fails = probe("service_restart_command", restarts);
+  for (const char* key : {"service_start_command", "service_stop_command"})
+    restart_fails |= probe(key, stops) && stops;
   if (reload_fails && !restart_fails) probes.commands[reload].is_needed = false;
-  for (const char* key : {"service_start_command", "service_stop_command",
-                          "event_notification_command", "child_nodes_disconnect_command"})
+  for (const char* key : {"event_notification_command", "child_nodes_disconnect_command"})
     probe(key, false);
 }
 
@@ -312,7 +315,8 @@ Probes probe_host(const Host& host) {
   probe_own_server(host, probes);
   probe_timelines(host, probes);
   probes.repmgr_error = probe_repmgr(host);
-  probes.has_role = has_complete_role(host, host.postgres.database->superuser);
+  probes.has_role =
+      !host.is_rehearsal && has_complete_role(host, host.postgres.database->superuser);
   probe_commands(host, probes);
   return probes;
 }

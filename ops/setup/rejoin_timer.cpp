@@ -66,6 +66,9 @@ void compare_rejoin_timer(const Inputs& inputs, Plan& plan) {
     return;
   }
   const Timer_Units units = rejoin_units(host);
+  if (inputs.auto_rejoin && units.is_masked(host))
+    plan.add(Task{"--auto-rejoin has no effect while " + timer.name +
+                  " or its service is masked. Unmask it, and run --setup again."});
   if (!units.install(rejoin_service_text(host), rejoin_timer_text, plan)) return;
   if (!inputs.auto_rejoin || !units.start(plan)) return;
   plan.note(

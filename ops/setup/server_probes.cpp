@@ -27,17 +27,18 @@ FROM pg_settings AS s LEFT JOIN (
   ORDER BY lower(name), seqno DESC) AS f USING (name)
 WHERE s.context = 'postmaster' OR s.name LIKE 'ssl%')";
 
-// The view also calls it an error if a valid setting waits for a restart.
-constexpr const char* settings_error_sql = R"(
-SELECT sourcefile || ':' || sourceline FROM pg_file_settings AS f
-WHERE error IS NOT NULL
-  AND NOT EXISTS (SELECT FROM pg_settings WHERE name = lower(f.name) AND context = 'postmaster')
-ORDER BY seqno LIMIT 1)";
-
-// repmgr compares the first two numbers.
-constexpr const char* extension_sql = R"(
-SELECT substring(installed_version FROM '^\d+\.\d+'), substring(default_version FROM '^\d+\.\d+')
-FROM pg_available_extensions WHERE name = 'repmgr')";
+// The place of the first error in the files, the versions of repmgr's extension and package, of
+// which repmgr compares two numbers, and whether the role $1 could record a promotion.
+// pg_file_settings also calls it an error if a valid setting waits for a restart.
+constexpr const char* own_server_sql = R"(
+SELECT
+  (SELECT coalesce(sourcefile || ':' || sourceline, 'postgresql.conf') FROM pg_file_settings AS f
+   WHERE error IS NOT NULL AND NOT EXISTS (
+     SELECT FROM pg_settings WHERE name = lower(f.name) AND context = 'postmaster')
+   ORDER BY seqno LIMIT 1),
+  substring(installed_version FROM '^\d+\.\d+'), substring(default_version FROM '^\d+\.\d+'),
+  (SELECT has_table_privilege(oid, 'repmgr.nodes', 'UPDATE') FROM pg_roles WHERE rolname = $1::name)
+FROM (SELECT) AS always LEFT JOIN pg_available_extensions ON name = 'repmgr')";
 
 // The space is only looked at: taking it, even for a moment, could make the server itself run out.
 // Empty: the directory takes a file of that size.
@@ -115,16 +116,6 @@ bool loses_address(const Host& host, const std::string& next) {
   return call_all({{host.postgres.owner, list_usable}}).front().values.empty();
 }
 
-// A promotion that cannot record itself leaves a primary that no node follows.
-bool may_update_nodes(const Host& host) {
-  Conninfo_Values login = conninfo_values(host.repmgr.conf.conninfo);
-  const std::string role = login["user"].empty() ? host.postgres.owner.name : login["user"];
-  const Query query{host.postgres.database->superuser,
-                    "SELECT has_table_privilege($1, 'repmgr.nodes', 'UPDATE')",
-                    {role}};
-  return host.try_query(query).rows != Rows{{"f"}};
-}
-
 }  // namespace
 
 void probe_own_server(const Host& host, Probes& probes) {
@@ -132,17 +123,17 @@ void probe_own_server(const Host& host, Probes& probes) {
   std::map<std::string, std::string> next;
   for (const Strings& row : host.query({login, next_settings_sql})) next[row.at(0)] = row.at(1);
   probes.start = try_start(host, next);
-  if (const Rows errors = host.query({login, settings_error_sql}); errors.empty()) {
+  const std::string role = conninfo_values(host.repmgr.conf.conninfo)["user"];
+  const Strings facts =
+      host.query({login, own_server_sql, {role.empty() ? host.postgres.owner.name : role}}).at(0);
+  probes.settings_error_place = facts.at(0);
+  probes.extension_version = facts.at(1);
+  probes.package_version = facts.at(2);
+  probes.may_update_nodes = facts.at(3) != "f";
+  if (probes.settings_error_place.empty()) {
     probes.next_settings = next;
     probes.loses_address = loses_address(host, next["listen_addresses"]);
-  } else {
-    probes.settings_error_place = errors.front().at(0);
   }
-  for (const Strings& row : host.query({login, extension_sql})) {
-    probes.extension_version = row.at(0);
-    probes.package_version = row.at(1);
-  }
-  probes.may_update_nodes = may_update_nodes(host);
   probes.disk_error = probe_disk(host);
   probes.log_error = probe_log_file(host);
 }

@@ -354,8 +354,7 @@ TEST_CASE("documents: doc/http.md has each field, with its type, and when it is 
     told.primary_position = {"n2", 0x100, 1s, Commit_Wait{target}};
     told.conf.unit = "postgresql@15-main";
     told.repairs.archive_gap = {"000000010000000000000003", target};
-    told.rehearsal =
-        Rehearsal{1s, {{"disk", "It is full.", false, target, "a file"}}, {"the start"}};
+    told.rehearsal = Rehearsal{1s, {{"disk", "It is full.", false, target, target}}, {"the start"}};
     told.problems = {Problem("too few", Problem::Kind::too_few_votes, target)};
     told.repairs.discarded = {
         {{3, "2026-01-31 12:00:00", "2026-01-31 12:00:01"}, 1, 0x100, "/kept", "then"},

@@ -44,6 +44,10 @@ std::vector<Routine_Change> routine_changes() {
            "UPDATE pg_extension SET extversion = substr(extversion, 3) WHERE extname = 'repmgr'"),
        "ALTER EXTENSION"},
       edit("n2", settings, "$a shared_preload_libraries = 'repmgr, removed'", "removed"),
+      edit("n2", "/etc/repmgr.conf",
+           "/^service_restart/c standby_follow_restart = true\n$a service_start_command = "
+           "'/missing'",
+           "/missing"),
       {"n2", "chmod 500 " + wal, "chmod 700 " + wal, "no file can be written"},
       {"n2", "cp /etc/hosts /root && sed '/ n3$/s/^[0-9.]*/10.99.0.77/' /root/hosts >/etc/hosts",
        "cat /root/hosts >/etc/hosts", "cannot log in to n3"},
@@ -140,6 +144,10 @@ TEST_CASE("the rehearsal keeps secrets, leaves no session, and can be turned off
     hosts.must(node, "root",
                "chown postgres /etc/repmgr.conf && chmod 600 /etc/repmgr.conf && primgr --setup");
   await_verdict(cluster, "HEALTHY", 60);
+
+  hosts.must("n2", "root", "chown root /etc/repmgr.conf && ! systemctl restart primgr-rehearsal");
+  await_verdict(cluster, "cannot use repmgr.conf", 20);
+  hosts.must("n2", "root", "chown postgres /etc/repmgr.conf");
 
   const std::string added = "$(echo /etc/postgresql/*/main/conf.d)/added.conf";
   cluster.as_postgres("n2", "echo \"archive_command = 'KEY=Hunter2 push\" >" + added);

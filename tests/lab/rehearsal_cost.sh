@@ -1,7 +1,7 @@
 #!/bin/bash
 # rehearsal_cost.sh [MINUTES]: leaves the rehearsal's timer running, for 30 minutes unless told, on a cluster with TLS, a
-# witness, 4,000 roles and a repmgr role that is no superuser. Prints the share of a core that each host has spent on the
-# processes that ended in that time: the services of its systemd, and the sessions of its server.
+# witness, 4,000 roles and a repmgr role that is no superuser. Then all hosts rehearse ten times in a row. Prints the share
+# of a core that one rehearsal a minute costs each host: its own processes, and all sessions that end on its server.
 #
 # Errors: status 1 if a log has a new error, the cluster is not HEALTHY, or a share reaches 0.5 %.
 # shellcheck disable=SC2016 # the host's shell expands these
@@ -11,7 +11,7 @@ trap 'lab/lab down' EXIT
 fail() { echo "rehearsal cost: $*" >&2; exit 1; }
 on() { lab/lab on "$1" root "$2"; }
 is_healthy() { [[ $(on n1 'primgr --status') == HEALTHY* ]]; }
-errors() { on "$1" 'grep -hE "ERROR|FATAL|WARNING" /var/log/postgresql/*.log; journalctl -q -p warning; cat /var/mail/* 2>/dev/null; true'; }
+errors() { on "$1" 'grep -hE "ERROR|FATAL|WARNING" /var/log/postgresql/*.log; journalctl -q -p warning _TRANSPORT={journal,stdout,syslog}; cat /var/mail/* 2>/dev/null; true'; }
 ticks() {
   on "$1" 'cat /proc/1/stat /proc/$(head -n 1 /var/lib/postgresql/*/main/postmaster.pid)/stat' | awk '{ sum += $16 + $17 } END { print sum }'
 }
@@ -32,18 +32,20 @@ for node in "${nodes[@]}"; do on "$node" 'primgr --setup' >/dev/null; done
 for _ in {1..60}; do is_healthy && break; sleep 1; done
 is_healthy || fail "the cluster is not healthy: $(on n1 'primgr --status')"
 
-declare -A errors_before ticks_before
-for node in "${nodes[@]}"; do
-  errors_before[$node]=$(errors "$node")
-  ticks_before[$node]=$(ticks "$node")
-done
-seconds=$((${1:-30} * 60))
-sleep "$seconds"
+declare -A before
+for node in "${nodes[@]}"; do before[$node]=$(errors "$node"); done
+sleep $((${1:-30} * 60))
 is_healthy || fail "the cluster is no longer healthy: $(on n1 'primgr --status')"
 [[ $(on n1 'primgr --status') != *'is not rehearsed'* ]] || fail 'a timer has not run'
 for node in "${nodes[@]}"; do
-  awk -v node="$node" -v ticks=$(($(ticks "$node") - ticks_before[$node])) -v all=$((seconds * $(getconf CLK_TCK))) \
+  diff <(echo "${before[$node]}") <(errors "$node") || fail "a log of $node has new errors"
+  before[$node]=$(ticks "$node")
+done
+for node in "${nodes[@]}"; do
+  on "$node" 'for _ in {1..10}; do systemctl reset-failed primgr-rehearsal; systemctl start primgr-rehearsal || exit; done'
+done
+for node in "${nodes[@]}"; do
+  awk -v node="$node" -v ticks=$(($(ticks "$node") - before[$node])) -v all=$((600 * $(getconf CLK_TCK))) \
     'BEGIN { printf "%s: %.2f %% of a core\n", node, 100 * ticks / all; exit (100 * ticks / all >= 0.5) }' || fail "$node is too busy"
-  diff <(echo "${errors_before[$node]}") <(errors "$node") || fail "a log of $node has new errors"
 done
 echo 'rehearsal cost: passed'
