@@ -5,7 +5,7 @@
 
 declare -a OPT_NAMES=() OPT_SITES=() OPT_WITNESSES=() OPT_SET=() OPT_REPMGR_SET=() OPT_POSTGRES_SET=()
 OPT_NODES='' OPT_REPMGRD=yes OPT_HAPROXY=yes OPT_WAIT=yes OPT_STATE_FILE='' OPT_TLS='' OPT_SSH='' OPT_PRIMGR_USER='' OPT_HOSTS='' OPT_BARE=''
-OPT_WAL_SEGSIZE='' OPT_ON_DISK='' OPT_SYNCHRONOUS=''
+OPT_WAL_SEGSIZE='' OPT_ON_DISK='' OPT_EXT4='' OPT_SYNCHRONOUS=''
 
 parse_up() {
   while (($#)); do
@@ -23,6 +23,7 @@ parse_up() {
       --hosts) [[ $2 == debian || $2 == redhat ]] || wrong "--hosts: debian or redhat"; OPT_HOSTS=$2; shift ;;
       --bare) OPT_BARE=yes ;;
       --on-disk) OPT_ON_DISK=yes ;;
+      --ext4) OPT_EXT4=yes ;;
       --wal-segsize) [[ $2 =~ ^[1-9][0-9]*$ ]] || wrong "--wal-segsize: '$2' is no number of megabytes"; OPT_WAL_SEGSIZE=$2; shift ;;
       --no-repmgrd) OPT_REPMGRD='' ;;
       --no-haproxy) OPT_HAPROXY='' ;;
@@ -181,7 +182,7 @@ describe_lab() {
   read -r _ PRIMARY _ <"$DIR/nodes"
   {
     for name in LAB_NET HUB_NS WRITE_HOST WRITE_PORT READ_PORT PORTS_LINK PGBIN \
-      OPT_REPMGRD OPT_HAPROXY OPT_STATE_FILE OPT_TLS OPT_SSH OPT_PRIMGR_USER OPT_HOSTS OPT_BARE OPT_WAL_SEGSIZE OPT_ON_DISK; do
+      OPT_REPMGRD OPT_HAPROXY OPT_STATE_FILE OPT_TLS OPT_SSH OPT_PRIMGR_USER OPT_HOSTS OPT_BARE OPT_WAL_SEGSIZE OPT_ON_DISK OPT_EXT4; do
       say "$name=${!name}"
     done
     say "OPT_SET=(${OPT_SET[*]@Q}) OPT_REPMGR_SET=(${OPT_REPMGR_SET[*]@Q}) OPT_POSTGRES_SET=(${OPT_POSTGRES_SET[*]@Q})"
@@ -307,6 +308,8 @@ add_to_cache() {
 ##                                       --bare: without primgr
 ##     --wal-segsize MB                  with --hosts, instead of 16; other nodes always have 1
 ##     --on-disk                         with --hosts debian: /var/lib/postgresql is in the lab's directory, and not in memory
+##     --ext4                            with --hosts: all that a host stores is on a loop device, whose unsynchronized writes
+##                                       `poweroff` drops
 ##     --no-repmgrd, --no-haproxy        without them
 ##     --no-wait                         not until all is as it should be
 ##     --state-file                      primgr has a state_file

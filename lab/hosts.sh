@@ -32,6 +32,7 @@ start_host() {
   group=$(group_of "$1")
   mkdir -p "$group" "$DIR/hosts"
   [[ -z $OPT_ON_DISK ]] || install -d -o postgres -g postgres "$DIR/hosts/$1.postgresql"
+  [[ -z $OPT_EXT4 || -e $DIR/hosts/$1.ext4 ]] || mkfs.ext4 -q -E lazy_itable_init=0 "$DIR/hosts/$1.ext4" 6G >/dev/null
   (
     close_files
     echo "$BASHPID" >"$group/cgroup.procs"
@@ -229,7 +230,8 @@ set_late() {
 
 # Between the users postgres, as `repmgr standby switchover` needs it. All hosts have the same keys.
 let_in_by_ssh() {
-  must_on "$1" root 'systemctl start ssh'
+  must_on "$1" root 'systemctl start ssh && mkdir -p /etc/systemd/system/multi-user.target.wants &&
+    ln -sf /lib/systemd/system/ssh.service /etc/systemd/system/multi-user.target.wants/'
   [[ -e $DIR/ssh/key ]] || { mkdir "$DIR/ssh" && ssh-keygen -q -t ed25519 -N '' -f "$DIR/ssh/key"; }
   # shellcheck disable=SC2016  # for the shell there
   must_on "$1" root 'h=~postgres/.ssh; install -d -o postgres -m 700 $h; install -o postgres -m 600 /run/lab/ssh/key $h/id_ed25519
@@ -264,20 +266,47 @@ verb_on() {
     - <(known_hosts) "$DIR/$1" "$2" "$3" </dev/null
 }
 
-## poweroff NODE        its host loses power: nothing shuts down, and its network is gone. Its files are kept
+## poweroff NODE…       these hosts lose power at once: nothing shuts down, and their network is gone. Their files are kept,
+##                      with `up --ext4` only as far as they have been synchronized
 verb_poweroff() {
-  local group pid
+  local name
   need_node "${1:-}"
   need_hosts poweroff
-  pid=$(first_pid "$1") || fail "poweroff: $1 is off already"
+  for name; do
+    need_node "$name"
+    first_pid "$name" >/dev/null || fail "poweroff: $name is off already"
+  done
+  for name; do
+    echo 1 >"$(group_of "$name")/cgroup.freeze"
+    # EXT4_IOC_SHUTDOWN, without a flush of the journal.
+    [[ -z $OPT_EXT4 ]] || perl -e 'open F, shift and ioctl F, 0x8004587d, $_ = pack "I", 2 or die "$!\n"' "/proc/$(first_pid "$name")/root/run/host"
+  done
+  for name; do end_host "$name"; done
+}
+
+has_free_disk() { [[ -z $(losetup -j "$DIR/hosts/$1.ext4") ]]; }
+
+# For a host that is frozen.
+end_host() {
+  local group pid
   group=$(group_of "$1")
+  pid=$(first_pid "$1")
   port "$1" 0
-  echo 1 >"$group/cgroup.freeze"
   eventually grep -qx 'frozen 1' "$group/cgroup.events" || fail "poweroff: the processes of $1 do not stop"
-  save_host "$1" "$DIR/hosts/$1.disk" 2>>"$DIR/lab.log"
+  if [[ $OPT_EXT4 ]]; then : >"$DIR/hosts/$1.disk"; else save_host "$1" "$DIR/hosts/$1.disk" 2>>"$DIR/lab.log"; fi
   kill -s KILL "$pid"
   echo 0 >"$group/cgroup.freeze"
   eventually remove_group "$1" || fail "poweroff: the processes of $1 do not end"
+  [[ -z $OPT_EXT4 ]] || eventually has_free_disk "$1" || fail "poweroff: the disk of $1 is still in use"
+}
+
+## reboot NODE          stops the services of its host in order, and boots it
+verb_reboot() {
+  need_node "${1:-}"
+  need_hosts reboot
+  must_on "$1" root 'systemctl isolate host.target && while [[ $(systemctl list-jobs --no-legend) == *stop* ]]; do sleep 0.1; done && sync -f /run/host'
+  verb_poweroff "$1"
+  verb_boot "$1"
 }
 
 ## boot NODE            after poweroff: starts its host and the units that are enabled there, without waiting for them
@@ -289,8 +318,7 @@ verb_boot() {
   eventually is_booted "$1" || fail "no systemd on $1: see $DIR/hosts/$1.log"
   rm "$DIR/hosts/$1.disk"
   link_files "$1"
-  # multi-user.target itself would start a getty on this machine's console.
-  must_on "$1" root 'ls /etc/systemd/system/multi-user.target.wants | xargs -r systemctl start --no-block'
+  must_on "$1" root 'systemctl start --no-block multi-user.target'
 }
 
 ## hosts                the lines that /etc/hosts has for them

@@ -17,6 +17,7 @@
 #include "prove/operator.hpp"
 #include "tests/lab/robot_campaign.hpp"
 #include "tests/lab/robot_cluster.hpp"
+#include "tests/lab/robot_lifetime.hpp"
 
 namespace robot {
 
@@ -63,11 +64,18 @@ struct Outcome {
   std::string last_advice;
   std::vector<std::string> commands;
   std::optional<std::size_t> lost_rows;
+
+  bool has_accepted_loss() const {
+    return std::ranges::any_of(commands,
+                               [](const std::string& text) { return text.ends_with(" --yes"); });
+  }
 };
 
 class Robot {
  public:
-  explicit Robot(Scene_Cluster& cluster, const Scene& scene) : cluster_(cluster), scene_(scene) {}
+  // With a `lifetime`, it also does what the manual says of some advice without a command.
+  Robot(Scene_Cluster& cluster, const Scene& scene, const Lifetime* lifetime = nullptr)
+      : cluster_(cluster), scene_(scene), lifetime_(lifetime) {}
 
   Outcome repair() {
     while (await_command()) {
@@ -82,16 +90,12 @@ class Robot {
         outcome_.failure = "the commands do not help" + in_parentheses(outcome_.failure);
         break;
       }
-      if (outcome_.commands.empty()) std::cout << indented(status);
+      if (outcome_.commands.empty() && refusals_ == 0) std::cout << indented(status);
       run(command);
     }
     outcome_.lost_rows = cluster_.count_lost_rows();
-    if (outcome_.failure.empty() && scene_.is_round_of_campaign) {
-      outcome_.failure =
-          cluster_.audit(std::ranges::any_of(outcome_.commands, [](const std::string& command) {
-            return command.ends_with(" --yes");
-          }));
-    }
+    if (outcome_.failure.empty() && scene_.is_round_of_campaign)
+      outcome_.failure = cluster_.audit(outcome_.has_accepted_loss());
     if (!outcome_.failure.empty() || !scene_.ends.empty()) std::cout << indented(cluster_.status());
     if (cluster_.had_two_write_servers()) outcome_.failure = "HAProxy had two servers for writes";
     return outcome_;
@@ -117,6 +121,7 @@ class Robot {
       if (std::exchange(gist, advice.gist) != advice.gist) since = Steady::now();
       const double unchanged = seconds_since(since);
       if (advice.starts_with_command && unchanged >= reading_time) return true;
+      if (unchanged >= reading_time && unchanged < patience && work_by_hand(advice.text)) continue;
 
       if (!advice.starts_with_command && outcome_.failure.empty()) {
         if (cluster_.await_delayed_actions()) continue;
@@ -137,10 +142,25 @@ class Robot {
     return primgr::joined(cluster_.find_failing_commands(), "; ");
   }
 
+  bool work_by_hand(const std::string& advice) {
+    const auto commands = lifetime_ ? lifetime_->by_hand(advice) : std::nullopt;
+    if (!commands) return false;
+    std::cout << "  " << advice << '\n' << std::flush;
+    for (const Typed_Command& command : *commands) cluster_.type(command);
+    std::this_thread::sleep_for(1500ms);
+    return true;
+  }
+
   void run(const std::string& command) {
     outcome_.commands.push_back(command);
     std::cout << "  " << outcome_.last_advice << "\n    " << command << '\n' << std::flush;
     const Ran ran = cluster_.type(parse_typed_command(command).value());
+    // The timer of --auto-rejoin is at work, so this attempt does not count.
+    if (lifetime_ && ran.output.find("another repair is running") != std::string::npos &&
+        ++refusals_ < 30) {
+      outcome_.commands.pop_back();
+      std::this_thread::sleep_for(3s);
+    }
     // The last line of a successful command is its result.
     const std::string shown = ran.status == 0
                                   ? ran.output.substr(ran.output.rfind('\n') + 1)
@@ -150,6 +170,8 @@ class Robot {
 
   Scene_Cluster& cluster_;
   const Scene& scene_;
+  const Lifetime* lifetime_;
+  int refusals_ = 0;
   Outcome outcome_;
 };
 
@@ -183,7 +205,8 @@ Scene_Result judge(const Scene& scene, const Outcome& outcome) {
 struct Log_Keeper {
   ~Log_Keeper() {
     if (!is_needed) return;
-    const std::string directory = "build/logs-" + primgr::joined(primgr::split(scene.name, ' '), "-");
+    const std::string directory =
+        "build/logs-" + primgr::joined(primgr::split(scene.name, ' '), "-");
     cluster.save_logs(directory);
     std::cout << "  the logs are in " << directory << '\n';
   }
@@ -213,6 +236,52 @@ Scene_Result play(const Scene& scene, const std::string& options) try {
 } catch (const doctest::detail::TestFailureException&) {
   // The other scenes are still worth their time.
   return {scene.name, "not played: the lab failed"};
+}
+
+// An application ends its prepared transactions sooner or later.
+Typed_Command commit_old_transactions(const std::string& primary) {
+  return {"postgres", primary,
+          "psql -XAtc \"SELECT format('COMMIT PREPARED %L;', gid) FROM pg_prepared_xacts WHERE "
+          "prepared < now() - interval '20 s'\" | psql -Xq"};
+}
+
+// Returns what has gone wrong; empty: nothing has. `played` counts the events that have passed.
+std::string live(unsigned seed, long events, long& played) try {
+  Lifetime life(seed);
+  std::cout << life.scene.name << ": " << life.scene.description << '\n' << std::flush;
+  Scene_Cluster cluster(life.scene, "");
+  Log_Keeper logs{cluster, life.scene};
+  cluster.apply_fault();
+  std::string primary = "n1";
+  bool has_accepted_loss = false;
+  for (; played < events; ++played) {
+    const Life_Event event = life.draw_event(primary);
+    std::cout << played + 1 << ". " << primgr::print_time() << " " << event.name << '\n'
+              << std::flush;
+    cluster.apply_fault();
+    if (event.is_fault) std::this_thread::sleep_for(reaction_time);
+    const Outcome outcome = Robot(cluster, life.scene, &life).repair();
+    if (!outcome.failure.empty())
+      return event.name + ": " + outcome.failure + ". " + outcome.last_advice;
+    has_accepted_loss |= outcome.has_accepted_loss();
+    const std::optional<primgr::Cluster_Status> quiet = cluster.await_quiet();
+    if (!quiet) return event.name + ": --status raises an alarm:\n" + cluster.status();
+    const std::string expected = event.successor.empty() ? primary : event.successor;
+    primary = quiet->real_primary;
+    if (!event.is_fault && primary != expected) return event.name + " has caused a failover";
+    cluster.type(commit_old_transactions(primary));
+    if ((played + 1) % 10 != 0 && played + 1 != events) continue;
+    for (const std::string& found :
+         {cluster.audit_promises(has_accepted_loss), cluster.audit_bounds()}) {
+      if (!found.empty()) return "the audit finds: " + found;
+    }
+    std::cout << "  the audit has passed\n" << std::flush;
+  }
+  if (cluster.had_two_write_servers()) return "HAProxy had two servers for writes";
+  logs.is_needed = false;
+  return {};
+} catch (const std::runtime_error& error) {
+  return error.what();
 }
 
 void print_results(const std::vector<Scene_Result>& rows) {
@@ -305,16 +374,20 @@ TEST_CASE("a failover works although the archive ends in the middle of a WAL rec
   play_all(read_scenes(own_scenes, "archive-ends-within-record"), "--hosts debian");
 }
 
+TEST_CASE("a failover works although the last WAL reaches the archive late") {
+  play_all(read_scenes(own_scenes, "archive-gets-last-wal-late"), "--hosts debian");
+}
+
+TEST_CASE("a witness follows the failover after a switchover") {
+  play_all(read_scenes(own_scenes, "witness-has-old-notice"), "--hosts debian --ssh");
+}
+
 TEST_CASE("a standby that notices the crash late follows past its partial record") {
   play_all(read_scenes(own_scenes, "standby-elects-late"), "--hosts debian");
 }
 
 TEST_CASE("--repair follow attaches a standby that waits for the rest of a long WAL record") {
   play_all(read_scenes(own_scenes, "archive-ends-within-long-record"), "--hosts debian");
-}
-
-TEST_CASE("an interrupted repair on drawn hosts is completed, and the next failover works") {
-  play_all({draw_repair_scene(2, false)}, "");
 }
 
 TEST_CASE("robot: the scenes of a directory" * doctest::skip(std::getenv("ROBOT") == nullptr)) {
@@ -327,6 +400,18 @@ TEST_CASE("repairs: a round of the campaign" * doctest::skip(std::getenv("ROUND"
   const bool is_debian_only = std::getenv("LAB_PGBIN") != nullptr;
   play_all({draw_repair_scene(static_cast<unsigned>(from_environment("ROUND", 0)), is_debian_only)},
            "--ssh");
+}
+
+TEST_CASE("lifetime: one cluster" * doctest::skip(std::getenv("LIFETIME") == nullptr)) {
+  REQUIRE(hosts_possible("a lifetime"));
+  const auto seed = static_cast<unsigned>(from_environment("LIFETIME", 0));
+  const long events = from_environment("EVENTS", 35);
+  long played = 0;
+  const std::string failure = live(seed, events, played);
+  std::cout << "seed " << seed << ": " << played << " of " << events << " events have passed"
+            << (failure.empty() ? "" : "; then " + primgr::one_line(failure)) << '\n'
+            << std::flush;
+  CHECK_MESSAGE(failure.empty(), failure);
 }
 
 TEST_CASE("robot: what the model draws" * doctest::skip(std::getenv("SEED") == nullptr)) {

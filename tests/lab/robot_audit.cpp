@@ -7,26 +7,75 @@ namespace robot {
 namespace {
 
 // Runs on lb, where no server's paths are in use.
-std::string restore_command(const std::string& query, const std::string& timeline) {
-  return std::string("cd ") + backup_directory +
+std::string restore_command(bool has_pgbackrest, const std::string& query,
+                            const std::string& timeline) {
+  const std::string pgbackrest =
+      std::string("pgbackrest --stanza=main --pg1-path=") + backup_directory;
+  const std::string fetch = has_pgbackrest ? pgbackrest + " archive-get %f %p"
+                                           : std::string("cp ") + archive_directory + "/%f %p";
+  return (has_pgbackrest
+              ? pgbackrest + " --log-level-console=error --delta --type=none restore && cd "
+              : "cd ") +
+         backup_directory +
          R"sh( && bin=$(ls -d /usr/lib/postgresql/*/bin | tail -n 1)
     rm -f postgresql.auto.conf && touch recovery.signal && echo 'local all all peer' >pg_hba.conf
     printf '%s\n' "listen_addresses = ''" 'hot_standby = off' 'max_prepared_transactions = 50' \
-      'fsync = off' "restore_command = 'cp )sh" +
-         archive_directory + R"sh(/%f %p'" >postgresql.conf
+      'fsync = off' "restore_command = ')sh" +
+         fetch + R"sh('" >postgresql.conf
     echo "recovery_target_timeline = )sh" +
          timeline + R"sh(" >>postgresql.conf
     $bin/pg_ctl -s -D . -l restore.log start
-    for i in $(seq 200); do psql -XAtc )sh" +
-         shell_word(query) + R"sh( 2>/dev/null && exit
+    for i in $(seq 900); do psql -XAtc )sh" +
+         shell_word(query) + R"sh( 2>/dev/null && exec $bin/pg_ctl -s -D . stop
       test -e postmaster.pid || break; sleep 0.3; done
     grep -v 'restored log' restore.log | tail -n 8)sh";
 }
 
+std::string audit_kept_wal(const Hosts& hosts, const std::string& node,
+                           const primgr::Discarded_Commits& discarded) {
+  const std::string directory = primgr::split(discarded.kept_in, ',').front();
+  if (directory.empty()) return {};
+  if (hosts.run(node, "root", "test -d " + directory).status != 0)
+    return directory + " is missing on " + node;
+  if (!discarded.count || !discarded.position || discarded.is_partly_recycled) return {};
+  const std::string found =
+      hosts
+          .run(node, "postgres",
+               "$(ls /usr/lib/postgresql/*/bin/pg_waldump | tail -n 1) -r Transaction -p " +
+                   directory + " -t " + std::to_string(discarded.timeline) + " -s " +
+                   primgr::print_lsn(*discarded.position) + " 2>/dev/null | grep -c 'desc: COMMIT'")
+          .output;
+  if (found == std::to_string(*discarded.count)) return {};
+  return directory + " on " + node + " has " + found + " of " + std::to_string(*discarded.count) +
+         " commits";
+}
+
+// Each line of the script's output is a finding.
+std::string audit_each(const Hosts& hosts, const std::vector<std::string>& nodes,
+                       const char* script) {
+  for (const std::string& node : nodes) {
+    std::string found;
+    // A rehearsal or a health check may be under way.
+    if (!eventually(10, [&] { return (found = hosts.run(node, "root", script).output).empty(); }))
+      return "on " + (node + ", ").append(found);
+  }
+  return {};
+}
+
 }  // namespace
 
+void collect_losses(const primgr::Cluster_Status& cluster, Loss_Records& records) {
+  for (const primgr::Cluster_Node* node : cluster.nodes()) {
+    for (const primgr::Discarded_Commits& discarded : node->repairs.discarded) {
+      const std::string place =
+          std::to_string(discarded.timeline) + " " + std::to_string(discarded.position.value_or(0));
+      records[{node->row.name, place}] = discarded;
+    }
+  }
+}
+
 std::string audit_losses(const Hosts& hosts, const primgr::Cluster_Status& cluster,
-                         std::size_t lost_commits, bool has_accepted) {
+                         const Loss_Records& records, std::size_t lost_commits, bool has_accepted) {
   std::size_t counted = 0;
   for (const primgr::Cluster_Node* node : cluster.nodes()) {
     const primgr::Loss_Limit& limit = node->conf.max_loss;
@@ -35,13 +84,11 @@ std::string audit_losses(const Hosts& hosts, const primgr::Cluster_Status& clust
       if (limit > 0U && change.lost && change.lost->bytes > limit && !has_accepted)
         return "a failover has lost more than the limit";
     }
-    for (const primgr::Discarded_Commits& discarded : node->repairs.discarded) {
-      counted += discarded.count.value_or(lost_commits) + discarded.prepared;
-      const std::string directory = primgr::split(discarded.kept_in, ',').front();
-      if (!directory.empty() &&
-          hosts.run(node->row.name, "root", "test -d " + directory).status != 0)
-        return directory + " is missing on " + node->row.name;
-    }
+  }
+  for (const auto& [key, discarded] : records) {
+    counted += discarded.count.value_or(lost_commits) + discarded.prepared;
+    if (std::string found = audit_kept_wal(hosts, key.first, discarded); !found.empty())
+      return found;
   }
   if (lost_commits <= counted) return {};
   return std::to_string(lost_commits) + " commits are lost, and " + std::to_string(counted) +
@@ -55,28 +102,44 @@ std::string audit_backup(const Lab& lab, const Hosts& hosts, const std::string& 
   const std::string query =
       "SELECT count(*), sum(n) FROM ledger WHERE n < " + ask("SELECT max(n) FROM ledger");
   const std::string expected = ask(query), segment = ask("SELECT pg_walfile_name(pg_switch_wal())");
-  const std::string is_archived = std::string("test -e ") + archive_directory + "/" + segment;
+  const bool has_pgbackrest = hosts.run("lb", "root", "test -d /run/lab/repository").status == 0;
+  const std::string is_archived = has_pgbackrest
+                                      ? "ls /run/lab/repository/archive/main/*/*/" + segment + "-*4"
+                                      : std::string("test -e ") + archive_directory + "/" + segment;
+  hosts.must("lb", "root", std::string("install -d -o postgres -m 700 ") + backup_directory);
   if (!eventually(60, [&] { return hosts.run("lb", "root", is_archived).status == 0; }))
     return "the primary does not archive " + segment;
   // doc/backups.md asks for the timeline, in case a promotion was abandoned.
   const std::string timeline = std::to_string(std::stoi(segment.substr(0, 8), nullptr, 16));
-  const std::string restored = hosts.run("lb", "postgres", restore_command(query, timeline)).output;
+  const std::string restored =
+      hosts.run("lb", "postgres", restore_command(has_pgbackrest, query, timeline)).output;
   return restored == expected ? ""
                               : "the restored backup has " + restored + " instead of " + expected;
 }
 
-std::string audit_disks(const Lab& lab, const Hosts& hosts) {
+std::string audit_growth(const Hosts& hosts, const std::vector<std::string>& nodes) {
+  constexpr const char* audit = R"sh(
+    at_most() { [ "$2" -le $1 ] || echo "there are $2 $3"; }
+    count() { runuser -u postgres -- psql -XAtc "SELECT count(*) FROM $1" 2>/dev/null; }
+    pid=$(systemctl show -p MainPID --value primgr)
+    at_most 0 "$(count 'pg_replication_slots WHERE NOT active')" 'inactive slots'
+    at_most 3 "$(count "pg_stat_activity WHERE usename = 'primgr'")" 'sessions of primgr'
+    at_most 8 "$(count "pg_stat_activity WHERE usename = 'repmgr' AND datname <> ''")" 'sessions of repmgr'
+    at_most 50 "$(ls /proc/$pid/fd | wc -l)" 'descriptors of primgr'
+    at_most 15000 "$(ps -o rss= $pid | xargs)" 'kB of memory of primgr'
+    at_most 20 "$(find /run/primgr* /var/lib/primgr* -type f | wc -l)" 'files of primgr'
+    at_most 0 "$(find /var/lib/postgresql/*/main /tmp -maxdepth 2 -name '*primgr-*' | wc -l)" 'temporary files')sh";
+  return audit_each(hosts, nodes, audit);
+}
+
+std::string audit_disks(const Hosts& hosts, const std::vector<std::string>& nodes) {
   constexpr const char* audit = R"sh(
     [ $(df -m --output=avail /run | tail -n 1) -ge 4 ] || echo 'the disk is full'
     for kept in $(find /var/lib -maxdepth 4 -type d -user postgres -name '*primgr-*' -prune); do
       [ -n "$said" ] || said=$(primgr --setup --dry-run)
       grep -qF $kept <<<"$said" || echo "$kept is not announced"
     done)sh";
-  for (const std::string& node : lab.nodes()) {
-    const std::string found = hosts.run(node, "root", audit).output;
-    if (!found.empty()) return "on " + node + ", " + found;
-  }
-  return {};
+  return audit_each(hosts, nodes, audit);
 }
 
 }  // namespace robot

@@ -4,7 +4,9 @@
 #pragma once
 
 #include <cstddef>
+#include <map>
 #include <string>
+#include <utility>
 
 #include "cluster/cluster_status.hpp"
 #include "tests/lab/hosts.hpp"
@@ -14,15 +16,24 @@ namespace robot {
 // Where the hosts archive their WAL, and where the host lb has a base backup from before the fault.
 constexpr const char *archive_directory = "/run/lab/archive", *backup_directory = "/var/lib/backup";
 
-// Every commit that is lost was counted by a repair, which has kept its WAL or said that it cannot.
-// No failover has lost more than the limit, unless the operator `has_accepted` that.
-std::string audit_losses(const Hosts& hosts, const primgr::Cluster_Status& cluster,
-                         std::size_t lost_commits, bool has_accepted);
+// What the repairs have discarded, by node and position. A node reports only its last few records.
+using Loss_Records = std::map<std::pair<std::string, std::string>, primgr::Discarded_Commits>;
+void collect_losses(const primgr::Cluster_Status& cluster, Loss_Records& records);
 
-// The backup restores to the present. REQUIRES: --status reports no gap in the archive.
+// Every commit that is lost was counted by a repair, which has kept its WAL or said that it cannot.
+// That WAL still has the commits that were counted. No failover has lost more than the limit,
+// unless the operator `has_accepted` that.
+std::string audit_losses(const Hosts& hosts, const primgr::Cluster_Status& cluster,
+                         const Loss_Records& records, std::size_t lost_commits, bool has_accepted);
+
+// The first backup restores to the present, from pgBackRest if the lab has it. REQUIRES: --status
+// reports no gap in the archive.
 std::string audit_backup(const Lab& lab, const Hosts& hosts, const std::string& primary);
 
+// Slots, sessions, and the daemon's descriptors and memory are within fixed bounds.
+std::string audit_growth(const Hosts& hosts, const std::vector<std::string>& nodes);
+
 // No disk is full, and primgr names every directory that a repair has left.
-std::string audit_disks(const Lab& lab, const Hosts& hosts);
+std::string audit_disks(const Hosts& hosts, const std::vector<std::string>& nodes);
 
 }  // namespace robot

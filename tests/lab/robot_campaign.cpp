@@ -261,7 +261,6 @@ std::vector<Ingredient> primary_faults(const Layout& layout) {
 // The primary does not simply disappear, so it is open whether a standby takes over.
 std::vector<Ingredient> unclear_faults() {
   const std::string postmaster = "$(head -n 1 $files/data/postmaster.pid)";
-  const std::string start_repmgrd = "# systemctl start --no-block repmgrd";
   return {
       {"a hung postmaster", "", {"root@@1# kill -STOP " + postmaster}},
       // The backend holds the lock for writing WAL while it sleeps for commit_delay.
@@ -276,9 +275,7 @@ std::vector<Ingredient> unclear_faults() {
        {"root@@1# pkill -STOP -f ': [a]rchiver' && kill -INT " + postmaster}},
       {"a power failure, after which the primary boots last",
        "",
-       {"poweroff @1", "poweroff @2", "poweroff @3", "boot @2", "boot @3",
-        "root@@2" + start_repmgrd, "root@@3" + start_repmgrd, "sleep 15", "boot @1",
-        "root@@1" + start_repmgrd}}};
+       {"poweroff @1", "poweroff @2", "poweroff @3", "boot @2", "boot @3", "sleep 15", "boot @1"}}};
 }
 
 std::vector<Ingredient> interruptions() {

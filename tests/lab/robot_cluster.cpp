@@ -12,7 +12,6 @@
 #include <stdexcept>
 
 #include "base/text.hpp"
-#include "tests/lab/robot_audit.hpp"
 
 namespace robot {
 
@@ -88,6 +87,7 @@ void Scene_Cluster::apply_fault() {
     if (ran.status != 0) std::cout << status() << '\n';
     require_success(action, ran);
   }
+  remaining_ = lab_.nodes();
   std::erase_if(remaining_, [&](const std::string& node) {
     return scene_.lost.contains(node) || scene_.broken.contains(node);
   });
@@ -103,6 +103,17 @@ Ran Scene_Cluster::act(const std::string& action) {
   words >> verb;
   if (verb == "sh") return lab_.attempt("sh " + shell_word(action.substr(verb.size())));
   if (verb == "healthy") return {"the verdict is not HEALTHY", await_healthy_verdict() ? 0 : 1};
+  if (verb == "haproxy-file") return install_haproxy_file();
+  if (verb == "blackout") return cut_all_power();
+  if (verb == "votes") {
+    const auto has_all = [](const primgr::Cluster_Node* node) {
+      return node->is_primary() && node->votes.counted == node->votes.of;
+    };
+    return {"the primary lacks a vote",
+            eventually(60, [&] { return std::ranges::any_of(read_status().nodes(), has_all); })
+                ? 0
+                : 1};
+  }
   if (verb == "ready") {
     // Another node may need a repair first, and then the failover is left out.
     has_no_successor_ = !eventually(20, [&] { return failover_in(read_status()).losses > 0U; });
@@ -134,6 +145,19 @@ Ran Scene_Cluster::act(const std::string& action) {
     }));
   }
   return {"", 0};
+}
+
+Ran Scene_Cluster::install_haproxy_file() {
+  if (had_two_write_servers()) return {"HAProxy had two servers for writes", 1};
+  Ran ran = hosts_.run("lb", "root", haproxy_installation().text);
+  if (!eventually(30, [&] { return write_rows(1, "").status == 0; }))
+    return {"writes do not resume", 1};
+  overlaps_of_starts_ = haproxy_.overlaps().size();
+  return ran;
+}
+
+Ran Scene_Cluster::cut_all_power() const {
+  return lab_.attempt("poweroff " + primgr::joined(remaining_, " "));
 }
 
 bool Scene_Cluster::await_delayed_actions() {
@@ -307,18 +331,37 @@ Ran Scene_Cluster::fail_over(const std::string& verb, const std::string& success
              : wrong("writes do not resume");
 }
 
-std::string Scene_Cluster::audit(bool has_accepted_loss) {
+std::optional<primgr::Cluster_Status> Scene_Cluster::await_quiet() {
+  if (!await_healthy_verdict()) return std::nullopt;
+  primgr::Cluster_Status cluster;
+  const auto raises_alarm = [&] {
+    std::this_thread::sleep_for(500ms);
+    cluster = read_status();
+    return !cluster.verdict || cluster.verdict->health != primgr::Health::healthy;
+  };
+  if (eventually(4, raises_alarm)) return std::nullopt;
+  collect_losses(cluster, losses_);
+  return cluster;
+}
+
+std::string Scene_Cluster::audit_promises(bool has_accepted_loss) {
   const auto check_losses = [&] {
     const std::optional<std::size_t> lost = count_lost_rows();
-    return lost ? audit_losses(hosts_, read_status(), *lost, has_accepted_loss)
+    const primgr::Cluster_Status cluster = read_status();
+    collect_losses(cluster, losses_);
+    return lost ? audit_losses(hosts_, cluster, losses_, *lost, has_accepted_loss)
                 : "no rows can be read";
   };
   if (!await_healthy_verdict()) return "the verdict is not HEALTHY";
-  for (const std::string& found : {check_losses(), audit_disks(lab_, hosts_),
+  for (const std::string& found : {check_losses(), audit_disks(hosts_, remaining_),
                                    audit_backup(lab_, hosts_, read_status().real_primary)}) {
     if (!found.empty()) return found;
   }
-  if (!await_healthy_verdict()) return "the verdict is no longer HEALTHY";
+  return await_healthy_verdict() ? "" : "the verdict is no longer HEALTHY";
+}
+
+std::string Scene_Cluster::audit(bool has_accepted_loss) {
+  if (std::string found = audit_promises(has_accepted_loss); !found.empty()) return found;
   const bool promises_no_loss =
       failover_in(read_status()).loss.starts_with("A failover would lose no");
   const std::optional<std::size_t> lost_before = count_lost_rows();

@@ -12,6 +12,7 @@
 #include "cluster/cluster_status.hpp"
 #include "tests/lab/haproxy_watch.hpp"
 #include "tests/lab/hosts.hpp"
+#include "tests/lab/robot_audit.hpp"
 #include "tests/lab/robot_scene.hpp"
 #include "tests/lab/workload.hpp"
 
@@ -45,10 +46,16 @@ class Scene_Cluster {
   // every estimate has come true, also for one more failover. Returns what does not hold; empty:
   // all does. `has_accepted_loss`: a repair was run with --yes.
   std::string audit(bool has_accepted_loss);
+  // The part of audit() that leaves the cluster as it is.
+  std::string audit_promises(bool has_accepted_loss);
+  // audit_growth() for the nodes that remain.
+  std::string audit_bounds() const { return audit_growth(hosts_, remaining_); }
+  // The cluster becomes HEALTHY, and stays so for some seconds. Returns the last status.
+  std::optional<primgr::Cluster_Status> await_quiet();
   // Writes the logs of PostgreSQL and repmgrd, and the journal, of each host that is on.
   void save_logs(const std::string& directory) const;
   // Whether HAProxy ever had two servers for writes.
-  bool had_two_write_servers() const { return !haproxy_.overlaps().empty(); }
+  bool had_two_write_servers() const { return haproxy_.overlaps().size() > overlaps_of_starts_; }
   // Waits for the actions that the scene delays with `later`. Returns whether there were any.
   bool await_delayed_actions();
 
@@ -59,6 +66,8 @@ class Scene_Cluster {
   // Makes the primary fail by that verb of the lab, and compares what follows with the estimate.
   // `successor`: the only standby that can be expected to win; empty: any candidate can.
   Ran fail_over(const std::string& verb, const std::string& successor);
+  Ran install_haproxy_file();
+  Ran cut_all_power() const;
   std::set<int> read_numbers(const std::string& node, const std::string& sql) const;
   // `node`: empty for HAProxy.
   Ran write_rows(int count, const std::string& node);
@@ -75,6 +84,9 @@ class Scene_Cluster {
   int last_row_ = 0;
   std::vector<std::future<Ran>> delayed_;
   std::optional<Workload> workload_;
+  Loss_Records losses_;
+  // A new HAProxy takes all servers for up until their first check, and admits no client meanwhile.
+  std::size_t overlaps_of_starts_ = 0;
   bool has_no_successor_ = false;  // see the action `then`
 };
 

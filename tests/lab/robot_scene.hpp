@@ -28,6 +28,9 @@
 //   failover VERB [NODE] applies that verb of lab/lab to the primary, and fails unless the estimate
 //                        of --status comes true. NODE must be the estimated and the real successor
 //   ready                waits until --status says that the loss of a node is tolerated
+//   votes                waits until the primary has all votes
+//   haproxy-file         installs haproxy.cfg again, as README.md does
+//   blackout             all hosts lose power at once
 //   then ACTION          is left out if the last failover was vetoed, or `ready` has waited in vain
 //   VERB                 any other verb of lab/lab
 
