@@ -200,7 +200,7 @@ BEGIN
     END IF;
     waits_for := CASE
       WHEN NOT is_pending THEN ''
-      WHEN startup.type IN ('Lock', 'BufferPin') OR startup.event ~ '^RecoveryConflict' THEN 'queries'
+      WHEN startup.type = 'Lock' OR startup.event ~ '^(RecoveryConflict|BufferPin|BufferCleanup)' THEN 'queries'
       -- PostgreSQL 13 and 14 have no wait event for restore_command.
       WHEN startup.event = 'RestoreCommand' OR (startup.event = ''
         AND current_setting('restore_command') <> ''

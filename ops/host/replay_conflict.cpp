@@ -14,15 +14,16 @@ namespace primgr::ops {
 
 namespace {
 
-// pg_blocking_pids() does not know the startup process.
+// pg_blocking_pids() does not know the startup process. BufferCleanup is PostgreSQL 19's BufferPin.
 constexpr const char* startup_wait_sql =
-    "SELECT CASE WHEN wait_event_type IN ('Lock', 'BufferPin') THEN wait_event_type"
+    "SELECT CASE WHEN wait_event_type = 'Lock' THEN 'Lock' WHEN wait_event = 'BufferCleanup' THEN "
+    "'BufferPin'"
     " ELSE wait_event END,"
     " (SELECT string_agg(DISTINCT held.pid::text, ' ')"
     " FROM pg_locks AS wanted JOIN pg_locks AS held USING (database, relation)"
     " WHERE wanted.pid = a.pid AND NOT wanted.granted AND held.granted AND held.pid <> a.pid),"
     " pg_last_wal_replay_lsn() FROM pg_stat_activity AS a WHERE backend_type = 'startup'"
-    " AND (wait_event_type IN ('Lock', 'BufferPin') OR wait_event ~ '^RecoveryConflict')";
+    " AND (wait_event_type = 'Lock' OR wait_event ~ '^(RecoveryConflict|BufferPin|BufferCleanup)')";
 
 // The first WAL segment of a timeline also has the records from before the switch.
 constexpr const char* replay_timeline_sql =
