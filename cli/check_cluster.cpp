@@ -131,7 +131,9 @@ void add_findings(const ops::Requirement& requirement, const ops::Inputs& inputs
     add(unchecked.kind == ops::Unchecked::Kind::never_tried ? Level::skipped : Level::unchecked,
         self, "could not check " + ops::describe_unchecked(requirement, unchecked.with_output()));
   }
-  if (findings.size() == before) add(Level::ok, self, requirement.what);
+  if (findings.size() != before) return;
+  if (plan.skip_reason().empty()) return add(Level::ok, self, requirement.what);
+  add(Level::skipped, self, requirement.name + (" does not apply, because " + plan.skip_reason()));
 }
 
 }  // namespace

@@ -126,7 +126,7 @@ void check_balancers(const Cluster_Status& before, const Cluster_Status& cluster
   if (!reports) {
     problems.emplace_back(
         "no load balancer reports its health checks. HAProxy reports them with `http-check "
-        "send-state`, as in the configuration at http://NODE:5999/haproxy.cfg.");
+        "send-state`, as in the configuration that each node serves at /haproxy.cfg.");
   }
   // A node that has just started does not know its load balancers yet.
   const std::set<std::string> earlier = describe_left_out(before);

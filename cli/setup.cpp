@@ -142,6 +142,7 @@ class Setup_Run : Reporter {
     inputs_ = ops::gather_inputs(inputs_.host);
     if (!options_.max_loss.empty()) inputs_.max_loss = parse_loss_limit(options_.max_loss);
     inputs_.auto_rejoin = options_.auto_rejoin;
+    inputs_.kept = options_.keep;
     inputs_.find_older_nodes = [this] { return find_older_nodes(inputs_); };
     if (!options_.outage.empty()) {
       inputs_.outage = parse_duration(options_.outage, shortest_outage, longest_outage);
@@ -153,7 +154,7 @@ class Setup_Run : Reporter {
     const auto failover = plan.repmgr_settings().find("failover");
     const bool is_automatic =
         failover != plan.repmgr_settings().end() && failover->second == "automatic";
-    if (is_automatic && (inputs_.outage || !plan.actions().empty())) {
+    if (is_automatic && !plan.actions().empty()) {
       for (const std::string& line : split(describe_failover(plan.repmgr_settings()), '\n')) {
         if (!line.empty()) plan.note(line);
       }

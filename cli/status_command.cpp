@@ -3,6 +3,7 @@
 #include <signal.h>
 #include <unistd.h>
 
+#include <filesystem>
 #include <iostream>
 #include <thread>
 
@@ -10,6 +11,7 @@
 #include "cli/output.hpp"
 #include "cli/status.hpp"
 #include "ops/host/host.hpp"
+#include "ops/host/shell_words.hpp"
 
 namespace primgr {
 
@@ -30,8 +32,17 @@ std::string restart_step(Config config) {
            "    primgr --status --url http://HOST:5999\n";
   }
   const std::string node = is_plain_name(config.node.node_name) ? config.node.node_name : host;
+  const std::string unit = ops::find_agent_unit(config.file);
+  if (const ops::Unit found = ops::inspect_unit(unit);
+      ops::has_systemd() && !found.exists && !found.is_unknown) {
+    std::error_code error;
+    ops::Strings command = {std::filesystem::read_symlink("/proc/self/exe", error), "--setup"};
+    if (!config.file.empty()) command.insert(command.end(), {"--config", config.file});
+    return "\nNext step: Set this host up, with the same options as the other nodes.\n    " +
+           with_prompt("root", node, ops::quote_command(command)) + "\n";
+  }
   return "\nNext step: Restart primgr on this host.\n    " +
-         with_prompt("root", node, "systemctl restart " + ops::find_agent_unit(config.file)) + "\n";
+         with_prompt("root", node, "systemctl restart " + unit) + "\n";
 }
 
 }  // namespace

@@ -159,7 +159,11 @@ Advices primgr_is_down(const Cluster_View& view) {
       return {Advice(Repair::by_hand, *node, "primgr on {node} gives no usable answer: {value}")
                   .with_value(with_advice(node->error, node->row.name))};
     }
-    return or_else({restart_primgr(view, *node)}, "If primgr is running there",
+    const Advices restart = or_else({restart_primgr(view, *node)}, "If that host was never set up",
+                                    {{Repair::by_hand, *node,
+                                      "Install primgr on {node}, and run primgr --setup there with "
+                                      "the options of the other nodes."}});
+    return or_else(restart, "If primgr is running there",
                    {{Repair::by_hand, *node, "Open primgr's port on {node} for the other nodes."}});
   }
   return {};

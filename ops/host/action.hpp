@@ -85,6 +85,7 @@ constexpr Time statement_limit = 1min;
 struct Run_Sql {
   Query query;
   Time limit = statement_limit;
+  std::string script = {};  // the name that is shown in place of a long text
 };
 
 // Runs `to` with the one value that `from` returns as its parameter. The value may be a secret: it

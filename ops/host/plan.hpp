@@ -69,6 +69,9 @@ class Plan {
   void add(Unchecked unchecked);
   // For --setup, which has no reason to mention them.
   void forget_never_tried();
+  // Notes why the requirement does not apply to this node, so that nobody confirms it.
+  void skip(std::string reason) { skip_reason_ = std::move(reason); }
+  const std::string& skip_reason() const { return skip_reason_; }
   // Adds a remark that asks for nothing.
   void note(std::string text) { notes_.push_back(std::move(text)); }
 
@@ -116,7 +119,7 @@ class Plan {
   const Host& host_;
   Follow_Ups due_;
   const Strings kept_;
-  std::string requirement_, omission_;
+  std::string requirement_, omission_, skip_reason_;
   std::map<std::string, std::string> repmgr_settings_;
   std::vector<Action> actions_;
   std::vector<Task> tasks_;

@@ -22,13 +22,15 @@ std::string print_lines(const std::string& heading, const Strings& lines) {
 }  // namespace
 
 std::string print_action(const Action& action, std::size_t number, const std::string& node) {
-  constexpr std::size_t longest_file_shown = 20;  // in lines
+  constexpr std::size_t longest_file_shown = 10;  // in lines
   const Operation_Summary summary = summarize(action.operation);
   const std::string heading = std::to_string(number) + ". " + printable(action.description) + ".\n";
   if (!summary.command.empty()) {
     return heading + print_typed({action.user.name, summary.command}, node);
   }
   if (summary.lines.empty()) return heading;
+  if (const auto* run = std::get_if<Run_Sql>(&action.operation); run && !run->script.empty())
+    return heading + "    SQL: the script " + run->script + ", which --dry-run --json prints\n";
   if (summary.file.empty()) return heading + print_lines("SQL", summary.lines);
   if (summary.lines.size() > longest_file_shown) {
     return heading + "    " + printable(summary.file) + "\n";

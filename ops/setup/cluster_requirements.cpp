@@ -76,7 +76,7 @@ void compare_daemon_logins(const Inputs& inputs, Plan& plan) {
                                  " refuses the role primgr, so the node will be Down after the "
                                  "next restart of PostgreSQL.",
                   .nodes = {name},
-                  .commands = {setup_command(inputs.host)}});
+                  .commands = {setup_command(inputs)}});
   }
 }
 
@@ -97,7 +97,7 @@ void warn_of_trust(const Inputs& inputs, Plan& plan, const std::string& node, co
 }
 
 void compare_trust(const Inputs& inputs, Plan& plan) {
-  if (inputs.balancer_addresses.empty()) return;
+  if (inputs.balancer_addresses.empty()) return plan.skip("no load balancer is known");
   // No client is sent to a witness.
   if (!inputs.is_witness()) warn_of_trust(inputs, plan, inputs.host.name(), inputs.database().hba);
   for (const Node_Probe& probe : inputs.probes.nodes) {
@@ -126,7 +126,8 @@ const std::optional<Server_Probe>& server_of(const Inputs& inputs, const Registe
 // pg_hba.conf is not replicated.
 void compare_client_rules(const Inputs& inputs, Plan& plan) {
   const Registered_Node* const primary = inputs.primary();
-  if (inputs.balancer_addresses.empty() || !primary) return;
+  if (!primary) return plan.skip("no primary is registered");
+  if (inputs.balancer_addresses.empty()) return plan.skip("no load balancer is known");
   for (const Registered_Node& node : inputs.database().nodes) {
     if (!node.active || node.type != "standby" || !may_be_primary(node)) continue;
     const Hba *const before = hba_of(inputs, *primary), *const after = hba_of(inputs, node);
@@ -235,8 +236,11 @@ bool seems_set_up(const Inputs& inputs, const Registered_Node& node) {
 
 void compare_other_nodes(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
+  // They have no installed program yet, unless it comes from a package.
+  const Agent& agent = host.agent;
+  const bool is_copy = !agent.own_program.empty() && agent.own_program != agent.program;
   Task task{.description = "Set up the other nodes, in any order.",
-            .commands = {setup_command(host)}};
+            .commands = {setup_command(inputs, is_copy ? agent.own_program : primgr_name)}};
   for (const Registered_Node& node : inputs.database().nodes) {
     if (node.active && &node != host.row() && !seems_set_up(inputs, node))
       task.nodes.push_back(node.name);

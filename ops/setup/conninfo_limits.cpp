@@ -186,12 +186,13 @@ void compare_registration(const Inputs& inputs, Plan& plan) {
                                " changes, and repmgrd reads it only at startup. Run --setup again, "
                                "which restarts repmgrd.",
                 .nodes = readers,
-                .commands = {setup_command(host)}});
+                .commands = {setup_command(inputs)}});
 }
 
 void compare_repmgrd_conninfo(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const Probes& probes = inputs.probes;
+  if (host.row()->upstream == 0) return plan.skip("it has no upstream node");
   if (probes.registrations.empty()) {
     plan.add(Unchecked{
         .reason = "the primary's repmgr.events cannot be read",

@@ -68,7 +68,7 @@ Task task_for_primary(const Inputs& inputs, const std::string& missing) {
   const std::string& self = inputs.host.name();
   Task task{.description = missing + " is missing on " + self +
                            ". It is replicated from the primary, so run --setup there.",
-            .commands = {setup_command(inputs.host)}};
+            .commands = {setup_command(inputs)}};
   if (inputs.database().setting("recovery_min_apply_delay") != "0") {
     task.description +=
         " If you have done so already, wait for the recovery_min_apply_delay of " + self + ".";
@@ -97,7 +97,8 @@ void plan_key_copy(const Inputs& inputs, Plan& plan) {
   }
   if (!primary_has_schema) {
     plan.add(Action{"Create the database role primgr and its schema on " + primary->name,
-                    host.postgres.owner, Run_Sql{{remote, role_script}}});
+                    host.postgres.owner,
+                    Run_Sql{.query = {remote, role_script}, .script = "primgr.sql"}});
   }
   if (!primary_has_key) {
     plan.add(Action{"Create the cluster key on " + primary->name, host.postgres.owner,
@@ -122,7 +123,7 @@ void compare_database_role(const Inputs& inputs, Plan& plan) {
     return;
   }
   plan.add(Action{"Create the database role primgr, and grant its privileges", host.postgres.owner,
-                  Run_Sql{{database.superuser, role_script}}});
+                  Run_Sql{.query = {database.superuser, role_script}, .script = "primgr.sql"}});
 }
 
 void compare_cluster_key(const Inputs& inputs, Plan& plan) {
@@ -138,7 +139,7 @@ void compare_cluster_key(const Inputs& inputs, Plan& plan) {
                                    and_then(error.what(),
                                             "Run primgr --setup here again when the primary can "
                                             "be reached, or use cluster_key_file on all nodes."),
-                    .commands = {setup_command(host)}});
+                    .commands = {setup_command(inputs)}});
     }
   } else if (has_schema && holds(host, database.superuser, has_key_sql)) {
     // The key is there.
@@ -197,7 +198,7 @@ void compare_older_privileges(const Inputs& inputs, Plan& plan) {
                     "this version" +
                     (older ? " (not yet: " + joined(*older) + ")" : "") + ", run --setup on " +
                     host.name() + " again.",
-                .commands = {setup_command(host)}});
+                .commands = {setup_command(inputs)}});
 }
 
 }  // namespace primgr::ops

@@ -62,7 +62,8 @@ void compare_synchronous_replication(const Inputs& inputs, Plan& plan) {
   const Database_Facts& database = inputs.database();
   const std::string present = database.setting(standby_names_setting);
   if (wanted_limit(inputs) != 0U) {
-    if (present_validation(host).limit != 0U || present.empty()) return;
+    if (present_validation(host).limit != 0U || present.empty())
+      return plan.skip("--max-loss 0 is not set");
     plan.add(Task{
         .description = "Commits still wait for standbys. If they should not, clear the setting.",
         .commands = {psql_command(host, "ALTER SYSTEM SET synchronous_standby_names = ''"),
@@ -71,7 +72,7 @@ void compare_synchronous_replication(const Inputs& inputs, Plan& plan) {
   }
   const Commit_Quorum quorum = commit_quorum_of(inputs);
   if (!quorum.obstacle.empty()) return refuse_limit(inputs, quorum.obstacle, plan);
-  if (!quorum.has(host.name())) return;
+  if (!quorum.has(host.name())) return plan.skip("no commit waits for this node");
   for (const char* name : {"synchronous_commit", "fsync"}) {
     const std::string value = database.setting(name);
     // With remote_write, a standby that loses power forgets commits that it has confirmed.
@@ -96,7 +97,10 @@ void compare_synchronous_replication(const Inputs& inputs, Plan& plan) {
 void compare_validation_command(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const Loss_Limit limit = wanted_limit(inputs);
-  if (!limit) return plan_veto_removal(host, plan);
+  if (!limit) {
+    plan.skip("--max-loss is not set");
+    return plan_veto_removal(host, plan);
+  }
   const Tls_Files& tls = host.agent.config.tls;
   const User& owner = host.postgres.owner;
   if (limit > 0U && !tls.ca.empty() && !host.file(owner, tls.key).text) {

@@ -52,7 +52,7 @@ void compare_rewind_config(const Inputs& inputs, Plan& plan) {
 }
 
 void compare_rewindable(const Inputs& inputs, Plan& plan) {
-  if (inputs.is_witness()) return;
+  if (inputs.is_witness()) return plan.skip("it is a witness");
   const std::string consequence =
       "After a failover, this node would have to be cloned: pg_rewind cannot be used, because ";
   if (const std::string& obstacle = inputs.host.postgres.data.rewind_obstacle; !obstacle.empty()) {
@@ -95,6 +95,7 @@ void compare_wal_keep_size(const Inputs& inputs, Plan& plan) {
   const auto setting = database.settings.find(name);
   const bool is_missing =
       !inputs.is_witness() && setting != database.settings.end() && setting->second.is_default;
+  if (inputs.is_witness()) plan.skip("it is a witness");
   if (is_missing && database.allows_alter_system()) {
     plan.set_server_setting("Keep enough WAL for pg_rewind and for standbys that follow", name,
                             value, {Follow_Up::reload_postgres});
@@ -109,7 +110,7 @@ void compare_wal_keep_size(const Inputs& inputs, Plan& plan) {
 
 // --setup does not move the setting, because configuration management may own postgresql.conf.
 void compare_auto_conf(const Inputs& inputs, Plan& plan) {
-  if (inputs.is_witness()) return;
+  if (inputs.is_witness()) return plan.skip("it is a witness");
   const Host& host = inputs.host;
   const std::string path = host.postgres.data_directory + "/postgresql.auto.conf";
   const File_State file = host.file(host.postgres.owner, path);
@@ -127,7 +128,8 @@ void compare_auto_conf(const Inputs& inputs, Plan& plan) {
 void compare_slot_sync(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const Database_Facts& database = inputs.database();
-  if (!database.in_recovery || database.setting("sync_replication_slots") != "on") return;
+  if (!database.in_recovery || database.setting("sync_replication_slots") != "on")
+    return plan.skip("it synchronizes no slots");
   if (conninfo_values(database.setting("primary_conninfo")).contains("dbname")) return;
   plan.add(Action{"Add the dbname that sync_replication_slots needs to primary_conninfo",
                   host.postgres.owner,
@@ -184,7 +186,7 @@ void compare_restart_settings(const Inputs& inputs, Plan& plan) {
       (database.allows_alter_system() ? "The commands set it with ALTER SYSTEM."
                                       : "Change the file first.");
   for (const Typed_Command& command : restart_commands(inputs)) task.commands.push_back(command);
-  task.commands.push_back(setup_command(host));
+  task.commands.push_back(setup_command(inputs));
   plan.add(std::move(task));
 }
 
@@ -236,13 +238,14 @@ void compare_timelines(const Inputs& inputs, Plan& plan) {
                     {Follow_Up::reload_postgres}});
     plan.reload_postgres();
   }
+  if (!inputs.database().in_recovery) plan.skip("it is no standby");
   if (!probes.history_error.empty())
     plan.add(Unchecked{.reason = "the archive cannot be read", .output = probes.history_error});
   if (probes.abandoned_history.empty()) return;
   plan.add(Task{.description = "PostgreSQL would not start again, because it would find " +
                                probes.abandoned_history +
                                " in the archive or in pg_wal, and the primary has never been on "
-                               "that timeline. Move that timeline's files away.",
+                               "that timeline.",
                 .subject = probes.abandoned_history});
 }
 
@@ -268,7 +271,7 @@ void compare_repmgr_library(const Inputs& inputs, Plan& plan) {
     if (is_reported) return;
     plan.add(Task{.description = "repmgrd cannot run, because the running server has no repmgr in "
                                  "shared_preload_libraries.",
-                  .commands = {setup_command(inputs.host)}});
+                  .commands = {setup_command(inputs)}});
   } else if (next != inputs.probes.next_settings.end() && !lists_repmgr(next->second)) {
     plan.add(
         Task{"repmgrd could not run after the next restart of PostgreSQL, because its "

@@ -217,7 +217,7 @@ void compare_database_login(const Inputs& inputs, Plan& plan) {
   if (!plan.actions().empty() || !plan.tasks().empty()) return;
   const Daemon_Login& login = inputs.probes.daemon_login;
   const std::optional<std::string> database = peer_database(inputs.host);
-  const std::vector<Typed_Command> commands = {setup_command(inputs.host)};
+  const std::vector<Typed_Command> commands = {setup_command(inputs)};
   const Hba& hba = inputs.database().hba;
   const Hba_Rule* const rule = database ? find_local_rule(hba, *database) : nullptr;
   // Without root, only the rules can tell.

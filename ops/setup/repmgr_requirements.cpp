@@ -161,8 +161,8 @@ void compare_failover_settings(const Inputs& inputs, Plan& plan) {
 void compare_follow_fallback(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const std::string command = planned_value(plan, "follow_command");
-  if (command.empty() || inputs.is_witness() || command == with_follow_fallback(host, command))
-    return;
+  if (command.empty() || inputs.is_witness()) return plan.skip("it runs no follow_command");
+  if (command == with_follow_fallback(host, command)) return;
   const auto parts = split_commands(without_follow_fallback(command));
   const bool can_append = is_plain_follow(command) && parts && parts->size() == 1 &&
                           command.find('#') == command.npos && !trimmed(command).ends_with('&');
@@ -230,6 +230,12 @@ bool is_repmgrd_wanted(const Plan& plan) {
          !planned_value(plan, "follow_command").empty();
 }
 
+// repmgrd would end at its start.
+bool has_unusable_log(const Inputs& inputs, const Plan& plan) {
+  return !inputs.probes.log_error.empty() &&
+         planned_value(plan, "log_file") == inputs.host.repmgr.conf.value("log_file");
+}
+
 void compare_repmgrd_restart(const Inputs& inputs, Plan& plan) {
   if (is_repmgrd_wanted(plan)) plan_repmgrd_restart(inputs.host, plan);
 }
@@ -244,6 +250,7 @@ void compare_repmgrd_service(const Inputs& inputs, Plan& plan) {
   if (is_wanted && has_unit && !repmgrd.unit.enabled) {
     plan.add(Action{"Start repmgrd at each boot", {}, Control_Unit{{"enable"}, repmgrd.unit.name}});
   }
+  if (has_unusable_log(inputs, plan)) return;  // see the row commands
   const bool needs_restart =
       plan.is_due(Follow_Up::restart_repmgrd) || (repmgrd.is_stray && has_unit);
   if (repmgrd.pid ? needs_restart : is_wanted) plan.restart_repmgrd(has_unit);
@@ -256,9 +263,9 @@ Task describe_failed_commands(const Inputs& inputs, const Strings& keys,
   const std::string failure = "The user " + host.postgres.owner.name + " cannot run " +
                               joined(keys) + " of " + host.repmgr.conf_path + ": " + reason + ".";
   if (std::ranges::any_of(keys, [&](const std::string& key) { return is_outdated(inputs, key); }))
-    return {.description = failure, .commands = {setup_command(host)}};
+    return {.description = failure, .commands = {setup_command(inputs)}};
   return {failure + " Correct that, or remove the " + (keys.size() == 1 ? "setting" : "settings") +
-          " and run `" + setup_command(host).text + "`."};
+          " and run `" + setup_command(inputs).text + "`."};
 }
 
 void compare_commands(const Inputs& inputs, Plan& plan) {
@@ -271,10 +278,11 @@ void compare_commands(const Inputs& inputs, Plan& plan) {
   if (!probes.may_update_nodes)
     plan.add(Task{"repmgr's role may not update repmgr.nodes, so it could not record a failover."});
   if (!probes.log_error.empty()) {
-    plan.add(Task{"The user " + owner + " cannot open the log_file " +
-                  host.repmgr.conf.value("log_file") +
-                  ", so repmgrd could not start again: " + probes.log_error +
-                  ". If logrotate creates that file, let it do so for " + owner + "."});
+    plan.add(Task{
+        "The user " + owner + " cannot open the log_file " + host.repmgr.conf.value("log_file") +
+        ", so repmgrd cannot start: " + probes.log_error +
+        ". Create that file and its directory for " + owner +
+        ", and let logrotate keep that owner. Then run `" + setup_command(inputs).text + "`."});
   }
   if (has_action(plan, "sudo-rule")) return;        // the commands were tried without that rule
   std::map<std::string, Strings> failed, harmless;  // by reason

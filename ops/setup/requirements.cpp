@@ -49,6 +49,11 @@ void require_database(const Host& host) {
   const Postgres& postgres = host.postgres;
   if (postgres.database) return;
   if (postgres.pid != 0) throw std::runtime_error(postgres.database_error);
+  if (host.try_query({login_by(host, host.repmgr.conf.conninfo)}).logged_in) {
+    throw std::runtime_error("no server runs in " + postgres.data_directory +
+                             ", but one answers at the conninfo of " + host.repmgr.conf_path +
+                             ". Correct data_directory or conninfo in that file");
+  }
   if (postgres.has_standby_signal) {
     throw std::runtime_error(postgres.database_error + ". It is a standby, so start it first");
   }
@@ -86,7 +91,7 @@ Plan compare_alone(const Requirement& requirement, const Inputs& inputs) {
 }
 
 std::string describe_unmet(const Requirement& requirement, const Inputs& inputs) {
-  return requirement.why + (". Run `" + setup_command(inputs.host).text + "` there.");
+  return requirement.why + (". Run `" + setup_command(inputs).text + "` there.");
 }
 
 std::string describe_task(const Task& task) {
@@ -107,8 +112,15 @@ std::string planned_value(const Plan& plan, const std::string& key) {
   return found == plan.repmgr_settings().end() ? "" : found->second;
 }
 
-Typed_Command setup_command(const Host& host) {
-  return {"root", quote_command(host.primgr_command({"--setup"})), true};
+Typed_Command setup_command(const Inputs& inputs, const std::string& program) {
+  Strings arguments = {"--setup"};
+  if (inputs.outage)
+    arguments.insert(arguments.end(), {"--outage", print_duration(*inputs.outage)});
+  if (inputs.max_loss)
+    arguments.insert(arguments.end(), {"--max-loss", print_loss_limit(*inputs.max_loss)});
+  if (inputs.auto_rejoin) arguments.emplace_back("--auto-rejoin");
+  for (const std::string& file : inputs.kept) arguments.insert(arguments.end(), {"--keep", file});
+  return {"root", quote_command(inputs.host.primgr_command(arguments, program)), true};
 }
 
 }  // namespace primgr::ops

@@ -23,6 +23,7 @@ struct Inputs {
   std::optional<Time> outage = {};          // of --outage
   std::optional<Loss_Limit> max_loss = {};  // of --max-loss
   bool auto_rejoin = false;                 // --auto-rejoin was given
+  Strings kept = {};                        // of --keep
   // Asks this host's daemon which registered nodes do not answer with this version or a later one.
   // None: that is not known.
   std::function<std::optional<Strings>()> find_older_nodes = [] { return std::nullopt; };
@@ -97,7 +98,7 @@ bool has_action(const Plan& plan, const std::string& requirement);
 // The value that a key of repmgr.conf will have after the actions planned so far; empty: none.
 std::string planned_value(const Plan& plan, const std::string& key);
 
-// The command that sets this cluster up, for the operator to type.
-Typed_Command setup_command(const Host& host);
+// The command that sets this cluster up with the options of this run, for the operator to type.
+Typed_Command setup_command(const Inputs& inputs, const std::string& program = primgr_name);
 
 }  // namespace primgr::ops

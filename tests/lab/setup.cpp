@@ -222,7 +222,7 @@ TEST_CASE("--setup shows what it does, misses each right, and --remove leads bac
   // What was done for repmgr stays.
   const std::string again = set_up("n1", "--dry-run");
   CHECK(shown.starts_with(again.substr(0, again.find("\n"))));
-  for (const char* part : {"CREATE ROLE", "systemctl enable --now primgr"}) {
+  for (const char* part : {"primgr.sql", "systemctl enable --now primgr"}) {
     CAPTURE(part);
     CHECK(again.find(part) != again.npos);
   }

@@ -1,4 +1,5 @@
-// doc/setup.md and doc/automation.md against the requirements, the JSON and the Ansible role.
+// doc/requirements.md and doc/automation.md against the requirements, the JSON and the Ansible
+// role.
 
 #include <doctest/doctest.h>
 
@@ -24,7 +25,7 @@ struct Documented_Row {
 };
 
 std::vector<Documented_Row> documented_rows() {
-  const std::string page = read_file("doc/setup.md");
+  const std::string page = read_file("doc/requirements.md");
   const std::size_t begin = page.find("| name | requirement | check |");
   REQUIRE(begin != page.npos);
   std::vector<Documented_Row> rows;
@@ -59,7 +60,7 @@ ops::Strings changed_names(const ops::Action& action) {
 
 }  // namespace
 
-TEST_CASE("doc/setup.md lists every requirement, in order, with its severity") {
+TEST_CASE("doc/requirements.md lists every requirement, in order, with its severity") {
   const std::vector<Documented_Row> rows = documented_rows();
   REQUIRE(rows.size() == ops::requirements().size());
   const ops::Strings severities = {"", "warning", "problem"};
@@ -72,7 +73,7 @@ TEST_CASE("doc/setup.md lists every requirement, in order, with its severity") {
   }
 }
 
-TEST_CASE("doc/setup.md names each file and key that --setup changes") {
+TEST_CASE("doc/requirements.md names each file and key that --setup changes") {
   Example_Host example(2);
   example.inputs.auto_rejoin = true;
   example.inputs.outage = 15s;
@@ -90,7 +91,7 @@ TEST_CASE("doc/setup.md names each file and key that --setup changes") {
   }
 }
 
-TEST_CASE("doc/setup.md says of each file whether --remove undoes the change") {
+TEST_CASE("doc/requirements.md says of each file whether --remove undoes the change") {
   Example_Host example;
   example.inputs.auto_rejoin = true;
   const ops::Plan setup = example.plan();

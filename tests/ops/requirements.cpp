@@ -89,10 +89,10 @@ TEST_CASE("the plan for repmgr's quickstart has each step once, in an order that
   CAPTURE(actions);
   std::size_t at = 0;
   for (const char* step :
-       {"useradd", "daemon-reload", "CREATE ROLE", "local repmgr primgr peer",
-        "enable --now primgr", "--look", "hba_file = ", "wal_keep_size", "NOPASSWD",
-        "service_stop_command", "failover = 'automatic'", "tcp_user_timeout=3000",
-        "UPDATE repmgr.nodes", "REPMGRD_ENABLED=yes", "restart repmgrd"}) {
+       {"useradd", "daemon-reload", "primgr.sql", "local repmgr primgr peer", "enable --now primgr",
+        "--look", "hba_file = ", "wal_keep_size", "NOPASSWD", "service_stop_command",
+        "failover = 'automatic'", "tcp_user_timeout=3000", "UPDATE repmgr.nodes",
+        "REPMGRD_ENABLED=yes", "restart repmgrd"}) {
     CAPTURE(step);
     at = actions.find(step, at);
     REQUIRE(at != actions.npos);
@@ -155,12 +155,15 @@ TEST_CASE("a second cluster gets its own configuration and units") {
   const std::string actions = example.print_plan().actions;
   for (const char* part : {"primgr@.service", "--now primgr@b", "port=5433", "peer_port = 6999",
                            "--config /etc/primgr/b.conf --look", "restart repmgrd-b",
-                           "--config /etc/primgr/b.conf --repair --unattended",
                            "/primgr-rejoin-b.service", "--now primgr-rejoin-b.timer"}) {
     CAPTURE(part);
     CHECK(count(actions, part) == 1);
   }
   CHECK(count(actions, "/etc/primgr.conf") + count(actions, "/etc/default") == 0);
+  example.write_files(example.plan());
+  const std::string unit =
+      example.files["/etc/systemd/system/primgr-rejoin-b.service"].text.value_or("");
+  CHECK(count(unit, "--config /etc/primgr/b.conf --repair --unattended") == 1);
 }
 
 TEST_CASE(
@@ -173,7 +176,10 @@ TEST_CASE(
   example.host.agent.rejoin_timer.enabled = example.host.agent.rejoin_timer.active = false;
   example.host.agent.program = "/usr/bin/primgr";
   const std::string actions = example.print_row("auto-rejoin").actions;
-  CHECK(count(actions, "ExecStart=/usr/bin/primgr --repair --unattended") == 1);
+  example.write_files(example.plan());
+  const std::string unit =
+      example.files["/etc/systemd/system/primgr-rejoin.service"].text.value_or("");
+  CHECK(count(unit, "ExecStart=/usr/bin/primgr --repair --unattended") == 1);
   CHECK(count(actions, "enable") == 0);
 }
 
@@ -211,17 +217,28 @@ TEST_CASE("--remove leaves the program and the units to another cluster") {
 }
 
 TEST_CASE("--check-cluster reports each probe that fails as a problem") {
-  Example_Host example;
+  Example_Host example(2);
   example.complete_setup();
   CHECK(problems_of(example.inputs).empty());
   example.probes.daemon_login = {true, "", "refused"};
-  example.probes.nodes[0] = {example.database().nodes[1], "", "no password", ops::Hba()};
+  example.probes.nodes[0] = {example.database().nodes[0], "", "no password", ops::Hba()};
   example.probes.upstream_changed = 5s;
   example.probes.commands = {{"follow_command", ops::Command_Probe::Verdict::fails}};
-  example.inputs.socket_logins = {"n2"};
+  example.inputs.socket_logins = {"n1"};
   example.database().hba.rules = {{.error = "bad"}};
   CHECK(problems_of(example.inputs) ==
         "database-login hba-syntax repmgrd-conninfo commands node-logins daemon-logins ");
+}
+
+TEST_CASE("--check-cluster confirms no requirement that does not apply") {
+  Example_Host example;
+  example.complete_setup();
+  const checks::Findings findings = checks::check_requirements(example.inputs);
+  for (const char* name : {"synchronous-replication", "max-loss", "timelines"}) {
+    const auto found = std::ranges::find(findings, name, &checks::Finding::check);
+    REQUIRE(found != findings.end());
+    CHECK(found->level == checks::Level::skipped);
+  }
 }
 
 TEST_CASE("a logical slot that a failover would lose is a warning") {

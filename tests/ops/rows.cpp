@@ -167,7 +167,7 @@ Row_Cases installation_cases() {
 
 Row_Cases database_cases() {
   return {
-      {"database-role", "missing", on_primary, lose_role, {"CREATE ROLE primgr"}},
+      {"database-role", "missing", on_primary, lose_role, {"the script primgr.sql"}},
       {"database-role",
        "missing on a standby",
        on_standby,
@@ -1081,6 +1081,24 @@ Row_Cases rehearsed_cases() {
              e.probes.next_settings["max_connections"] = "60";
            },
            {.task = "max_connections = 60, and a standby needs the 100 of n1"}},
+          {"other-nodes",
+           "the options of this run",
+           on_primary,
+           [](auto& e) {
+             e.register_conninfo(3, "host=n3");
+             e.inputs.outage = 15s;
+             e.inputs.auto_rejoin = true;
+             e.host.agent.own_program = "/root/primgr";
+           },
+           {.task = "root@n3# /root/primgr --setup --outage 15s --auto-rejoin"}},
+          {"repmgrd-service",
+           "its log cannot be opened",
+           on_standby,
+           [](auto& e) {
+             e.host.repmgrd.pid = 0;
+             e.probes.log_error = "No such file or directory";
+           },
+           {}},
           {"disk",
            "it is full",
            on_standby,
