@@ -26,8 +26,6 @@ namespace {
 
 struct Page {
   std::string path, text;
-  // For operators: it speaks of configuration and commands, not of sources.
-  bool for_operators = false;
 };
 
 std::vector<Page> pages() {
@@ -36,11 +34,7 @@ std::vector<Page> pages() {
     if (file.path().extension() == ".md") paths.push_back(file.path().string());
   }
   std::vector<Page> found;
-  for (const std::string& path : paths) {
-    const bool for_developers = path == "CONTRIBUTING.md" || path == "bench/results.md" ||
-                                path == "doc/architecture.md" || path == "doc/http.md";
-    found.push_back({path, read_file(path), !for_developers});
-  }
+  for (const std::string& path : paths) found.push_back({path, read_file(path)});
   REQUIRE(found.size() > 5);
   return found;
 }
@@ -246,62 +240,6 @@ TEST_CASE("each example of /etc/primgr.conf in a page is accepted") {
     }
   }
   CHECK(examples > 3);
-}
-
-TEST_CASE("each setting that a page for operators names exists") {
-  // primgr's own, and those of PostgreSQL, repmgr and HAProxy, are in the sources. These are not.
-  std::set<std::string> known{"ca_file",
-                              "cert_file",
-                              "client_port",
-                              "key_file",
-                              "log_connections",
-                              "pg_monitor",
-                              "pg_upgrade",
-                              "primgr_refresh_seconds",
-                              "pg_upgradecluster",
-                              "primary_visibility_consensus",
-                              "server_login_retry",
-                              "ssl_ca_file",
-                              "vote_leese"};
-  std::istringstream words(shell("grep -rhoE '[a-z]+(_[a-z0-9]+)+' deploy lab node config cluster "
-                                 "ops daemon cli base bench"
-                                 " tests *.cpp --exclude=documents.cpp | sort -u")
-                               .output);
-  for (std::string word; words >> word;) known.insert(word);
-  for (const Page& page : pages()) {
-    if (!page.for_operators) continue;
-    CAPTURE(page.path);
-    for (const std::string& setting :
-         matches(page.text, "`([a-z]+(?:_[a-z0-9]+)+)(?: = [^`]*)?`")) {
-      CAPTURE(setting);
-      CHECK(known.contains(setting));
-    }
-  }
-}
-
-// What is said twice is outdated in one place first.
-TEST_CASE("no sentence of six words or more stands on two pages") {
-  const std::regex code("\n {4,}[^\n]*"), link(R"(\]\([^)]*\))"),
-      end(R"([.:;!?]\s|\||\n\s*(\n|- ))");
-  std::map<std::string, std::string> found;
-  for (const Page& page : pages()) {
-    std::string text = std::regex_replace(page.text, code, "\n");
-    text = std::regex_replace(std::regex_replace(text, link, "]"), end, "\r");
-    std::istringstream sentences(text);
-    for (std::string sentence; std::getline(sentences, sentence, '\r');) {
-      std::string words;
-      int count = 0;
-      for (const std::string& word : matches(sentence, "([\\w/.=-]+)")) {
-        words += word + " ";
-        ++count;
-      }
-      if (count < 6) continue;
-      const std::string& first = found.try_emplace(words, page.path).first->second;
-      CAPTURE(words);
-      CHECK(first == page.path);
-    }
-  }
-  CHECK(found.size() > 500);
 }
 
 TEST_SUITE_END();

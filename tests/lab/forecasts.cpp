@@ -219,19 +219,8 @@ bool compare(const Setup& setup, Failure failure) {
   return works;
 }
 
-constexpr std::size_t often = 2;
-
 }  // namespace
 
-TEST_CASE("the forecast of a failover comes true after a crash") {
-  if (lab_possible("forecasts")) compare(setups[0], crash);
-}
-TEST_CASE("the forecast of a failover comes true when the host of the primary is lost") {
-  if (lab_possible("forecasts")) compare(setups[0], lost_host);
-}
-TEST_CASE("the forecast that nobody takes over comes true while repmgrd is paused") {
-  if (lab_possible("forecasts")) compare(setups[1], crash);
-}
 TEST_CASE(
     "forecasts: no node may be lost if child_nodes_disconnect_command then stops the primary" *
     doctest::skip(!getenv("FORECASTS") || getenv("FORECASTS")[0] != '1')) {
@@ -258,11 +247,11 @@ TEST_CASE(
   CHECK(lab.answers("n1", 503, "/state", 60));
 }
 // FORECASTS=2/4: the second of four parts, which can run side by side.
-TEST_CASE("forecasts: the other set-ups" * doctest::skip(!getenv("FORECASTS"))) {
+TEST_CASE("forecasts: each set-up" * doctest::skip(!getenv("FORECASTS"))) {
   if (!lab_possible("forecasts")) return;
   unsigned part = 1, parts = 1;
   sscanf(getenv("FORECASTS"), "%u/%u", &part, &parts);
-  for (std::size_t i = often + part - 1; i < std::size(setups); i += parts) {
+  for (std::size_t i = part - 1; i < std::size(setups); i += parts) {
     if (compare(setups[i], crash)) compare(setups[i], lost_host);
   }
 }

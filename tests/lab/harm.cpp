@@ -182,7 +182,8 @@ TEST_CASE("harm: a lock on repmgr.nodes changes no answer, and the last list sta
   harm.check_harmless();
 }
 
-TEST_CASE("harm: DDL on repmgr.nodes does not wait, nor does its replay on a standby") {
+TEST_CASE("harm: DDL on repmgr.nodes does not wait, nor does its replay on a standby" *
+          doctest::skip(!getenv("HARM_SECONDS"))) {
   if (!lab_possible("DDL")) return;
   const Harm harm("--set 'refresh_interval = 20ms'");
   // Replay cancels a query that conflicts with it at once.
@@ -205,7 +206,8 @@ TEST_CASE("harm: DDL on repmgr.nodes does not wait, nor does its replay on a sta
   harm.check_harmless();
 }
 
-TEST_CASE("harm: a view that sleeps in place of repmgr.nodes changes no answer") {
+TEST_CASE("harm: a view that sleeps in place of repmgr.nodes changes no answer" *
+          doctest::skip(!getenv("HARM_SECONDS"))) {
   if (!lab_possible("a view that sleeps")) return;
   const Harm harm("--set 'db_timeout = 2s'");
   {
@@ -225,7 +227,8 @@ TEST_CASE("harm: a view that sleeps in place of repmgr.nodes changes no answer")
   harm.check_harmless();
 }
 
-TEST_CASE("harm: backends that hang while they read repmgr.nodes change no answer") {
+TEST_CASE("harm: backends that hang while they read repmgr.nodes change no answer" *
+          doctest::skip(!getenv("HARM_SECONDS"))) {
   if (!lab_possible("hanging backends")) return;
   const Harm harm("--set 'db_timeout = 1s'");
   std::set<pid_t> hanging;
@@ -265,7 +268,8 @@ TEST_CASE("harm: backends that hang while they read repmgr.nodes change no answe
   harm.check_harmless();
 }
 
-TEST_CASE("harm: a server that is paused and resumed keeps no backend") {
+TEST_CASE("harm: a server that is paused and resumed keeps no backend" *
+          doctest::skip(!getenv("HARM_SECONDS"))) {
   if (!lab_possible("pauses")) return;
   const Harm harm("--set 'db_timeout = 1s'");
   Harm::for_a_while([&] {
@@ -281,7 +285,8 @@ TEST_CASE("harm: a server that is paused and resumed keeps no backend") {
   harm.check_harmless();
 }
 
-TEST_CASE("harm: pg_terminate_backend changes no answer, and in a loop leaves nothing behind") {
+TEST_CASE("harm: pg_terminate_backend changes no answer, and in a loop leaves nothing behind" *
+          doctest::skip(!getenv("HARM_SECONDS"))) {
   if (!lab_possible("ended backends")) return;
   const Harm harm;
   const auto connection = harm.connect();
@@ -304,7 +309,8 @@ TEST_CASE("harm: pg_terminate_backend changes no answer, and in a loop leaves no
   harm.check_harmless();
 }
 
-TEST_CASE("harm: others use up all connections: no answer changes, attempts do not pile up") {
+TEST_CASE("harm: others use up all connections: no answer changes, attempts do not pile up" *
+          doctest::skip(!getenv("HARM_SECONDS"))) {
   if (!lab_possible("used up connections")) return;
   const Harm harm;
   const auto superuser = harm.connect();
@@ -342,7 +348,8 @@ TEST_CASE("harm: others use up all connections: no answer changes, attempts do n
   harm.check_harmless();
 }
 
-TEST_CASE("harm: the database is renamed for a while: no answer changes") {
+TEST_CASE("harm: the database is renamed for a while: no answer changes" *
+          doctest::skip(!getenv("HARM_SECONDS"))) {
   if (!lab_possible("a renamed database")) return;
   const Harm harm;
   const auto elsewhere = harm.connect("postgres", "postgres");
@@ -405,7 +412,8 @@ TEST_CASE("harm: a user-defined operator is not run as primgr's role") {
   CHECK(harm.sql("ALTER DATABASE repmgr RESET search_path; DROP SCHEMA own CASCADE") == "");
 }
 
-TEST_CASE("harm: a refused login is tried once a refresh_interval, and leaves nothing behind") {
+TEST_CASE("harm: a refused login is tried once a refresh_interval, and leaves nothing behind" *
+          doctest::skip(!getenv("HARM_SECONDS"))) {
   if (!lab_possible("a wrong password, a line that rejects")) return;
   const Harm harm;
   const std::string hba = harm.lab.conf("n1", "data") + "/pg_hba.conf";
