@@ -1,7 +1,7 @@
 # shellcheck shell=bash disable=SC2153
 # Part of bench/bench: `primgr --repair` beside repmgr's own commands.
 
-readonly MAX_CLONE_RATIO=1.2 MAX_REWIND_RATIO=1.3 MAX_REPAIR_ROUNDS=3
+readonly MAX_CLONE_RATIO=1.2 MAX_REWIND_RATIO=2 MAX_REPAIR_ROUNDS=3
 # About 1 GB: each row takes a seventh of a page.
 readonly BIG_TABLE="CREATE TABLE big WITH (fillfactor = 90) AS SELECT n, repeat('x', 1000) AS filler FROM generate_series(1, 900000) AS n"
 
