@@ -7,7 +7,7 @@
 # CXX, CPPFLAGS, CXXFLAGS, LDFLAGS, LDLIBS, PKG_CONFIG, STRIP, PREFIX and DESTDIR have their usual meaning, on the
 # command line and in the environment.
 
-export VERSION = 2.5.0
+export VERSION = 2.6.0
 
 CXXFLAGS   ?= -O2 -g1 -fstack-protector-strong -D_FORTIFY_SOURCE=2
 PKG_CONFIG ?= pkg-config
@@ -16,6 +16,10 @@ PREFIX     ?= /usr/local
 
 .DEFAULT_GOAL = all
 MAKEFLAGS += --no-print-directory
+# All processors, unless the caller gives -j. Several goals, as in `make clean all`, must keep their order.
+ifeq ($(MAKELEVEL)$(word 2,$(MAKECMDGOALS))$(filter -j%,$(MAKEFLAGS) $(shell echo "$$MAKEFLAGS")),0)
+MAKEFLAGS += -j$(shell nproc 2>/dev/null || echo 1)
+endif
 .DELETE_ON_ERROR:
 .PHONY: all help install uninstall clean distclean FORCE
 
