@@ -271,11 +271,11 @@ class Repair_Command : Reporter {
   // The terminal is looked at once: it may be lost while the repair runs.
   Invocation invocation_{{}, options_.yes, options_.unattended, is_interactive(), can_ask()};
   std::optional<Evidence> gathered_;  // for repmgrd: that on which the decision rests
-  std::optional<Advice> advice_;  // the repair that is being planned or run
-  Repair attempted_{};            // the last such repair
-  Time began_ = boottime();       // its first action
-  Failed_Repair requested_;       // the first repair of this run
-  std::string fallback_cause_;    // why the repair before this one could not be used; empty: none
+  std::optional<Advice> advice_;      // the repair that is being planned or run
+  Repair attempted_{};                // the last such repair
+  Time began_ = boottime();           // its first action
+  Failed_Repair requested_;           // the first repair of this run
+  std::string fallback_cause_;  // why the repair before this one could not be used; empty: none
 };
 
 }  // namespace

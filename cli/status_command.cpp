@@ -3,7 +3,6 @@
 #include <signal.h>
 #include <unistd.h>
 
-#include <filesystem>
 #include <iostream>
 #include <thread>
 
@@ -11,7 +10,6 @@
 #include "cli/output.hpp"
 #include "cli/status.hpp"
 #include "ops/host/host.hpp"
-#include "ops/host/shell_words.hpp"
 
 namespace primgr {
 
@@ -35,11 +33,8 @@ std::string restart_step(Config config) {
   const std::string unit = ops::find_agent_unit(config.file);
   if (const ops::Unit found = ops::inspect_unit(unit);
       ops::has_systemd() && !found.exists && !found.is_unknown) {
-    std::error_code error;
-    ops::Strings command = {std::filesystem::read_symlink("/proc/self/exe", error), "--setup"};
-    if (!config.file.empty()) command.insert(command.end(), {"--config", config.file});
-    return "\nNext step: Set this host up, with the same options as the other nodes.\n    " +
-           with_prompt("root", node, ops::quote_command(command)) + "\n";
+    return "\nNext step: This host is not set up. Run this program with --setup, as the README "
+           "describes.\n";
   }
   return "\nNext step: Restart primgr on this host.\n    " +
          with_prompt("root", node, "systemctl restart " + unit) + "\n";

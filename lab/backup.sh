@@ -1,4 +1,4 @@
-# shellcheck shell=bash
+# shellcheck shell=bash disable=SC2153
 # Part of lab/lab: pgBackRest, with a repository that all hosts share.
 
 # write_pgbackrest_conf HOST y|n

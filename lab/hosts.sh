@@ -304,6 +304,7 @@ end_host() {
 verb_reboot() {
   need_node "${1:-}"
   need_hosts reboot
+  # shellcheck disable=SC2016  # for the shell there
   must_on "$1" root 'systemctl isolate host.target && while [[ $(systemctl list-jobs --no-legend) == *stop* ]]; do sleep 0.1; done && sync -f /run/host'
   verb_poweroff "$1"
   verb_boot "$1"

@@ -29,12 +29,13 @@ Standby_State read_standby_state(const Host& host) {
       " EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'),"
       " current_setting('recovery_min_apply_delay') <> '0' OR pg_is_wal_replay_paused(),"
       " current_setting('primary_slot_name'), (SELECT max(modification) FROM pg_ls_waldir()),"
-      " EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'RecoveryApplyDelay'), " + std::string(waits_to_retry_sql);
+      " EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'RecoveryApplyDelay'), " +
+      std::string(waits_to_retry_sql);
   const Rows rows = run_queries({{local_login(host), sql}}).front().rows;
   if (rows.empty()) return {};
   const Strings& row = rows.front();
   return {parse_lsn(row.at(0)), row.at(1) == "t", row.at(2) == "t", row.at(3), row.at(4),
-          row.at(5) == "t", row.at(6) == "t"};
+          row.at(5) == "t",     row.at(6) == "t"};
 }
 
 void create_missing_slot(const Wait_For_Streaming& wait, const std::string& slot) {

@@ -95,9 +95,10 @@ Wal_Account gather_account(const Host& host, const Primary_Wal& primary) {
 
 std::string find_promoted_sibling(const Host& host) {
   const Rows siblings =
-      host.try_query({login_by(host, host.repmgr.conf.conninfo),
-                      "SELECT node_name, conninfo FROM repmgr.nodes WHERE type = 'standby' AND active"},
-                     standby_limit)
+      host.try_query(
+              {login_by(host, host.repmgr.conf.conninfo),
+               "SELECT node_name, conninfo FROM repmgr.nodes WHERE type = 'standby' AND active"},
+              standby_limit)
           .rows;
   std::vector<Query> queries;
   for (const Strings& row : siblings)

@@ -63,7 +63,8 @@ void add_queries(const Login& login, std::vector<Query>& queries) {
                   " THEN greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn())"
                   " ELSE pg_current_wal_flush_lsn() END,"
                   " EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'),"
-                  " pg_last_wal_replay_lsn(), " + is_held_back_sql + " FROM pg_control_system()"});
+                  " pg_last_wal_replay_lsn(), " +
+                  is_held_back_sql + " FROM pg_control_system()"});
   queries.push_back({login,
                      "SELECT CASE WHEN t > 1 THEN pg_read_file('pg_wal/' ||"
                      " upper(lpad(to_hex(t), 8, '0')) || '.history') END FROM (SELECT " +

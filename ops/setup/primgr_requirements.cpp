@@ -249,10 +249,11 @@ void compare_event_command(const Inputs& inputs, Plan& plan) {
     plan.set_repmgr_keys("Make repmgr notify primgr of each event",
                          {{"event_notification_command", look}});
   } else if (present.find("--look", present.find(primgr_name)) == present.npos) {
-    plan.note(host.repmgr.conf_path +
-              " already has an event_notification_command. primgr notices a promotion sooner if "
-              "that command also runs `" +
-              look + "`.");
+    plan.note(host.repmgr.conf_path + " already has an event_notification_command. " +
+              (inputs.is_witness()
+                   ? "After a switchover, this witness can miss the next failover unless"
+                   : "primgr notices a promotion sooner if") +
+              " that command also runs `" + look + "`.");
   }
 }
 

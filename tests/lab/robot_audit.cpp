@@ -134,7 +134,7 @@ std::string audit_growth(const Hosts& hosts, const std::vector<std::string>& nod
 
 std::string audit_disks(const Hosts& hosts, const std::vector<std::string>& nodes) {
   constexpr const char* audit = R"sh(
-    [ $(df -m --output=avail /run | tail -n 1) -ge 4 ] || echo 'the disk is full'
+    [ $(df -m --output=avail /run/host | tail -n 1) -ge 4 ] || echo 'the disk is full'
     for kept in $(find /var/lib -maxdepth 4 -type d -user postgres -name '*primgr-*' -prune); do
       [ -n "$said" ] || said=$(primgr --setup --dry-run)
       grep -qF $kept <<<"$said" || echo "$kept is not announced"

@@ -360,6 +360,15 @@ std::string Scene_Cluster::audit_promises(bool has_accepted_loss) {
   return await_healthy_verdict() ? "" : "the verdict is no longer HEALTHY";
 }
 
+std::string Scene_Cluster::audit_bounds() const {
+  for (const auto& [key, discarded] : losses_) {
+    if (!discarded.count || (discarded.kept_in.empty() && !discarded.are_none()))
+      return "the repair of " + key.first + " at " + discarded.time +
+             " has not counted or kept its loss";
+  }
+  return audit_growth(hosts_, remaining_);
+}
+
 std::string Scene_Cluster::audit(bool has_accepted_loss) {
   if (std::string found = audit_promises(has_accepted_loss); !found.empty()) return found;
   const bool promises_no_loss =

@@ -48,8 +48,8 @@ class Scene_Cluster {
   std::string audit(bool has_accepted_loss);
   // The part of audit() that leaves the cluster as it is.
   std::string audit_promises(bool has_accepted_loss);
-  // audit_growth() for the nodes that remain.
-  std::string audit_bounds() const { return audit_growth(hosts_, remaining_); }
+  // For hosts with enough space and WAL: audit_growth(), and that every loss was counted and kept.
+  std::string audit_bounds() const;
   // The cluster becomes HEALTHY, and stays so for some seconds. Returns the last status.
   std::optional<primgr::Cluster_Status> await_quiet();
   // Writes the logs of PostgreSQL and repmgrd, and the journal, of each host that is on.
