@@ -13,9 +13,10 @@ std::string restore_command(bool has_pgbackrest, const std::string& query,
       std::string("pgbackrest --stanza=main --pg1-path=") + backup_directory;
   const std::string fetch = has_pgbackrest ? pgbackrest + " archive-get %f %p"
                                            : std::string("cp ") + archive_directory + "/%f %p";
-  return (has_pgbackrest
-              ? pgbackrest + " --log-level-console=error --delta --type=none restore && cd "
-              : "cd ") +
+  return (has_pgbackrest ? pgbackrest +
+                               " --log-level-console=off --log-level-stderr=error --delta "
+                               "--type=none restore && cd "
+                         : "cd ") +
          backup_directory +
          R"sh( && bin=$(ls -d /usr/lib/postgresql/*/bin | tail -n 1)
     rm -f postgresql.auto.conf && touch recovery.signal && echo 'local all all peer' >pg_hba.conf
