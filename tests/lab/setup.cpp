@@ -190,7 +190,7 @@ TEST_CASE("--setup shows what it does, misses each right, and --remove leads bac
                             "EXECUTE ON FUNCTION pg_ls_waldir()", "CONNECT ON DATABASE repmgr"}) {
     CAPTURE(right);
     lab.sql("n1", std::string("REVOKE ") + right + " FROM primgr");
-    CHECK(set_up("n1").find("GRANT") != std::string::npos);
+    CHECK(set_up("n1").find("primgr.sql") != std::string::npos);
     CHECK(set_up("n1") == "Nothing is missing on n1.");
   }
   // The repmgrd of a witness fills its list anew, again and again: here until somebody waits for
@@ -212,7 +212,7 @@ TEST_CASE("--setup shows what it does, misses each right, and --remove leads bac
                    "SELECT count(*) FROM pg_locks WHERE mode = 'AccessExclusiveLock' "
                    "AND relation = 'repmgr.nodes'::regclass") == "1";
   }));
-  CHECK(set_up("n1").find("GRANT") != std::string::npos);
+  CHECK(set_up("n1").find("primgr.sql") != std::string::npos);
   filling.join();
   for (const char* node : {"n3", "n2", "n1"}) set_up(node, "--remove");
   hosts.must("n1", "postgres",
@@ -249,15 +249,13 @@ TEST_CASE("--setup converges with the standbys first, and when it is killed at e
   for (const std::string& node : bare.lab.nodes()) CHECK(bare.misses_nothing(node));
   CHECK(bare.lab.answers("n1", 200));
 
-  hosts.must("n2", "root", "sed -i 's/sudo systemctl/systemctl/' /etc/repmgr.conf");
+  hosts.must("n2", "root", "sed -i 's|sudo systemctl|/missing/systemctl|' /etc/repmgr.conf");
   hosts.must("n3", "postgres",
              "sed -i '1i local all primgr reject' /etc/postgresql/*/*/pg_hba.conf");
   const Ran checked = hosts.run("n2", "root", "primgr --check-cluster");
   CAPTURE(checked.output);
   CHECK(checked.status == 2);
-  CHECK(count(checked.output,
-              "cannot run service_start_command, service_stop_command, service_restart_command") ==
-        1);
+  CHECK(count(checked.output, "cannot run service_reload_command, service_restart_command") == 1);
   CHECK(count(checked.output, "pg_hba.conf:1 refuses the role primgr") == 1);
 }
 
