@@ -302,7 +302,7 @@ struct Guarded : Site {
   Promotion promotion() const { return foresee_promotion(members(), nodes[0]); }
   Outlook outlook() const {
     const auto all = members();
-    return find_outlook(all, &all[0], promotion());
+    return find_outlook(all, &all[0], foresee_promotion(all, nodes[0]));
   }
   std::string problems() const { return joined(texts_of(outlook().problems), "\n"); }
 };
