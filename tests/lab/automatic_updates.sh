@@ -20,7 +20,7 @@ version=$(on 'ls /etc/postgresql')
 
 # A repository with a newer version of the server's package.
 on "mkdir -p /srv/new/DEBIAN /srv/repository && cd /srv/repository &&
-  printf '%s\n' 'Package: postgresql-$version' 'Version: $version.99' 'Architecture: all' 'Maintainer: none' 'Description: none' >../new/DEBIAN/control &&
+  printf '%s\n' 'Package: postgresql-$version' 'Version: $version.99' 'Architecture: all' 'Provides: postgresql-contrib-$version' 'Maintainer: none' 'Description: none' >../new/DEBIAN/control &&
   dpkg-deb -b ../new new.deb && cp ../new/DEBIAN/control Packages &&
   printf 'Filename: ./new.deb\nSize: %s\nSHA256: %.64s\n' \$(stat -c %s new.deb) \"\$(sha256sum new.deb)\" >>Packages &&
   printf 'Origin: lab\nDate: %s\nSHA256:\n %.64s %s Packages\n' \"\$(date -Ru)\" \"\$(sha256sum Packages)\" \$(stat -c %s Packages) >Release &&
