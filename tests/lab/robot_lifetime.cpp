@@ -42,7 +42,7 @@ Life_Lines installation(const std::string& setup) {
   const std::string settings = "$(echo /etc/postgresql/*/main)";
   return in_order(
       {{"postgres@@+$ printf \"ssl = on\\nssl_key_file = '$HOME/db.key'\\nssl_cert_file = "
-        "'$HOME/db.crt'\\nwal_keep_size = 24MB\\n\" >" +
+        "'$HOME/db.crt'\\nwal_keep_size = 8MB\\n\" >" +
             settings + "/conf.d/own.conf",
         "postgres@@+$ psql -Xc 'ALTER SYSTEM RESET wal_keep_size'"},
        new_certificate(),
@@ -162,13 +162,13 @@ Lifetime::Lifetime(unsigned seed) : random_(seed), data_nodes_{"n1", "n2", "n3"}
 
   scene.name = "lifetime " + std::to_string(seed);
   scene.description = primgr::joined(members()) + "; " + setup_;
-  // Checkpoints recycle WAL between two events.
+  // Checkpoints recycle WAL between two events. With a low min_wal_size, they would remove it.
   scene.up = "--hosts debian --ssh --ext4 --wal-segsize 4 --names " +
              primgr::joined(members(), ",") + " --nodes " + std::to_string(data_nodes_.size()) +
              (has_witness_ ? " --witness" : "") + " --repmgr-set use_replication_slots=true";
   for (const std::string setting :
        {"max_prepared_transactions = 50", "shared_buffers = 16MB", "checkpoint_timeout = 30s",
-        "max_wal_size = 16MB", "min_wal_size = 8MB"})
+        "max_wal_size = 96MB", "min_wal_size = 48MB"})
     scene.up += " --postgres-set '" + setting + "'";
   scene.fault = expand(installation(setup_), "n1", "n2");
 }
