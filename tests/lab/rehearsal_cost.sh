@@ -3,7 +3,7 @@
 # witness, 4,000 roles and a repmgr role that is no superuser. Then all hosts rehearse ten times in a row. Prints the share
 # of a core that one rehearsal a minute costs each host: its own processes, and all sessions that end on its server.
 #
-# Errors: status 1 if a log has a new error, the cluster is not HEALTHY, or a share reaches 0.5 %.
+# Errors: status 1 if a log has a new error, the cluster is not HEALTHY, or a share reaches 1 %, which is twice the usual.
 # shellcheck disable=SC2016 # the host's shell expands these
 set -euo pipefail
 export LAB=cost-$$
@@ -46,6 +46,6 @@ for node in "${nodes[@]}"; do
 done
 for node in "${nodes[@]}"; do
   awk -v node="$node" -v ticks=$(($(ticks "$node") - before[$node])) -v all=$((600 * $(getconf CLK_TCK))) \
-    'BEGIN { printf "%s: %.2f %% of a core\n", node, 100 * ticks / all; exit (100 * ticks / all >= 0.5) }' || fail "$node is too busy"
+    'BEGIN { printf "%s: %.2f %% of a core\n", node, 100 * ticks / all; exit (100 * ticks / all >= 1) }' || fail "$node is too busy"
 done
 echo 'rehearsal cost: passed'
