@@ -13,10 +13,8 @@ namespace {
 // The failure of the plan is what the operator must see, so these may fail in silence.
 void clean_up(const ops::Plan& plan, const ops::Follow_Up_Log& log) {
   // A running standby may need what the repair has set up, as soon as the fault has passed.
-  const ops::Postgres& postgres = plan.host().postgres;
   if (plan.after_failure.empty() ||
-      (ops::find_postmaster(plan.host()) != 0 &&
-       plan.host().file(postgres.owner, postgres.data_directory + "/standby.signal").exists))
+      (ops::find_postmaster(plan.host()) != 0 && ops::has_standby_signal(plan.host())))
     return;
   for (const ops::Action& action : plan.after_failure) {
     try {

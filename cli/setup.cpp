@@ -46,8 +46,8 @@ std::optional<ops::Strings> find_older_nodes(const ops::Inputs& inputs) try {
 std::string describe_unchecked(const ops::Unchecked& unchecked) {
   const ops::Requirements& rows = ops::requirements();
   const auto row = std::ranges::find(rows, unchecked.requirement, &ops::Requirement::name);
-  const std::string subject = row == rows.end() ? "" : std::string(" whether ") + row->what;
-  return "Could not check" + subject + ": " + unchecked.with_output().reason + ".";
+  if (row == rows.end()) return "Could not check: " + unchecked.with_output().reason + ".";
+  return "Could not check " + ops::describe_unchecked(*row, unchecked.with_output()) + ".";
 }
 
 std::vector<Descriptor> lock_for_setup(const Options& options) {

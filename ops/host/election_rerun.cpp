@@ -12,6 +12,7 @@
 #include "base/text.hpp"
 #include "config/repmgrd_times.hpp"
 #include "ops/host/logins.hpp"
+#include "ops/host/server.hpp"
 
 namespace primgr::ops {
 
@@ -119,8 +120,7 @@ void withdraw_notices_in_background(const Host& host) {
 }
 
 void withdraw_switchover_notice(const Host& host) {
-  if (host.file(host.postgres.owner, host.postgres.data_directory + "/standby.signal").exists)
-    return;
+  if (has_standby_signal(host)) return;
   host.try_query({login_by(host, host.repmgr.conf.conninfo),
                   "SELECT repmgr.reset_voting_status() FROM repmgr.nodes WHERE node_id = $1 AND "
                   "type = 'witness'"

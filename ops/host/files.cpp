@@ -198,7 +198,7 @@ void install_program(const std::string& source, const std::string& path) {
 
 void remove_path(const std::string& path) {
   const auto as_controller = [](const std::string& of, const std::function<void()>& work) {
-    call_as(user_with_id(control_of(of).owner), [&] { return work(), Strings(); });
+    call_as(controller_of(of), [&] { return work(), Strings(); });
   };
   if (fs::is_directory(fs::symlink_status(path))) {
     as_controller(path, [&] {

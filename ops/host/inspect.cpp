@@ -27,11 +27,6 @@ std::string make_stamp() {
   return stamp;
 }
 
-// Root if no other user owns a part of the path.
-User controller_of(const std::string& path) {
-  return user_with_id(control_of(path).owner);
-}
-
 // Whether primgr.service belongs to another cluster than that of `host`.
 bool default_unit_serves_other_cluster(const Host& host) try {
   return inspect_configuration("").repmgr.conf_path != host.repmgr.conf_path;

@@ -5,8 +5,7 @@
 //   in the owner's home, or beside those directories, and on their file system if possible.
 // - Its name follows from what is kept, so a repeated repair continues in the same place.
 // - It is moved or copied, and never linked: PostgreSQL recycles the files in pg_wal, and
-// overwrites
-//   them in place. The room is checked first.
+//   overwrites them in place. The room is checked first.
 //
 // Call all of this as the server's owner, unless a function says otherwise. Everything throws
 // std::filesystem::filesystem_error.

@@ -14,16 +14,14 @@ namespace primgr::ops {
 
 namespace {
 
-// pg_blocking_pids() does not know the startup process. BufferCleanup is PostgreSQL 19's BufferPin.
+// pg_blocking_pids() does not know the startup process.
 constexpr const char* startup_wait_sql =
-    "SELECT CASE WHEN wait_event_type = 'Lock' THEN 'Lock' WHEN wait_event = 'BufferCleanup' THEN "
-    "'BufferPin'"
-    " ELSE wait_event END,"
+    "SELECT CASE WHEN wait_event_type = 'Lock' THEN 'Lock'"
+    " WHEN wait_event = 'BufferCleanup' THEN 'BufferPin' ELSE wait_event END,"
     " (SELECT string_agg(DISTINCT held.pid::text, ' ')"
     " FROM pg_locks AS wanted JOIN pg_locks AS held USING (database, relation)"
     " WHERE wanted.pid = a.pid AND NOT wanted.granted AND held.granted AND held.pid <> a.pid),"
-    " pg_last_wal_replay_lsn() FROM pg_stat_activity AS a WHERE backend_type = 'startup'"
-    " AND (wait_event_type = 'Lock' OR wait_event ~ '^(RecoveryConflict|BufferPin|BufferCleanup)')";
+    " pg_last_wal_replay_lsn() FROM pg_stat_activity AS a";
 
 // The first WAL segment of a timeline also has the records from before the switch.
 constexpr const char* replay_timeline_sql =
@@ -107,14 +105,15 @@ std::optional<Wal_Change> parse_wal_change(const std::string& line) {
 
 Strings find_sessions_blocking_replay(const Host& host) {
   const Login login = local_login(host);
-  const Rows waiting = host.query({login, startup_wait_sql});
+  const Query startup_wait{login, startup_wait_sql + std::string(" WHERE ") + replay_waits_sql};
+  const Rows waiting = host.query(startup_wait);
   if (waiting.empty()) return {};
   const Strings& wait = waiting.front();
   if (!wait.at(1).empty()) return split(wait.at(1), ' ');
   const std::optional<Wal_Change> change = read_wal_change(host, login, wait.at(2));
   Strings sessions = change ? find_by_record(host, login, wait.at(0), *change) : Strings();
   // The conflict may have ended meanwhile.
-  if (host.query({login, startup_wait_sql}) != waiting) return {};
+  if (host.query(startup_wait) != waiting) return {};
   if (!sessions.empty()) return sessions;
   throw std::runtime_error("replay waits (" + wait.at(0) +
                            "), but the blocking sessions cannot be identified. Look for long "

@@ -9,6 +9,12 @@
 
 namespace primgr::ops {
 
+// A condition on pg_stat_activity: this is the startup process, and it waits for a session.
+// BufferCleanup is PostgreSQL 19's name for BufferPin.
+constexpr const char* replay_waits_sql =
+    "backend_type = 'startup' AND (wait_event_type = 'Lock' OR"
+    " wait_event ~ '^(RecoveryConflict|BufferPin|BufferCleanup)')";
+
 // What a WAL record changes. All values are decimal numbers.
 struct Wal_Change {
   std::string tablespace, database, file_node;  // the database is 0 for a shared catalog

@@ -76,9 +76,7 @@ std::string find_awaited_segment(const Host& host, int postmaster) {
     if (std::ranges::count(words, "startup") > 0 && words.back().size() == name_length)
       segment = words.back();
   }
-  const Postgres& postgres = host.postgres;
-  return host.file(postgres.owner, postgres.data_directory + "/standby.signal").exists ? segment
-                                                                                       : "";
+  return has_standby_signal(host) ? segment : "";
 }
 
 bool accepts_connections(const Host& host) {
@@ -145,6 +143,10 @@ Pid_File read_pid_file(const Host& host) {
 int find_postmaster(const Host& host) {
   const int pid = read_pid_file(host).pid;
   return pid > 1 && is_postmaster(host.postgres.owner, pid) ? pid : 0;
+}
+
+bool has_standby_signal(const Host& host) {
+  return host.file(host.postgres.owner, host.postgres.data_directory + "/standby.signal").exists;
 }
 
 Conninfo_Values find_socket(const Host& host) {

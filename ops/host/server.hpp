@@ -20,6 +20,8 @@ Pid_File read_pid_file(const Host& host);
 // The process ID of the postmaster. 0: it does not run.
 int find_postmaster(const Host& host);
 
+bool has_standby_signal(const Host& host);
+
 // The `host` and `port` of its first Unix socket. Empty: it has none.
 Conninfo_Values find_socket(const Host& host);
 

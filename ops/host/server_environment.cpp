@@ -18,10 +18,8 @@ void add_assignments(const Strings& assignments, Environment& environment) {
   }
 }
 
-// The file is read as the user who controls it.
 void add_variables_of_file(const std::string& path, Syntax syntax, Environment& environment) {
-  const std::string text =
-      inspect_file(user_with_id(control_of(path).owner), path).text.value_or("");
+  const std::string text = inspect_file(controller_of(path), path).text.value_or("");
   for (const std::string& line : split(text, '\n')) {
     const std::string name(trimmed(line.substr(0, line.find('='))));
     const auto value =

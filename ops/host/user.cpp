@@ -94,4 +94,8 @@ Path_Control control_of(const std::string& path) {
   return {control.owner, control.root_only && !is_shared};
 }
 
+User controller_of(const std::string& path) {
+  return user_with_id(control_of(path).owner);
+}
+
 }  // namespace primgr::ops

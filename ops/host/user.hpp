@@ -46,4 +46,7 @@ struct Path_Control {
 // If the path does not exist, this is the control of the part that does.
 Path_Control control_of(const std::string& path);
 
+// Root if no other user owns a part of the path.
+User controller_of(const std::string& path);
+
 }  // namespace primgr::ops

@@ -5,6 +5,7 @@
 #include "ops/host/logins.hpp"
 #include "ops/host/partial_record.hpp"
 #include "ops/host/plan_error.hpp"
+#include "ops/host/replay_conflict.hpp"
 #include "ops/host/saved_nodes.hpp"
 
 namespace primgr::ops {
@@ -19,11 +20,13 @@ CASE WHEN pg_is_in_recovery() THEN (
   FROM pg_control_checkpoint(), pg_control_recovery())
 ELSE ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int END)";
 
-constexpr const char* is_held_back_sql = R"(
-CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused()
-  OR current_setting('recovery_min_apply_delay') <> '0'
-  OR EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup'
-             AND (wait_event_type ~ '^(Lock|Buffer(Pin)?)$' OR wait_event ~ '^RecoveryConflict')) END)";
+std::string is_held_back_sql() {
+  return std::string(
+             "CASE WHEN pg_is_in_recovery() THEN pg_is_wal_replay_paused()"
+             " OR current_setting('recovery_min_apply_delay') <> '0'"
+             " OR EXISTS (SELECT FROM pg_stat_activity WHERE ") +
+         replay_waits_sql + ") END";
+}
 
 // Takes 2 s if it is so, and no time on a healthy server.
 constexpr const char* is_stalled_sql = R"(
@@ -64,7 +67,7 @@ void add_queries(const Login& login, std::vector<Query>& queries) {
                   " ELSE pg_current_wal_flush_lsn() END,"
                   " EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'),"
                   " pg_last_wal_replay_lsn(), " +
-                  is_held_back_sql + " FROM pg_control_system()"});
+                  is_held_back_sql() + " FROM pg_control_system()"});
   queries.push_back({login,
                      "SELECT CASE WHEN t > 1 THEN pg_read_file('pg_wal/' ||"
                      " upper(lpad(to_hex(t), 8, '0')) || '.history') END FROM (SELECT " +
