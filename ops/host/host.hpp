@@ -143,6 +143,7 @@ struct Agent {
   std::string program = copied_program;  // the one that the unit starts
   std::string own_program = {};          // the one that this process runs
   bool is_installed = false;             // these two are the same
+  bool is_in_private_directory = false;  // only root can put a file beside own_program
   bool runs_old_program = false;         // the daemon was started from another one
   std::optional<User> daemon_user = {};
   Unit rejoin_timer = {};  // of --auto-rejoin

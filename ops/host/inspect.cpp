@@ -138,6 +138,8 @@ void inspect_agent(Host& host) {
   if (host.is_rehearsal) return;  // the rest is only for --setup
   std::error_code error;
   agent.own_program = std::filesystem::read_symlink("/proc/self/exe", error);
+  agent.is_in_private_directory =
+      control_of(std::filesystem::path(agent.own_program).parent_path()).root_only;
   agent.is_installed = have_same_contents("/proc/self/exe", agent.program);
   const int pid = agent.unit.main_pid;
   agent.runs_old_program =

@@ -239,8 +239,10 @@ void compare_other_nodes(const Inputs& inputs, Plan& plan) {
   // They have no installed program yet, unless it comes from a package.
   const Agent& agent = host.agent;
   const bool is_copy = !agent.own_program.empty() && agent.own_program != agent.program;
+  // In a directory such as /tmp, another user of those hosts could put a program at that path.
+  const std::string copy = agent.is_in_private_directory ? agent.own_program : "./primgr";
   Task task{.description = "Set up the other nodes, in any order.",
-            .commands = {setup_command(inputs, is_copy ? agent.own_program : primgr_name)}};
+            .commands = {setup_command(inputs, is_copy ? copy : primgr_name)}};
   for (const Registered_Node& node : inputs.database().nodes) {
     if (node.active && &node != host.row() && !seems_set_up(inputs, node))
       task.nodes.push_back(node.name);

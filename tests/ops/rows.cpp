@@ -1089,8 +1089,17 @@ Row_Cases rehearsed_cases() {
              e.inputs.outage = 15s;
              e.inputs.auto_rejoin = true;
              e.host.agent.own_program = "/root/primgr";
+             e.host.agent.is_in_private_directory = true;
            },
            {.task = "root@n3# /root/primgr --setup --outage 15s --auto-rejoin"}},
+          {"other-nodes",
+           "any user of that host could create this run's path",
+           on_primary,
+           [](auto& e) {
+             e.register_conninfo(3, "host=n3");
+             e.host.agent.own_program = "/tmp/primgr";
+           },
+           {.task = "root@n3# ./primgr --setup"}},
           {"repmgrd-service",
            "its log cannot be opened",
            on_standby,
