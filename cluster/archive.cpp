@@ -14,7 +14,7 @@ std::string find_abandoned_history(const Cluster_View& view) {
     if (!standby->rehearsal) continue;
     for (const Rehearsal_Failure& failure : standby->rehearsal->failures) {
       const std::string& name = failure.subject;
-      if (failure.check == "timelines" && is_word(name) &&
+      if (failure.check == "timelines" && name.find(".history") == 8 && name.size() == 16 &&
           whole_number(name.substr(0, 8), 16) > timeline_of(*view.primary)) {
         return name;
       }

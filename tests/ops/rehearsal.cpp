@@ -209,6 +209,11 @@ TEST_CASE_FIXTURE(Rehearsed_Nodes, "a start comes before a promotion that would 
   CHECK(advice() == Repair::start);
 }
 
+TEST_CASE_FIXTURE(Rehearsed_Nodes, "no file but a timeline's history is to leave the archive") {
+  fail(2, {{"check", "timelines"}, {"error", "Found."}, {"subject", "000000020000000000000007"}});
+  CHECK_FALSE(next().starts_with("Move"));
+}
+
 TEST_CASE("every verdict other than HEALTHY has a next step that knows its cause") {
   // Each change sets one value of the reports, on one node or on all.
   using Change = std::tuple<int, std::string, Json>;
