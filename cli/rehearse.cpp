@@ -40,9 +40,12 @@ std::string result_path(const ops::Host& host) {
   return rehearsal_path(host.name(), host.agent.config.listen.port);
 }
 
-// None: the daemon does not answer, or wants a certificate that this user may not read.
-std::optional<Cluster_Status> ask_daemon(const Config& config) try {
-  return fetch_cluster(config, {.url = own_daemon_url(config), .limit = 5s}).cluster;
+// None: the daemon does not answer, or wants a certificate that the server's owner may not read.
+std::optional<Cluster_Status> ask_daemon(const ops::Host& host) try {
+  const Config& config = host.agent.config;
+  Cluster_Request request{.url = own_daemon_url(config), .limit = 5s};
+  if (geteuid() != host.postgres.owner.uid) request.user = host.postgres.owner;
+  return fetch_cluster(config, request).cluster;
 } catch (const std::runtime_error&) {
   return std::nullopt;
 }
@@ -51,7 +54,7 @@ std::optional<Cluster_Status> ask_daemon(const Config& config) try {
 std::optional<Attempt> try_host(const std::string& config_file) {
   const Time began = boottime();
   ops::Host host = ops::inspect_host(config_file, true);
-  const std::optional<Cluster_Status> before = ask_daemon(host.agent.config);
+  const std::optional<Cluster_Status> before = ask_daemon(host);
   const auto is_up_here = [&](const Cluster_Node* node) {
     return names_equal(node->row.name, host.name()) && node->is_up();
   };
@@ -144,7 +147,7 @@ ops::Host inspect_or_record_failure(const std::string& config_file) try {
 
 // Returns false for a failure, which has to repeat before it is recorded.
 bool record_if_passed(ops::Inputs inputs) {
-  const std::optional<Cluster_Status> cluster = ask_daemon(inputs.host.agent.config);
+  const std::optional<Cluster_Status> cluster = ask_daemon(inputs.host);
   if (!cluster) return false;
   add_reports_of_daemons(inputs, *cluster, 0s);
   const Attempt attempt = judge(inputs);
