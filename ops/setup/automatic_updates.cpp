@@ -119,7 +119,7 @@ void check_dnf_automatic(const Host& host, Plan& plan) {
 
 void compare_automatic_updates(const Inputs& inputs, Plan& plan) {
   // A witness's restart starts no failover.
-  if (inputs.is_witness()) return;
+  if (inputs.is_witness()) return plan.skip("it is a witness");
   exempt_from_needrestart(inputs.host, plan);
   check_unattended_upgrades(inputs.host, plan);
   check_dnf_automatic(inputs.host, plan);

@@ -241,6 +241,16 @@ TEST_CASE("--check-cluster confirms no requirement that does not apply") {
   }
 }
 
+TEST_CASE("--check-cluster does not confirm that a witness is safe from automatic updates") {
+  Example_Host example;
+  example.complete_setup();
+  example.database().nodes.at(0).type = "witness";
+  const checks::Findings findings = checks::check_requirements(example.inputs);
+  const auto found = std::ranges::find(findings, "automatic-updates", &checks::Finding::check);
+  REQUIRE(found != findings.end());
+  CHECK(found->level == checks::Level::skipped);
+}
+
 TEST_CASE("a logical slot that a failover would lose is a warning") {
   Example_Host example;
   example.complete_setup();
