@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2153
 # Part of bench/bench: the events of patroni.sh while pgbench runs at a steady rate, with the data on
-# a disk. Both systems have their shortest timeouts, and bring the old primary back by themselves.
+# a disk. Both systems bring the old primary back by themselves.
 
 readonly LOAD_SCALE=100 LOAD_RATE=500 LOAD_CLIENTS=8 LOAD_SECONDS=15 MAX_LOAD_ROUNDS=5
 readonly LOAD_SETTINGS=(shared_buffers=2GB max_wal_size=4GB wal_keep_size=1GB fsync=on ssl=off wal_log_hints=on archive_mode=on archive_command=/bin/true)
@@ -9,6 +9,7 @@ readonly MAX_SWITCHOVER_RATIO=1 MAX_RETURN_RATIO=1.5
 
 # shellcheck disable=SC2016  # Markdown
 readonly LOAD_CONTENDERS='
+primgr-15s     primgr, `--outage 15s`
 primgr-async   primgr, `--outage 8s`
 patroni-async  Patroni, shortest
 primgr-sync    primgr, `--outage 8s --max-loss 0`
@@ -179,7 +180,7 @@ measure_under_load() {
 # The greatest error of an estimate, as a share of its tolerance: a third of the measured time and one second.
 estimate_error() {
   local name event
-  for name in primgr-async primgr-sync; do
+  for name in primgr-15s primgr-async primgr-sync; do
     for event in crash lost; do paste "$TMP/$name.$event" "$TMP/$name.$event-estimate"; done
   done | awk '{ error = ($1 > $2 ? $1 - $2 : $2 - $1) / ($1 / 3 + 1); if (error > most) most = error } END { print most + 0 }'
 }
@@ -211,8 +212,10 @@ part_load() {
   "$HERE/../tools/install-packages" systemd patroni python3-etcd etcd-server jq
   read -r -a ticks < <(processor_ticks)
 
-  loaded_primgr_hosts 8s
+  loaded_primgr_hosts 15s
   primgr_setup --auto-rejoin
+  measure_under_load primgr-15s "$rounds"
+  primgr_setup '--outage 8s'
   measure_under_load primgr-async "$rounds"
   primgr_setup '--max-loss 0'
   measure_under_load primgr-sync "$rounds"

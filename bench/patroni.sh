@@ -137,7 +137,7 @@ patroni_has_two_replicas() {
 
 patroni_settle() { wait_for 120 'all members of Patroni are on one timeline' patroni_has_two_replicas; }
 
-patroni_switchover() { on "$2" root "patronictl -c /etc/patroni/config.yml switchover --force --master $1 --candidate $2"; }
+patroni_switchover() { on "$2" root "patronictl -c /etc/patroni/config.yml switchover --force --leader $1 --candidate $2"; }
 
 # Patroni restarts a server that has crashed, and rewinds an old primary, by itself.
 patroni_after_crash() { :; }
