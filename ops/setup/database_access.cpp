@@ -129,7 +129,7 @@ void compare_database_role(const Inputs& inputs, Plan& plan) {
 void compare_cluster_key(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const Database_Facts& database = inputs.database();
-  if (!host.agent.config.cluster_key_file.empty()) return;
+  if (!host.agent.config.cluster_key_file.empty()) return plan.skip("the key is in a file");
   const bool has_schema = inputs.probes.has_role;
   if (inputs.is_witness()) {
     try {
@@ -153,8 +153,9 @@ void compare_cluster_key(const Inputs& inputs, Plan& plan) {
 
 void compare_key_encryption(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
-  // The row repmgrd-conninfo reports a primary that does not answer.
-  if (!host.agent.config.cluster_key_file.empty() || inputs.probes.registrations.empty()) return;
+  if (!host.agent.config.cluster_key_file.empty()) return plan.skip("the key is in a file");
+  // The row repmgrd-conninfo reports that.
+  if (inputs.probes.registrations.empty()) return plan.skip("the primary does not answer");
   const Query_Result clients =
       host.try_query({inputs.primary_login(), unencrypted_clients_sql, {host.name()}});
   if (!clients.error.empty()) plan.add(Unchecked{without_passwords(clients.error)});
@@ -167,7 +168,7 @@ void compare_key_encryption(const Inputs& inputs, Plan& plan) {
 }
 
 void compare_publications(const Inputs& inputs, Plan& plan) {
-  if (inputs.database().in_recovery) return;
+  if (inputs.database().in_recovery) return plan.skip("it is checked on the primary");
   for (const Strings& row :
        inputs.host.query({inputs.database().superuser,
                           "SELECT pubname FROM pg_publication WHERE puballtables"})) {
@@ -182,7 +183,7 @@ void compare_publications(const Inputs& inputs, Plan& plan) {
 void compare_older_privileges(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const Database_Facts& database = inputs.database();
-  if (database.in_recovery) return;  // the privileges are those of the primary
+  if (database.in_recovery) return plan.skip("it is checked on the primary");
   if (host.query({database.superuser, role_is_restricted_sql}) != Rows{{"f"}}) return;
   std::optional<Strings> older = inputs.find_older_nodes();
   if (older && has_action(plan, "service")) std::erase(*older, host.name());

@@ -263,7 +263,7 @@ void compare_repmgr_library(const Inputs& inputs, Plan& plan) {
              "all nodes, run ALTER EXTENSION repmgr UPDATE on the primary and on each witness, "
              "and restart repmgrd."});
   }
-  if (planned_value(plan, "failover") != "automatic") return;
+  if (planned_value(plan, "failover") != "automatic") return plan.skip("failover is not automatic");
   const bool is_reported =
       std::ranges::count(plan.tasks(), "restart-settings", &Task::requirement) > 0;
   const auto next = inputs.probes.next_settings.find("shared_preload_libraries");

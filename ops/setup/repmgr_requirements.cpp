@@ -237,7 +237,8 @@ bool has_unusable_log(const Inputs& inputs, const Plan& plan) {
 }
 
 void compare_repmgrd_restart(const Inputs& inputs, Plan& plan) {
-  if (is_repmgrd_wanted(plan)) plan_repmgrd_restart(inputs.host, plan);
+  if (!is_repmgrd_wanted(plan)) return plan.skip("failover is not automatic");
+  plan_repmgrd_restart(inputs.host, plan);
 }
 
 void compare_repmgrd_service(const Inputs& inputs, Plan& plan) {

@@ -231,24 +231,26 @@ TEST_CASE("--check-cluster reports each probe that fails as a problem") {
 }
 
 TEST_CASE("--check-cluster confirms no requirement that does not apply") {
-  Example_Host example;
-  example.complete_setup();
-  const checks::Findings findings = checks::check_requirements(example.inputs);
-  for (const char* name : {"synchronous-replication", "max-loss", "timelines"}) {
-    const auto found = std::ranges::find(findings, name, &checks::Finding::check);
-    REQUIRE(found != findings.end());
-    CHECK(found->level == checks::Level::skipped);
-  }
-}
-
-TEST_CASE("--check-cluster does not confirm that a witness is safe from automatic updates") {
-  Example_Host example;
-  example.complete_setup();
-  example.database().nodes.at(0).type = "witness";
-  const checks::Findings findings = checks::check_requirements(example.inputs);
-  const auto found = std::ranges::find(findings, "automatic-updates", &checks::Finding::check);
-  REQUIRE(found != findings.end());
-  CHECK(found->level == checks::Level::skipped);
+  Example_Host primary, standby(2);
+  primary.complete_setup();
+  standby.complete_setup();
+  const auto check_skipped = [](const Example_Host& example, const ops::Strings& names) {
+    const checks::Findings findings = checks::check_requirements(example.inputs);
+    for (const std::string& name : names) {
+      INFO(name);
+      const auto found = std::ranges::find(findings, name, &checks::Finding::check);
+      REQUIRE(found != findings.end());
+      CHECK(found->level == checks::Level::skipped);
+    }
+  };
+  check_skipped(primary, {"synchronous-replication", "max-loss", "timelines"});
+  check_skipped(standby, {"publications", "older-nodes"});
+  primary.host.agent.config.cluster_key_file = "/etc/primgr.key";
+  check_skipped(primary, {"cluster-key", "key-encryption"});
+  primary.host.repmgr.conf.settings["failover"] = "manual";
+  check_skipped(primary, {"repmgrd-restart", "repmgr-library"});
+  standby.database().nodes.at(1).type = "witness";
+  check_skipped(standby, {"automatic-updates"});
 }
 
 TEST_CASE("a logical slot that a failover would lose is a warning") {
