@@ -65,9 +65,11 @@ struct Outcome {
   std::vector<std::string> commands;
   std::optional<std::size_t> lost_rows;
 
+  // A rejoin needs --yes too, but only a promotion may exceed --max-loss.
   bool has_accepted_loss() const {
-    return std::ranges::any_of(commands,
-                               [](const std::string& text) { return text.ends_with(" --yes"); });
+    return std::ranges::any_of(commands, [](const std::string& text) {
+      return text.find("--repair promote") != text.npos && text.ends_with(" --yes");
+    });
   }
 };
 
@@ -253,7 +255,6 @@ std::string live(unsigned seed, long events, long& played) try {
   Log_Keeper logs{cluster, life.scene};
   cluster.apply_fault();
   std::string primary = "n1";
-  bool has_accepted_loss = false;
   for (; played < events; ++played) {
     const Life_Event event = life.draw_event(primary);
     std::cout << played + 1 << ". " << primgr::print_time() << " " << event.name << '\n'
@@ -263,16 +264,16 @@ std::string live(unsigned seed, long events, long& played) try {
     const Outcome outcome = Robot(cluster, life.scene, &life).repair();
     if (!outcome.failure.empty())
       return event.name + ": " + outcome.failure + ". " + outcome.last_advice;
-    has_accepted_loss |= outcome.has_accepted_loss();
     const std::optional<primgr::Cluster_Status> quiet = cluster.await_quiet();
     if (!quiet) return event.name + ": --status raises an alarm:\n" + cluster.status();
     const std::string expected = event.successor.empty() ? primary : event.successor;
     primary = quiet->real_primary;
     if (!event.is_fault && primary != expected) return event.name + " has caused a failover";
+    if (const std::string found = cluster.audit_losses(outcome.has_accepted_loss()); !found.empty())
+      return event.name + ": " + found;
     cluster.type(commit_old_transactions(primary));
     if ((played + 1) % 10 != 0 && played + 1 != events) continue;
-    for (const std::string& found :
-         {cluster.audit_promises(has_accepted_loss), cluster.audit_bounds()}) {
+    for (const std::string& found : {cluster.audit_promises(false), cluster.audit_bounds()}) {
       if (!found.empty()) return "the audit finds: " + found;
     }
     std::cout << "  the audit has passed\n" << std::flush;
@@ -282,6 +283,8 @@ std::string live(unsigned seed, long events, long& played) try {
   return {};
 } catch (const std::runtime_error& error) {
   return error.what();
+} catch (const doctest::detail::TestFailureException&) {
+  return "the lab failed";
 }
 
 void print_results(const std::vector<Scene_Result>& rows) {

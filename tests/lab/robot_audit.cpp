@@ -1,5 +1,7 @@
 #include "tests/lab/robot_audit.hpp"
 
+#include <algorithm>
+
 #include "base/text.hpp"
 
 namespace robot {
@@ -65,35 +67,57 @@ std::string audit_each(const Hosts& hosts, const std::vector<std::string>& nodes
 
 }  // namespace
 
-void collect_losses(const primgr::Cluster_Status& cluster, Loss_Records& records) {
+void Loss_Audit::collect(const primgr::Cluster_Status& cluster) {
   for (const primgr::Cluster_Node* node : cluster.nodes()) {
     for (const primgr::Discarded_Commits& discarded : node->repairs.discarded) {
-      const std::string place =
+      const std::string position =
           std::to_string(discarded.timeline) + " " + std::to_string(discarded.position.value_or(0));
-      records[{node->row.name, place}] = discarded;
+      records_[{node->row.name, position}] = discarded;
     }
   }
 }
 
-std::string audit_losses(const Hosts& hosts, const primgr::Cluster_Status& cluster,
-                         const Loss_Records& records, std::size_t lost_commits, bool has_accepted) {
-  std::size_t counted = 0;
+std::string Loss_Audit::audit_new(const primgr::Cluster_Status& cluster, std::size_t lost_commits,
+                                  bool has_accepted) {
+  collect(cluster);
+  const std::size_t lost = lost_commits - std::min(lost_commits, lost_commits_);
+  lost_commits_ = lost_commits;
   for (const primgr::Cluster_Node* node : cluster.nodes()) {
     const primgr::Loss_Limit& limit = node->conf.max_loss;
-    if (limit == 0U && lost_commits > 0 && !has_accepted) return "--max-loss 0 has lost commits";
+    if (limit == 0U && lost > 0 && !has_accepted) return "--max-loss 0 has lost commits";
     for (const primgr::Reported_Change& change : node->history) {
-      if (limit > 0U && change.lost && change.lost->bytes > limit && !has_accepted)
+      if (!change.lost) continue;
+      if (has_accepted) accepted_sizes_.insert(change.lost->bytes);
+      if (limit > 0U && change.lost->bytes > limit && !accepted_sizes_.contains(change.lost->bytes))
         return "a failover has lost more than the limit";
     }
   }
-  for (const auto& [key, discarded] : records) {
-    counted += discarded.count.value_or(lost_commits) + discarded.prepared;
-    if (std::string found = audit_kept_wal(hosts, key.first, discarded); !found.empty())
+  std::size_t counted = 0;
+  for (const auto& [place, discarded] : records_) {
+    if (audited_.insert(place).second)
+      counted += discarded.count.value_or(lost) + discarded.prepared;
+  }
+  if (lost <= counted) return {};
+  return std::to_string(lost) + " commits are lost, and " + std::to_string(counted) +
+         " were counted";
+}
+
+std::string Loss_Audit::audit_kept(const Hosts& hosts) const {
+  for (const auto& [place, discarded] : records_) {
+    if (std::string found = audit_kept_wal(hosts, place.first, discarded); !found.empty())
       return found;
   }
-  if (lost_commits <= counted) return {};
-  return std::to_string(lost_commits) + " commits are lost, and " + std::to_string(counted) +
-         " were counted";
+  return {};
+}
+
+std::string Loss_Audit::audit_complete() const {
+  for (const auto& [place, discarded] : records_) {
+    if (!discarded.count || (discarded.kept_in.empty() && !discarded.are_none())) {
+      return "the repair of " + place.first + " at " + discarded.time +
+             " has not counted or kept its loss";
+    }
+  }
+  return {};
 }
 
 std::string audit_backup(const Lab& lab, const Hosts& hosts, const std::string& primary) {
@@ -139,7 +163,8 @@ std::string audit_disks(const Hosts& hosts, const std::vector<std::string>& node
     for kept in $(find /var/lib -maxdepth 4 -type d -user postgres -name '*primgr-*' -prune); do
       [ -n "$said" ] || said=$(primgr --setup --dry-run)
       grep -qF $kept <<<"$said" || echo "$kept is not announced"
-    done)sh";
+    done
+    grep -i damaged <<<"$said")sh";
   return audit_each(hosts, nodes, audit);
 }
 

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <map>
+#include <set>
 #include <string>
 #include <utility>
 
@@ -16,15 +17,27 @@ namespace robot {
 // Where the hosts archive their WAL, and where the host lb has a base backup from before the fault.
 constexpr const char *archive_directory = "/run/lab/archive", *backup_directory = "/var/lib/backup";
 
-// What the repairs have discarded, by node and position. A node reports only its last few records.
-using Loss_Records = std::map<std::pair<std::string, std::string>, primgr::Discarded_Commits>;
-void collect_losses(const primgr::Cluster_Status& cluster, Loss_Records& records);
+// The losses of a cluster's whole life. A node reports only its last few records.
+class Loss_Audit {
+ public:
+  void collect(const primgr::Cluster_Status& cluster);
 
-// Every commit that is lost was counted by a repair, which has kept its WAL or said that it cannot.
-// That WAL still has the commits that were counted. No failover has lost more than the limit,
-// unless the operator `has_accepted` that.
-std::string audit_losses(const Hosts& hosts, const primgr::Cluster_Status& cluster,
-                         const Loss_Records& records, std::size_t lost_commits, bool has_accepted);
+  // Since the last call, every commit that was lost was counted by a repair, and no failover has
+  // lost more than the limit, unless the operator `has_accepted` that. `lost_commits` is the total.
+  std::string audit_new(const primgr::Cluster_Status& cluster, std::size_t lost_commits,
+                        bool has_accepted);
+  // The WAL that the repairs have kept still has the commits that they counted.
+  std::string audit_kept(const Hosts& hosts) const;
+  // No repair has said that it could not count or keep its loss.
+  std::string audit_complete() const;
+
+ private:
+  using Place = std::pair<std::string, std::string>;  // a node, and a position in its WAL
+  std::map<Place, primgr::Discarded_Commits> records_;
+  std::set<Place> audited_;
+  std::set<primgr::Lsn> accepted_sizes_;  // of the losses in the nodes' histories
+  std::size_t lost_commits_ = 0;
+};
 
 // The first backup restores to the present, from pgBackRest if the lab has it. REQUIRES: --status
 // reports no gap in the archive.
@@ -33,7 +46,7 @@ std::string audit_backup(const Lab& lab, const Hosts& hosts, const std::string& 
 // Slots, sessions, and the daemon's descriptors and memory are within fixed bounds.
 std::string audit_growth(const Hosts& hosts, const std::vector<std::string>& nodes);
 
-// No disk is full, and primgr names every directory that a repair has left.
+// No disk is full, and primgr names every directory that a repair has left, and no damage in it.
 std::string audit_disks(const Hosts& hosts, const std::vector<std::string>& nodes);
 
 }  // namespace robot

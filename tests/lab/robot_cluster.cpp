@@ -340,32 +340,27 @@ std::optional<primgr::Cluster_Status> Scene_Cluster::await_quiet() {
     return !cluster.verdict || cluster.verdict->health != primgr::Health::healthy;
   };
   if (eventually(4, raises_alarm)) return std::nullopt;
-  collect_losses(cluster, losses_);
+  losses_.collect(cluster);
   return cluster;
 }
 
+std::string Scene_Cluster::audit_losses(bool has_accepted_loss) {
+  const std::optional<std::size_t> lost = count_lost_rows();
+  return lost ? losses_.audit_new(read_status(), *lost, has_accepted_loss) : "no rows can be read";
+}
+
 std::string Scene_Cluster::audit_promises(bool has_accepted_loss) {
-  const auto check_losses = [&] {
-    const std::optional<std::size_t> lost = count_lost_rows();
-    const primgr::Cluster_Status cluster = read_status();
-    collect_losses(cluster, losses_);
-    return lost ? audit_losses(hosts_, cluster, losses_, *lost, has_accepted_loss)
-                : "no rows can be read";
-  };
   if (!await_healthy_verdict()) return "the verdict is not HEALTHY";
-  for (const std::string& found : {check_losses(), audit_disks(hosts_, remaining_),
-                                   audit_backup(lab_, hosts_, read_status().real_primary)}) {
+  for (const std::string& found :
+       {audit_losses(has_accepted_loss), losses_.audit_kept(hosts_),
+        audit_disks(hosts_, remaining_), audit_backup(lab_, hosts_, read_status().real_primary)}) {
     if (!found.empty()) return found;
   }
   return await_healthy_verdict() ? "" : "the verdict is no longer HEALTHY";
 }
 
 std::string Scene_Cluster::audit_bounds() const {
-  for (const auto& [key, discarded] : losses_) {
-    if (!discarded.count || (discarded.kept_in.empty() && !discarded.are_none()))
-      return "the repair of " + key.first + " at " + discarded.time +
-             " has not counted or kept its loss";
-  }
+  if (std::string found = losses_.audit_complete(); !found.empty()) return found;
   return audit_growth(hosts_, remaining_);
 }
 

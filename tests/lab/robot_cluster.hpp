@@ -44,12 +44,14 @@ class Scene_Cluster {
   std::optional<std::size_t> count_lost_rows() const;
   // For a round of the campaign, after its repairs: checks what robot_audit.hpp lists, and that
   // every estimate has come true, also for one more failover. Returns what does not hold; empty:
-  // all does. `has_accepted_loss`: a repair was run with --yes.
+  // all does. `has_accepted_loss`: a promotion was run with --yes.
   std::string audit(bool has_accepted_loss);
   // The part of audit() that leaves the cluster as it is.
   std::string audit_promises(bool has_accepted_loss);
   // For hosts with enough space and WAL: audit_growth(), and that every loss was counted and kept.
   std::string audit_bounds() const;
+  // What was lost since the last audit was counted, and is within the limit.
+  std::string audit_losses(bool has_accepted_loss);
   // The cluster becomes HEALTHY, and stays so for some seconds. Returns the last status.
   std::optional<primgr::Cluster_Status> await_quiet();
   // Writes the logs of PostgreSQL and repmgrd, and the journal, of each host that is on.
@@ -84,7 +86,7 @@ class Scene_Cluster {
   int last_row_ = 0;
   std::vector<std::future<Ran>> delayed_;
   std::optional<Workload> workload_;
-  Loss_Records losses_;
+  Loss_Audit losses_;
   // A new HAProxy takes all servers for up until their first check, and admits no client meanwhile.
   std::size_t overlaps_of_starts_ = 0;
   bool has_no_successor_ = false;  // see the action `then`

@@ -48,8 +48,8 @@ Life_Lines installation(const std::string& setup) {
        new_certificate(),
        new_password(),
        {"pgbackrest",
-        "postgres@@+$ sed -i -E '/^host.*repmgr/s/trust/scram-sha-256/' " + settings +
-            "/pg_hba.conf && psql -Xc 'SELECT pg_reload_conf()'",
+        "postgres@@+$ sed -i -E '/^host.*repmgr/{s/^host /hostssl /;s/trust/scram-sha-256/}' " +
+            settings + "/pg_hba.conf && psql -Xc 'SELECT pg_reload_conf()'",
         "root@@+# " + setup, "workload", "root@@+# sync -f /etc/passwd", "healthy"}});
 }
 
@@ -78,7 +78,7 @@ std::vector<Life_Event> routine_work() {
       {"a new key",
        {"postgres@@P$ psql -X -d repmgr -c 'SELECT primgr.rotate_key()'",
         "root@@W# primgr --setup"}},
-      {"a new password", new_password()},
+      {"a new password", in_order({new_password(), {"root@@+# primgr --rehearse"}})},
       {"a new certificate", new_certificate()},
       {"a setting that needs a restart",
        {"postgres@@*$ psql -Xc \"ALTER SYSTEM SET max_connections = $((100 + @N))\"",
@@ -87,7 +87,11 @@ std::vector<Life_Event> routine_work() {
 
 Life_Event removal_of_spare() {
   return {"n4 is removed",
-          {"postgres@n4$ repmgr standby unregister",
+          {("postgres@@P$ psql -XAtc 'SHOW synchronous_standby_names' | sed -En \"s/(.*), "
+            ".?n4\\\"?(.*)/"
+            "ALTER SYSTEM SET synchronous_standby_names = '\\1\\2'; SELECT pg_reload_conf()/p\" | "
+            "psql -X"),
+           "postgres@n4$ repmgr standby unregister",
            ("root@@P# until journalctl -u primgr -o cat | grep 'the voters are now' | tail -n 1 | "
             "grep -q 'they were.*n4'; do sleep 0.5; done"),
            "root@n4# systemctl disable --now repmgrd primgr && systemctl stop 'postgresql@*'",
@@ -121,7 +125,8 @@ std::vector<Life_Event> life_faults() {
       "systemd-run -q --collect --unit=repair -p StandardOutput=truncate:/run/repair.log $rejoin "
       "--yes; "
       "until grep -qs \"^\\[$((@N % 7 + 1))/\" /run/repair.log || ! systemctl is-active -q repair; "
-      "do sleep 0.01; done";
+      "do sleep 0.01; done; "
+      "grep '^\\[' /run/repair.log || systemctl is-enabled primgr-rejoin.timer";
   return {{"a crash", {"failover kill"}, true},
           {"a crash with commits that no standby has", {hold_senders, "failover kill"}, true},
           {"a crash during a bulk load", {bulk_load, "failover kill"}, true},
