@@ -7,13 +7,25 @@
 
 #include "ops/host/perform.hpp"
 #include "ops/host/server_environment.hpp"
+#include "ops/host/server_settings.hpp"
 
 namespace primgr::ops {
 
 namespace {
 
 constexpr const char* restore_key = "restore_command";
-constexpr std::string_view suspension = "exit 1; : suspended by primgr; ";
+// A suspended value is the test of the file's name, one of these marks, and the operator's command.
+constexpr std::string_view name_test = "test %f != ";
+constexpr std::string_view own_mark = " || exit 1; : suspended by primgr; ";
+constexpr std::string_view borrowed_mark =
+    " || exit 1; : suspended by primgr, set in another file; ";
+
+// None: that value is not suspended with that mark.
+std::optional<std::string> command_behind(std::string_view mark, const std::string& value) {
+  const std::size_t at = name_test.size() + history_file_name(1).size();
+  if (!value.starts_with(name_test) || value.find(mark) != at) return std::nullopt;
+  return value.substr(at + mark.size());
+}
 
 void edit_auto_conf(const Postgres& postgres, const Edit& edit) {
   replace_file(postgres.owner, postgres.data_directory + "/postgresql.auto.conf", edit);
@@ -44,27 +56,33 @@ bool archive_has_history(const Host& host, const std::string& restore_command,
 }
 
 bool is_suspended(const std::string& restore_command) {
-  return restore_command.starts_with(suspension);
+  return command_behind(own_mark, restore_command) ||
+         command_behind(borrowed_mark, restore_command);
 }
 
-std::string with_restore_suspended(const std::string& text) {
-  const std::optional<std::string> own = find_unquoted_setting(text, restore_key);
-  if (own && (own->empty() || is_suspended(*own))) return text;
-  return with_setting(text, Syntax::repmgr, restore_key,
-                      std::string(suspension) + own.value_or(""));
+std::string with_restore_suspended(const std::string& text, const std::string& command,
+                                   int timeline) {
+  const auto own = find_unquoted_setting(with_restore_resumed(text), restore_key);
+  const std::string usual = own ? *own : command_behind(borrowed_mark, command).value_or(command);
+  if (usual.empty()) return text;
+  const std::string prefix = std::string(name_test) + history_file_name(timeline) +
+                             std::string(own ? own_mark : borrowed_mark);
+  return with_setting(text, Syntax::repmgr, restore_key, prefix + usual);
 }
 
 std::string with_restore_resumed(const std::string& text) {
   const std::string value = find_unquoted_setting(text, restore_key).value_or("");
-  if (!is_suspended(value)) return text;
-  const std::string own = value.substr(suspension.size());
-  return own.empty() ? without_setting(text, Syntax::repmgr, restore_key)
-                     : with_setting(text, Syntax::repmgr, restore_key, own);
+  if (const auto own = command_behind(own_mark, value))
+    return with_setting(text, Syntax::repmgr, restore_key, *own);
+  return is_suspended(value) ? without_setting(text, Syntax::repmgr, restore_key) : text;
 }
 
 void perform(const Host& host, const Hide_Timeline& hide) {
   const Postgres& postgres = host.postgres;
-  edit_auto_conf(postgres, with_restore_suspended);
+  const std::string command = read_server_setting(host, restore_key);
+  edit_auto_conf(postgres, [&](const std::string& text) {
+    return with_restore_suspended(text, command, hide.timeline);
+  });
   const std::filesystem::path wal = postgres.data_directory + "/pg_wal";
   const auto remove = [&] {
     remove_wal_after(wal, hide.timeline, 0);

@@ -2,9 +2,10 @@
 // its pg_wal. If a server was promoted by mistake and has archived its timeline, a standby that has
 // replayed past that fork refuses to start. A running standby ignores such a timeline.
 //
-// So a repair removes what the standby has fetched of that timeline, starts it without
-// restore_command, and then restores the setting. It must not stay off: a promotion would choose
-// the abandoned number again.
+// So a repair removes what the standby has fetched of that timeline, and suspends the fetching of
+// that one history file while it starts the standby. The standby may need any other file of the
+// archive to become consistent, and the other history files to leave its timeline in time. The
+// suspension must not last: a promotion would choose the abandoned number again.
 
 #pragma once
 
@@ -25,9 +26,11 @@ bool archive_has_history(const Host& host, const std::string& restore_command,
 // Whether this value of restore_command is that of Hide_Timeline.
 bool is_suspended(const std::string& restore_command);
 
-// The two edits of postgresql.auto.conf. The suspended value contains the one that the file had, so
-// it also survives an interruption, ALTER SYSTEM and repmgr's rewriting of the file.
-std::string with_restore_suspended(const std::string& text);
+// The two edits of postgresql.auto.conf. `command` is the server's restore_command, from whichever
+// file. The suspended value tells what this file had, so that survives an interruption, ALTER
+// SYSTEM and repmgr's rewriting of the file.
+std::string with_restore_suspended(const std::string& text, const std::string& command,
+                                   int timeline);
 std::string with_restore_resumed(const std::string& text);
 
 }  // namespace primgr::ops

@@ -125,11 +125,11 @@ void add_standby_start(const Host& host, int abandoned_timeline, Plan& plan, boo
   if (abandoned_timeline == 0) return add_start(host, plan, was_rewound);
   const std::string abandoned_history = history_file_name(abandoned_timeline);
   const User& owner = host.postgres.owner;
-  plan.add(Action{"Suspend restore_command, so that the server does not find " + abandoned_history +
-                      " of an abandoned timeline",
-                  owner, Hide_Timeline{abandoned_timeline}});
+  plan.add(Action{
+      "Keep restore_command from fetching " + abandoned_history + " of an abandoned timeline",
+      owner, Hide_Timeline{abandoned_timeline}});
   add_start(host, plan, was_rewound);
-  plan.add(Action{"Enable restore_command again", owner, Resume_Restore_Command{}});
+  plan.add(Action{"Let restore_command fetch all files again", owner, Resume_Restore_Command{}});
   add_reload(host, plan);
   plan.note("While the archive has " + abandoned_history +
             " as its newest history file, only a repair can start a standby. Move the files of "

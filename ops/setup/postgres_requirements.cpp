@@ -232,7 +232,7 @@ void compare_server_start(const Inputs& inputs, Plan& plan) {
 void compare_timelines(const Inputs& inputs, Plan& plan) {
   const Probes& probes = inputs.probes;
   if (is_suspended(inputs.database().setting("restore_command"))) {
-    plan.add(Action{"Enable restore_command again",
+    plan.add(Action{"Let restore_command fetch all files again",
                     inputs.host.postgres.owner,
                     Resume_Restore_Command{},
                     {Follow_Up::reload_postgres}});
@@ -313,8 +313,8 @@ Requirements postgres_requirements() {
       {"server-start", "the configuration on disk lets PostgreSQL start",
        "the node would stay down after a restart", Severity::problem, compare_server_start},
       {"timelines", "a standby would start on the primary's timeline",
-       "an interrupted repair has left restore_command suspended, so a promotion could choose a "
-       "timeline that the archive has already",
+       "an interrupted repair still hides a history file from restore_command, so a promotion "
+       "could choose a timeline that the archive has already",
        Severity::problem, compare_timelines},
       {"disk", "the disk takes new WAL", "the server would crash in its promotion",
        Severity::problem, compare_disk},

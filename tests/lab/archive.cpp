@@ -60,6 +60,22 @@ class Archiving_Cluster : public Repair_Lab {
     }));
   }
 
+  // Twelve segments lie between its redo point and its record. Returns the segment of the former.
+  std::string take_long_checkpoint(const std::string& primary) const {
+    lab.sql(primary, "CHECKPOINT");
+    lab.run("write 'CREATE TABLE dirty AS SELECT 1 AS n'");
+    const std::string record = "SELECT checkpoint_lsn FROM pg_control_checkpoint()";
+    const std::string before = lab.sql(primary, record);
+    as_postgres(primary, R"sh(
+      setsid pg_basebackup --checkpoint=spread -Ft -Xnone -D - >/dev/null 2>&1 </dev/null &
+      pid=$(timeout 60 sh -c "until psql -XAtc \"SELECT pid FROM pg_stat_activity
+        WHERE wait_event = 'CheckpointWriteDelay'\" | grep .; do :; done") && kill -STOP $pid && kill $!)sh");
+    for (int segment = 0; segment < 12; ++segment) switch_wal(primary);
+    as_postgres(primary, "pkill -CONT -f ': [c]heckpointer'");
+    REQUIRE(eventually(60, [&] { return lab.sql(primary, record) != before; }));
+    return lab.sql(primary, "SELECT redo_wal_file FROM pg_control_checkpoint()");
+  }
+
   bool is_archived(const std::string& segment) const {
     return !hosts.run("lb", "root", "find /run/lab/repository -name '" + segment + "-*'")
                 .output.empty();
@@ -76,7 +92,6 @@ class Archiving_Cluster : public Repair_Lab {
     }
   }
 
- private:
   void switch_wal(const std::string& node) const {
     lab.sql(node, "SELECT txid_current(); SELECT pg_switch_wal()");
   }
@@ -149,11 +164,24 @@ TEST_CASE("standbys start in spite of an abandoned timeline in the archive, unti
   if (!hosts_possible("an abandoned timeline")) return;
   const Archiving_Cluster cluster("--hosts debian", "");
   const Lab& lab = cluster.lab;
+  // In the end, n3 lacks the last common checkpoint, and only the archive has its redo point.
+  cluster.set_and_reload("n1", "wal_keep_size = '14MB'");
+  cluster.set_and_reload("n3", "wal_keep_size = '5MB'");
+  const std::string redo = cluster.take_long_checkpoint("n1");
+  for (int segment = 0; segment < 6; ++segment) cluster.switch_wal("n1");
+  cluster.as_postgres("n1", "pgbackrest --stanza=main check");
   lab.sql("n3", "SELECT pg_promote()");
   cluster.as_postgres("n3", "pgbackrest --stanza=main check");
   lab.run("write 'INSERT INTO orders VALUES (1)'");
+  const std::string has_redo = "SELECT count(*) FROM pg_ls_waldir() WHERE name = '" + redo + "'";
+  for (const char* node : {"n1", "n3"}) {
+    lab.sql(node, "CHECKPOINT");
+    REQUIRE(lab.sql(node, has_redo) == "0");
+  }
   cluster.repair("n3", "stop");
-  cluster.hosts.must("n3", "root", "primgr --repair rejoin n1 --yes");
+  const Ran rejoined = cluster.hosts.run("n3", "root", "primgr --repair rejoin n1 --yes");
+  REQUIRE_MESSAGE(rejoined.status == 0, rejoined.output);
+  CHECK_MESSAGE(!mentions(rejoined, "pg_basebackup"), rejoined.output);
   CHECK(lab.sql("n3", "SHOW restore_command").starts_with("pgbackrest"));
   CHECK(mentions(cluster.hosts.run("n2", "postgres", "primgr --rehearse"), "00000002.history"));
 

@@ -598,9 +598,10 @@ Row_Cases max_loss_cases() {
        "a repair was interrupted during the start",
        on_standby,
        [](auto& e) {
-         e.database().settings["restore_command"] = {"exit 1; : suspended by primgr; "};
+         e.database().settings["restore_command"] = {
+             "test %f != 00000002.history || exit 1; : suspended by primgr; fetch"};
        },
-       {"Enable restore_command again"}},
+       {"Let restore_command fetch all files again"}},
       {"automatic-updates",
        "needrestart is installed",
        on_standby,

@@ -598,10 +598,19 @@ TEST_CASE("with --max-loss 0, a voter's commits are discarded freely only for a 
 
 TEST_CASE("a suspended restore_command is restored as it was, in whichever file it is set") {
   for (const std::string text : {"", "restore_command = 'fetch ''%f'' %p'\n"}) {
-    const std::string suspended = ops::with_restore_suspended(text);
-    CHECK(ops::is_suspended(ops::find_unquoted_setting(suspended, "restore_command").value_or("")));
-    CHECK(ops::with_restore_resumed(ops::with_restore_suspended(suspended)) == text);
+    const auto command_in = [](const std::string& conf) {
+      return ops::find_unquoted_setting(conf, "restore_command").value_or("");
+    };
+    const std::string first = ops::with_restore_suspended(text, "fetch '%f' %p", 2);
+    CHECK(ops::is_suspended(command_in(first)));
+    // A repair that was interrupted, and is repeated after another mistaken promotion.
+    const std::string second = ops::with_restore_suspended(first, command_in(first), 4);
+    CHECK(command_in(second).starts_with("test %f != 00000004.history || exit 1;"));
+    CHECK(command_in(second).ends_with("; fetch '%f' %p"));
+    CHECK(command_in(second).find("00000002") == std::string::npos);
+    CHECK(ops::with_restore_resumed(second) == text);
   }
+  CHECK(ops::with_restore_suspended("", "", 2).empty());
 }
 
 TEST_CASE("only the primary of an earlier timeline sends its WAL to the archive") {
