@@ -63,20 +63,13 @@ void mark_stop(const Host& host) {
   call_all({{host.postgres.owner, mark}}, 3s);
 }
 
-// The WAL segment that a standby replays or waits for while it does not stream, by the titles of
-// its processes. Empty: there is none.
-std::string find_awaited_segment(const Host& host, int postmaster) {
-  constexpr std::size_t name_length = 24;
-  std::string segment;
+Strings read_titles_of_children(int postmaster) {
+  Strings titles;
   for (const int child : children_of(postmaster)) {
-    std::string title;
-    std::getline(std::ifstream("/proc/" + std::to_string(child) + "/cmdline"), title, '\0');
-    const Strings words = split(trimmed(title), ' ');
-    if (std::ranges::count(words, "streaming") > 0) return {};
-    if (std::ranges::count(words, "startup") > 0 && words.back().size() == name_length)
-      segment = words.back();
+    std::getline(std::ifstream("/proc/" + std::to_string(child) + "/cmdline"),
+                 titles.emplace_back(), '\0');
   }
-  return has_standby_signal(host) ? segment : "";
+  return titles;
 }
 
 bool accepts_connections(const Host& host) {
@@ -145,6 +138,18 @@ int find_postmaster(const Host& host) {
   return pid > 1 && is_postmaster(host.postgres.owner, pid) ? pid : 0;
 }
 
+std::string find_awaited_segment(const Strings& titles) {
+  constexpr std::size_t name_length = 24, timeline_length = 8;
+  std::string segment;
+  for (const std::string& title : titles) {
+    const Strings words = split(trimmed(title), ' ');
+    if (std::ranges::count(words, "streaming") > 0) return {};
+    if (std::ranges::count(words, "startup") > 0 && words.back().size() == name_length)
+      segment = words.back().substr(timeline_length);
+  }
+  return segment;
+}
+
 bool has_standby_signal(const Host& host) {
   return host.file(host.postgres.owner, host.postgres.data_directory + "/standby.signal").exists;
 }
@@ -210,11 +215,12 @@ void perform(const Host& host, const Start_Server& start) {
     if (pid == 0) return !is_queued || boottime() - reached > 5min;
     is_queued = false;
     if (accepts_connections(host)) return true;
-    const std::string present = find_awaited_segment(host, pid);
+    const std::string present =
+        has_standby_signal(host) ? find_awaited_segment(read_titles_of_children(pid)) : "";
     if (std::exchange(segment, present) != present || present.empty()) reached = boottime();
     if (boottime() - reached < longest_segment) return false;
     fall_back_to(Repair::clone,
-                 "PostgreSQL has waited a minute for the WAL segment " + segment +
+                 "PostgreSQL has waited a minute for the WAL segment that ends in " + segment +
                      ", without which it accepts no connections.",
                  server_log(host));
   });

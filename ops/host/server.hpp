@@ -22,6 +22,11 @@ int find_postmaster(const Host& host);
 
 bool has_standby_signal(const Host& host);
 
+// The WAL segment that a standby replays or waits for while it does not stream, by the titles of
+// its processes. The name lacks the timeline, because each attempt tries all timelines in turn.
+// Empty: there is none.
+std::string find_awaited_segment(const Strings& titles);
+
 // The `host` and `port` of its first Unix socket. Empty: it has none.
 Conninfo_Values find_socket(const Host& host);
 

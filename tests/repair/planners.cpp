@@ -11,6 +11,7 @@
 #include "base/text.hpp"
 #include "ops/host/abandoned_timeline.hpp"
 #include "ops/host/plan_output.hpp"
+#include "ops/host/server.hpp"
 #include "tests/nodes.hpp"
 #include "tests/ops/example_host.hpp"
 
@@ -594,6 +595,18 @@ TEST_CASE("with --max-loss 0, a voter's commits are discarded freely only for a 
     scene.servers["n1"].rows = scene.servers["n2"].rows;
     CHECK(scene.plan(repair, "n2").loss == Loss::last_commits);
   }
+}
+
+TEST_CASE("a standby that asks for one segment on each timeline makes no progress") {
+  const auto awaited = [](const std::string& name, const std::string& other = "checkpointer") {
+    return ops::find_awaited_segment(
+        {"postgres: startup waiting for " + name, "postgres: " + other});
+  };
+  const std::string first = awaited("000000070000000000000041");
+  CHECK_FALSE(first.empty());
+  CHECK(awaited("000000010000000000000041") == first);
+  CHECK(awaited("000000070000000000000042") != first);
+  CHECK(awaited("000000070000000000000041", "walreceiver streaming 0/10402000").empty());
 }
 
 TEST_CASE("a suspended restore_command is restored as it was, in whichever file it is set") {
