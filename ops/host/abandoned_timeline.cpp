@@ -62,12 +62,12 @@ bool is_suspended(const std::string& restore_command) {
 
 std::string with_restore_suspended(const std::string& text, const std::string& command,
                                    int timeline) {
-  const auto own = find_unquoted_setting(with_restore_resumed(text), restore_key);
-  const std::string usual = own ? *own : command_behind(borrowed_mark, command).value_or(command);
-  if (usual.empty()) return text;
+  const auto own = find_unquoted_setting(text, restore_key);
+  if (own && own->empty()) return text;
   const std::string prefix = std::string(name_test) + history_file_name(timeline) +
                              std::string(own ? own_mark : borrowed_mark);
-  return with_setting(text, Syntax::repmgr, restore_key, prefix + usual);
+  return with_setting(text, Syntax::repmgr, restore_key,
+                      prefix + own.value_or(command.empty() ? "exit 1" : command));
 }
 
 std::string with_restore_resumed(const std::string& text) {
@@ -79,6 +79,8 @@ std::string with_restore_resumed(const std::string& text) {
 
 void perform(const Host& host, const Hide_Timeline& hide) {
   const Postgres& postgres = host.postgres;
+  // The operator may have corrected the command since an earlier attempt.
+  edit_auto_conf(postgres, with_restore_resumed);
   const std::string command = read_server_setting(host, restore_key);
   edit_auto_conf(postgres, [&](const std::string& text) {
     return with_restore_suspended(text, command, hide.timeline);

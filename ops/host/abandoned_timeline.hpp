@@ -27,8 +27,8 @@ bool archive_has_history(const Host& host, const std::string& restore_command,
 bool is_suspended(const std::string& restore_command);
 
 // The two edits of postgresql.auto.conf. `command` is the server's restore_command, from whichever
-// file. The suspended value tells what this file had, so that survives an interruption, ALTER
-// SYSTEM and repmgr's rewriting of the file.
+// file; if it is not known, nothing is fetched. The suspended value tells what this file had, so an
+// interrupted repair can be undone. REQUIRES of the first: the text has no suspended value.
 std::string with_restore_suspended(const std::string& text, const std::string& command,
                                    int timeline);
 std::string with_restore_resumed(const std::string& text);

@@ -138,16 +138,16 @@ int find_postmaster(const Host& host) {
   return pid > 1 && is_postmaster(host.postgres.owner, pid) ? pid : 0;
 }
 
-std::string find_awaited_segment(const Strings& titles) {
-  constexpr std::size_t name_length = 24, timeline_length = 8;
+bool shows_progress(const Strings& titles, std::set<std::string>& segments) {
+  constexpr std::size_t name_length = 24;
   std::string segment;
   for (const std::string& title : titles) {
     const Strings words = split(trimmed(title), ' ');
-    if (std::ranges::count(words, "streaming") > 0) return {};
+    if (std::ranges::count(words, "streaming") > 0) return true;
     if (std::ranges::count(words, "startup") > 0 && words.back().size() == name_length)
-      segment = words.back().substr(timeline_length);
+      segment = words.back();
   }
-  return segment;
+  return segment.empty() || segments.insert(segment).second;
 }
 
 bool has_standby_signal(const Host& host) {
@@ -207,7 +207,7 @@ void perform(const Host& host, const Start_Server& start) {
       start.by_root ? run_program({}, start.command, {}, 20s)
                     : run_program(host.postgres.owner, start.command, {}, longest_start);
   constexpr Time longest_segment = 1min;
-  std::string segment;
+  std::set<std::string> segments;
   Time reached = boottime();
   bool is_queued = started.has_timed_out;  // systemd may not have come to it yet
   const bool has_settled = holds_within(longest_start, [&] {
@@ -215,12 +215,13 @@ void perform(const Host& host, const Start_Server& start) {
     if (pid == 0) return !is_queued || boottime() - reached > 5min;
     is_queued = false;
     if (accepts_connections(host)) return true;
-    const std::string present =
-        has_standby_signal(host) ? find_awaited_segment(read_titles_of_children(pid)) : "";
-    if (std::exchange(segment, present) != present || present.empty()) reached = boottime();
+    if (!has_standby_signal(host) || shows_progress(read_titles_of_children(pid), segments)) {
+      reached = boottime();
+      return false;
+    }
     if (boottime() - reached < longest_segment) return false;
     fall_back_to(Repair::clone,
-                 "PostgreSQL has waited a minute for the WAL segment that ends in " + segment +
+                 "PostgreSQL has waited a minute for the WAL segment " + *segments.rbegin() +
                      ", without which it accepts no connections.",
                  server_log(host));
   });

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 
 #include "base/pid_file.hpp"
@@ -22,10 +23,10 @@ int find_postmaster(const Host& host);
 
 bool has_standby_signal(const Host& host);
 
-// The WAL segment that a standby replays or waits for while it does not stream, by the titles of
-// its processes. The name lacks the timeline, because each attempt tries all timelines in turn.
-// Empty: there is none.
-std::string find_awaited_segment(const Strings& titles);
+// Whether a standby that is starting gets on, by the titles of its processes. It does not if it
+// does not stream, and names one of the WAL `segments` that it has named before: it asks for a
+// missing segment on each timeline in turn, again and again.
+bool shows_progress(const Strings& titles, std::set<std::string>& segments);
 
 // The `host` and `port` of its first Unix socket. Empty: it has none.
 Conninfo_Values find_socket(const Host& host);

@@ -152,8 +152,7 @@ void add_rewind(const Standby_Goal& goal, const Control_Data& control, Plan& pla
   require_for_rewind(unlisted.empty(),
                      "the files of " + upstream.name + " cannot be listed: " + unlisted);
   require_for_rewind(source.has_full_pages, "full_page_writes is off on " + upstream.name);
-  if (restore_command.empty() || upstream.abandoned_timeline != 0)
-    check_wal_for_recovery(goal, wal, source, plan);
+  if (restore_command.empty()) check_wal_for_recovery(goal, wal, source, plan);
   require_for_rewind(survey.lack_beside.empty(), survey.lack_beside);
   plan.checks.emplace_back("pg_rewind can be used");
   plan.loss = Loss::last_commits;

@@ -597,33 +597,35 @@ TEST_CASE("with --max-loss 0, a voter's commits are discarded freely only for a 
   }
 }
 
-TEST_CASE("a standby that asks for one segment on each timeline makes no progress") {
-  const auto awaited = [](const std::string& name, const std::string& other = "checkpointer") {
-    return ops::find_awaited_segment(
-        {"postgres: startup waiting for " + name, "postgres: " + other});
+TEST_CASE("a standby that asks for one segment on each timeline again makes no progress") {
+  std::set<std::string> segments;
+  const auto gets_on = [&](const std::string& name, const std::string& other = "checkpointer") {
+    return ops::shows_progress({"postgres: startup waiting for " + name, "postgres: " + other},
+                               segments);
   };
-  const std::string first = awaited("000000070000000000000041");
-  CHECK_FALSE(first.empty());
-  CHECK(awaited("000000010000000000000041") == first);
-  CHECK(awaited("000000070000000000000042") != first);
-  CHECK(awaited("000000070000000000000041", "walreceiver streaming 0/10402000").empty());
+  const std::string newer = "000000070000000000000041", older = "000000010000000000000041";
+  CHECK(gets_on(newer));
+  CHECK(gets_on(older));
+  CHECK_FALSE(gets_on(newer));
+  CHECK_FALSE(gets_on(older));
+  CHECK(gets_on(newer, "walreceiver streaming 0/10402000"));
+  CHECK(gets_on("000000070000000000000042"));
 }
 
 TEST_CASE("a suspended restore_command is restored as it was, in whichever file it is set") {
   for (const std::string text : {"", "restore_command = 'fetch ''%f'' %p'\n"}) {
-    const auto command_in = [](const std::string& conf) {
-      return ops::find_unquoted_setting(conf, "restore_command").value_or("");
-    };
-    const std::string first = ops::with_restore_suspended(text, "fetch '%f' %p", 2);
-    CHECK(ops::is_suspended(command_in(first)));
-    // A repair that was interrupted, and is repeated after another mistaken promotion.
-    const std::string second = ops::with_restore_suspended(first, command_in(first), 4);
-    CHECK(command_in(second).starts_with("test %f != 00000004.history || exit 1;"));
-    CHECK(command_in(second).ends_with("; fetch '%f' %p"));
-    CHECK(command_in(second).find("00000002") == std::string::npos);
-    CHECK(ops::with_restore_resumed(second) == text);
+    const std::string suspended = ops::with_restore_suspended(text, "fetch '%f' %p", 4);
+    const std::string command =
+        ops::find_unquoted_setting(suspended, "restore_command").value_or("");
+    CHECK(ops::is_suspended(command));
+    CHECK(command.starts_with("test %f != 00000004.history || exit 1;"));
+    CHECK(command.ends_with("; fetch '%f' %p"));
+    CHECK(ops::with_restore_resumed(suspended) == text);
   }
-  CHECK(ops::with_restore_suspended("", "", 2).empty());
+}
+
+TEST_CASE("a restore_command that cannot be read is suspended altogether") {
+  CHECK(ops::with_restore_suspended("", "", 2).ends_with("; exit 1'\n"));
 }
 
 TEST_CASE("only the primary of an earlier timeline sends its WAL to the archive") {
