@@ -9,8 +9,7 @@ namespace robot {
 namespace {
 
 // Runs on lb, where no server's paths are in use.
-std::string restore_command(bool has_pgbackrest, const std::string& query,
-                            const std::string& timeline) {
+std::string restore_command(bool has_pgbackrest, const std::string& timeline) {
   const std::string pgbackrest =
       std::string("pgbackrest --stanza=main --pg1-path=") + backup_directory;
   const std::string fetch = has_pgbackrest ? pgbackrest + " archive-get %f %p"
@@ -27,10 +26,15 @@ std::string restore_command(bool has_pgbackrest, const std::string& query,
          fetch + R"sh('" >postgresql.conf
     echo "recovery_target_timeline = )sh" +
          timeline + R"sh(" >>postgresql.conf
-    $bin/pg_ctl -s -D . -l restore.log start
-    for i in $(seq 900); do psql -XAtc )sh" +
-         shell_word(query) + R"sh( 2>/dev/null && exec $bin/pg_ctl -s -D . stop
-      test -e postmaster.pid || break; sleep 0.3; done
+    $bin/pg_ctl -s -D . -l restore.log start)sh";
+}
+
+// Prints the query's result and stops the restored server, or the log if that has ended. Fails
+// while it is still recovering, which takes longer the older the cluster is.
+std::string result_command(const std::string& query) {
+  return std::string("cd ") + backup_directory + " && psql -XAtc " + shell_word(query) +
+         R"sh( 2>/dev/null && exec $(ls /usr/lib/postgresql/*/bin/pg_ctl | tail -n 1) -s -D . stop
+    test -e postmaster.pid && sleep 1 && exit 1
     grep -v 'restored log' restore.log | tail -n 8)sh";
 }
 
@@ -136,8 +140,14 @@ std::string audit_backup(const Lab& lab, const Hosts& hosts, const std::string& 
     return "the primary does not archive " + segment;
   // doc/backups.md asks for the timeline, in case a promotion was abandoned.
   const std::string timeline = std::to_string(std::stoi(segment.substr(0, 8), nullptr, 16));
-  const std::string restored =
-      hosts.run("lb", "postgres", restore_command(has_pgbackrest, query, timeline)).output;
+  // pg_ctl may give up waiting before the server is consistent.
+  std::string restored =
+      hosts.run("lb", "postgres", restore_command(has_pgbackrest, timeline)).output;
+  eventually(1200, [&] {
+    const Ran ran = hosts.run("lb", "postgres", result_command(query));
+    if (ran.status == 0) restored = ran.output;
+    return ran.status == 0;
+  });
   return restored == expected ? ""
                               : "the restored backup has " + restored + " instead of " + expected;
 }
