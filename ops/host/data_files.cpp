@@ -42,6 +42,22 @@ void redirect_link(const fs::path& link, const fs::path& target) {
   fs::create_directory_symlink(target, link);
 }
 
+// A later run finds the other areas by these entries, so they never leave the data directory.
+bool leads_to_areas(const fs::path& entry) {
+  return entry.filename() == "pg_tblspc" || (entry.filename() == "pg_wal" && fs::is_symlink(entry));
+}
+
+// Gives `links` the entries of `wanted`. A link that both have stays as it is.
+void update_links(const fs::path& links, const fs::path& wanted) {
+  for (const fs::path& link : contents_of(links)) {
+    if (!fs::is_symlink(link) || !fs::is_symlink(wanted / link.filename())) fs::remove_all(link);
+  }
+  fs::create_directory(links, wanted);
+  for (const fs::path& link : contents_of(wanted)) {
+    if (!fs::is_symlink(links / link.filename())) move_entry(link, links);
+  }
+}
+
 // `global` has the control file, so it leaves first and arrives last.
 void move_entries(std::vector<fs::path> entries, const fs::path& directory, bool control_first) {
   std::stable_partition(entries.begin(), entries.end(), [&](const fs::path& entry) {
@@ -216,8 +232,7 @@ void delete_old_data(const Data_Areas& areas) {
   fs::remove(areas.front().directory / "global/pg_control");
   for (const Data_Area& area : areas) {
     for (const fs::path& entry : old_entries_of(area)) {
-      // A later run finds the other areas by these links.
-      if (entry.filename() != "pg_tblspc" && !fs::is_symlink(entry)) fs::remove_all(entry);
+      if (!leads_to_areas(entry)) fs::remove_all(entry);
     }
   }
 }
@@ -230,12 +245,18 @@ void install_copy(const Data_Areas& areas) {
       !old_data.empty() && fs::exists(old_data / mark) && fs::exists(old_data / "global");
   if (were_moved) fs::remove(data.directory / "global/pg_control");
   for (const Data_Area& area : areas) {
-    const std::vector<fs::path> entries = old_entries_of(area);
-    // Of old data that were deleted, the links to the other areas are left.
+    std::vector<fs::path> entries, links;
+    for (const fs::path& entry : old_entries_of(area))
+      (leads_to_areas(entry) ? links : entries).push_back(entry);
     if (were_moved || area.old_place.empty()) {
       for (const fs::path& entry : entries) fs::remove_all(entry);
-    } else if (!entries.empty()) {
+    } else if (!entries.empty() || !links.empty()) {
       create_private_directory(area.old_place);
+      for (const fs::path& link : links) {
+        const fs::path copy = area.old_place / link.filename();
+        fs::remove_all(copy);
+        fs::copy(link, copy, fs::copy_options::recursive | fs::copy_options::copy_symlinks);
+      }
       move_entries(entries, area.old_place, true);
     }
   }
@@ -251,6 +272,7 @@ void install_copy(const Data_Areas& areas) {
     redirect_link(link_to(area, data.staging()), area.directory);
     move_entries(contents_of(area.staging()), area.directory, false);
   }
+  update_links(data.directory / "pg_tblspc", data.staging() / "pg_tblspc");
   for (const fs::path& own : contents_of(data.directory)) {
     fs::remove_all(data.staging() / own.filename());
     // The old data need the configuration, if they are to be looked at.

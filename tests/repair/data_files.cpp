@@ -310,6 +310,31 @@ TEST_CASE_FIXTURE(Server_Files, "a clone that is repeated keeps the old data onc
   CHECK_FALSE(fs::exists(areas[0].old_place / "backup_label"));
 }
 
+TEST_CASE_FIXTURE(Server_Files,
+                  "an interrupted clone leaves the links to the WAL and tablespaces") {
+  put(data / "postmaster.opts", "postgres");
+  fs::create_directory_symlink(root / "dropped", data / "pg_tblspc/8");
+  stage_copy();
+  const auto survey = primgr::ops::survey_files(areas, {true, "1"});
+  for (std::size_t i = 0; i < areas.size(); ++i) areas[i].old_place = survey.old_places[i];
+  // The installation fails when it has moved the old data.
+  const fs::path obstacle = areas[0].old_place / "primgr-complete";
+  fs::create_directories(obstacle);
+  CHECK_THROWS(primgr::ops::install_copy(areas));
+  REQUIRE_FALSE(fs::exists(data / "base"));
+  CHECK(fs::is_symlink(data / "pg_wal"));
+  CHECK(fs::is_symlink(data / "pg_tblspc/7"));
+
+  fs::remove(obstacle);
+  stage_copy();
+  fs::create_directory_symlink(root / "added", areas[0].staging() / "pg_tblspc/9");
+  primgr::ops::install_copy(areas);
+  CHECK(contents(data) == "new new new");
+  CHECK(contents(areas[0].old_place) == "old old old");
+  CHECK_FALSE(fs::is_symlink(data / "pg_tblspc/8"));
+  CHECK(fs::is_symlink(data / "pg_tblspc/9"));
+}
+
 TEST_CASE_FIXTURE(Server_Files, "nothing is kept in a home that is the data directory") {
   const std::string home = getenv("HOME") != nullptr ? getenv("HOME") : "";
   setenv("HOME", data.c_str(), 1);
