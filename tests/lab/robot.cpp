@@ -73,11 +73,32 @@ struct Outcome {
   }
 };
 
+// What the manual says of advice that has no command. Empty: the advice is not such.
+std::vector<Typed_Command> follow_manual(const std::string& advice,
+                                         const std::vector<std::string>& nodes) {
+  std::smatch found;
+  // It was run before the archive was back.
+  if (std::regex_search(advice, found, std::regex(R"(^On (\w+), the repair archive-wal failed)")))
+    return {{"root", found[1], "primgr --repair archive-wal"}};
+  if (!std::regex_search(advice, found, std::regex(R"(^Move ([0-9A-F]{8})\.history)"))) return {};
+  const std::string timeline = found[1];
+  std::vector<Typed_Command> commands = {
+      {"postgres", nodes.front(),
+       std::string("rm -rf {/run/lab/repository/archive/main/*,") + archive_directory + "}/" +
+           timeline + "*"}};
+  for (const std::string& node : nodes) {
+    commands.push_back({"postgres", node,
+                        "rm -f $(psql -XAtc 'SHOW data_directory')/pg_wal/" + timeline +
+                            ".history; primgr --rehearse"});
+  }
+  return commands;
+}
+
 class Robot {
  public:
-  // With a `lifetime`, it also does what the manual says of some advice without a command.
-  Robot(Scene_Cluster& cluster, const Scene& scene, const Lifetime* lifetime = nullptr)
-      : cluster_(cluster), scene_(scene), lifetime_(lifetime) {}
+  // In a lifetime and in a round of the campaign, it also follows the manual.
+  Robot(Scene_Cluster& cluster, const Scene& scene, bool is_lifetime = false)
+      : cluster_(cluster), scene_(scene), is_lifetime_(is_lifetime) {}
 
   Outcome repair() {
     while (await_command()) {
@@ -145,10 +166,11 @@ class Robot {
   }
 
   bool work_by_hand(const std::string& advice) {
-    const auto commands = lifetime_ ? lifetime_->by_hand(advice) : std::nullopt;
-    if (!commands) return false;
+    if (!is_lifetime_ && !scene_.is_round_of_campaign) return false;
+    const std::vector<Typed_Command> commands = follow_manual(advice, cluster_.remaining());
+    if (commands.empty()) return false;
     std::cout << "  " << advice << '\n' << std::flush;
-    for (const Typed_Command& command : *commands) cluster_.type(command);
+    for (const Typed_Command& command : commands) cluster_.type(command);
     std::this_thread::sleep_for(1500ms);
     return true;
   }
@@ -158,7 +180,7 @@ class Robot {
     std::cout << "  " << outcome_.last_advice << "\n    " << command << '\n' << std::flush;
     const Ran ran = cluster_.type(parse_typed_command(command).value());
     // The timer of --auto-rejoin is at work, so this attempt does not count.
-    if (lifetime_ && ran.output.find("another repair is running") != std::string::npos &&
+    if (is_lifetime_ && ran.output.find("another repair is running") != std::string::npos &&
         ++refusals_ < 30) {
       outcome_.commands.pop_back();
       std::this_thread::sleep_for(3s);
@@ -172,7 +194,7 @@ class Robot {
 
   Scene_Cluster& cluster_;
   const Scene& scene_;
-  const Lifetime* lifetime_;
+  bool is_lifetime_;
   int refusals_ = 0;
   Outcome outcome_;
 };
@@ -261,7 +283,7 @@ std::string live(unsigned seed, long events, long& played) try {
               << std::flush;
     cluster.apply_fault();
     if (event.is_fault) std::this_thread::sleep_for(reaction_time);
-    const Outcome outcome = Robot(cluster, life.scene, &life).repair();
+    const Outcome outcome = Robot(cluster, life.scene, true).repair();
     if (!outcome.failure.empty())
       return event.name + ": " + outcome.failure + ". " + outcome.last_advice;
     const std::optional<primgr::Cluster_Status> quiet = cluster.await_quiet();

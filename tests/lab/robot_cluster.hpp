@@ -40,6 +40,8 @@ class Scene_Cluster {
   std::string find_remaining_problems() const;
   // Only the commands of `also` that fail.
   std::vector<std::string> find_failing_commands() const;
+  // The nodes that are not lost for good.
+  const std::vector<std::string>& remaining() const { return remaining_; }
   // How many acknowledged rows the primary lacks. None: there is no primary to ask.
   std::optional<std::size_t> count_lost_rows() const;
   // For a round of the campaign, after its repairs: checks what robot_audit.hpp lists, and that

@@ -1,7 +1,6 @@
 #include "tests/lab/robot_lifetime.hpp"
 
 #include <algorithm>
-#include <regex>
 
 #include "base/text.hpp"
 
@@ -215,23 +214,6 @@ Life_Event Lifetime::draw_event(const std::string& primary) {
   replace_marks(event.successor, "@S", standby);
   scene.fault = expand(event.actions, primary, standby);
   return event;
-}
-
-std::optional<std::vector<Typed_Command>> Lifetime::by_hand(const std::string& advice) const {
-  std::smatch found;
-  // It was run before the archive was back.
-  if (std::regex_search(advice, found, std::regex(R"(^On (\w+), the repair archive-wal failed)")))
-    return {{{"root", found[1], "primgr --repair archive-wal"}}};
-  if (!std::regex_search(advice, found, std::regex(R"(^Move ([0-9A-F]{8})\.history)")))
-    return std::nullopt;
-  const std::string timeline = found[1];
-  std::vector<Typed_Command> commands = {
-      {"postgres", "n1", "rm -rf /run/lab/repository/archive/main/*/" + timeline + "*"}};
-  for (const std::string& node : data_nodes_) {
-    commands.push_back(
-        {"postgres", node, "rm -f */main/pg_wal/" + timeline + ".history; primgr --rehearse"});
-  }
-  return commands;
 }
 
 std::vector<std::string> Lifetime::expand(const std::vector<std::string>& lines,

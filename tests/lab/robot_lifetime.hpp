@@ -29,8 +29,6 @@ class Lifetime {
 
   // Sets the `fault` of the scene, and its `lost` nodes.
   Life_Event draw_event(const std::string& primary);
-  // What the manual says of advice that has no command. None: the advice is not such.
-  std::optional<std::vector<Typed_Command>> by_hand(const std::string& advice) const;
   // The registered nodes.
   std::vector<std::string> members() const;
 
