@@ -44,13 +44,16 @@ void redirect_link(const fs::path& link, const fs::path& target) {
 
 // A later run finds the other areas by these entries, so they never leave the data directory.
 bool leads_to_areas(const fs::path& entry) {
-  return entry.filename() == "pg_tblspc" || (entry.filename() == "pg_wal" && fs::is_symlink(entry));
+  return entry.filename() == (fs::is_symlink(entry) ? "pg_wal" : "pg_tblspc");
 }
 
 // Gives `links` the entries of `wanted`. A link that both have stays as it is.
 void update_links(const fs::path& links, const fs::path& wanted) {
   for (const fs::path& link : contents_of(links)) {
-    if (!fs::is_symlink(link) || !fs::is_symlink(wanted / link.filename())) fs::remove_all(link);
+    const fs::path other = wanted / link.filename();
+    const bool is_right = fs::is_symlink(link) && fs::is_symlink(other) &&
+                          fs::read_symlink(link) == fs::read_symlink(other);
+    if (!is_right) fs::remove_all(link);
   }
   fs::create_directory(links, wanted);
   for (const fs::path& link : contents_of(wanted)) {
@@ -232,7 +235,7 @@ void delete_old_data(const Data_Areas& areas) {
   fs::remove(areas.front().directory / "global/pg_control");
   for (const Data_Area& area : areas) {
     for (const fs::path& entry : old_entries_of(area)) {
-      if (!leads_to_areas(entry)) fs::remove_all(entry);
+      if (!leads_to_areas(entry) && !fs::is_symlink(entry)) fs::remove_all(entry);
     }
   }
 }
@@ -265,7 +268,7 @@ void install_copy(const Data_Areas& areas) {
     if (&area == &data) continue;
     // A server that is started on the old data must not reach the new ones.
     if (!old_data.empty() && area.old_place.empty()) {
-      fs::remove(link_to(area, old_data));
+      if (fs::is_symlink(link_to(area, old_data))) fs::remove(link_to(area, old_data));
     } else if (!old_data.empty()) {
       redirect_link(link_to(area, old_data), area.old_place);
     }

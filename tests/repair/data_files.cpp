@@ -335,6 +335,28 @@ TEST_CASE_FIXTURE(Server_Files,
   CHECK(fs::is_symlink(data / "pg_tblspc/9"));
 }
 
+TEST_CASE_FIXTURE(Server_Files, "a clone separates the old data from the new in unusual layouts") {
+  std::string old = "old old old";
+  SUBCASE("the WAL moves out of the data directory") {
+    fs::remove(data / "pg_wal");
+    fs::rename(wal, data / "pg_wal");
+  }
+  SUBCASE("pg_tblspc is a link") {
+    fs::rename(data / "pg_tblspc", root / "links");
+    fs::create_directory_symlink(root / "links", data / "pg_tblspc");
+  }
+  SUBCASE("a tablespace gets another location") {
+    fs::rename(space, root / "former");
+    fs::remove(data / "pg_tblspc/7");
+    fs::create_directory_symlink(root / "former", data / "pg_tblspc/7");
+    old.clear();  // the old data lose their link to it
+  }
+  stage_copy();
+  install_copy();
+  CHECK(contents(data) == "new new new");
+  if (!old.empty()) CHECK(contents(areas[0].old_place) == old);
+}
+
 TEST_CASE_FIXTURE(Server_Files, "nothing is kept in a home that is the data directory") {
   const std::string home = getenv("HOME") != nullptr ? getenv("HOME") : "";
   setenv("HOME", data.c_str(), 1);
