@@ -4,6 +4,7 @@
 #include <malloc.h>
 #include <netinet/in.h>
 #include <poll.h>
+#include <pthread.h>
 #include <signal.h>
 #include <sys/resource.h>
 #include <sys/signalfd.h>
@@ -127,6 +128,16 @@ void raise_descriptor_limit() {
   if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return;
   limit.rlim_cur = std::max(limit.rlim_cur, std::min<rlim_t>(limit.rlim_max, 65536));
   setrlimit(RLIMIT_NOFILE, &limit);
+}
+
+// By default a std::thread reserves 8 MB of address space. Under RLIMIT_AS, one that starts late
+// would take all that the threads of the connections leave for the heap.
+void limit_thread_stacks() {
+  pthread_attr_t attributes;
+  pthread_attr_init(&attributes);
+  pthread_attr_setstacksize(&attributes, 1 << 20);
+  pthread_setattr_default_np(&attributes);
+  pthread_attr_destroy(&attributes);
 }
 
 std::string describe_bind_error(int error) {
@@ -302,6 +313,7 @@ int run_daemon(const Config& config, const std::function<Config()>& read_again, 
   const Descriptor signal_fd(signalfd(-1, &signals, SFD_NONBLOCK | SFD_CLOEXEC));
   if (!signal_fd) throw std::system_error(errno, std::generic_category(), "signalfd");
   raise_descriptor_limit();
+  limit_thread_stacks();
   Persistent_State saved(std::cref(log));
   if (const int status = saved.open(config)) return status;
   Change_Hook hook(config.node.node_name, hook_conninfo(config), std::cref(log));

@@ -73,6 +73,10 @@ class Daemon {
   }
   int port() const { return port_; }
   std::string log() const { return read_file(folder_ / "log"); }
+  std::size_t address_space() const {
+    const std::size_t pages = std::stoul(read_file("/proc/" + std::to_string(pid_) + "/statm"));
+    return pages * sysconf(_SC_PAGESIZE);
+  }
   bool ended() {
     if (!status_) {
       int status = 0;
@@ -133,6 +137,18 @@ TEST_CASE("out of memory: primgr keeps answering, and SIGTERM ends it with statu
     CHECK(daemon.end() == 0);
     for (const int fd : fds) ::close(fd);
   }
+}
+
+TEST_CASE("a thread that starts late leaves the spare address space to the heap") {
+  if (has_no_program("a thread that starts late")) return;
+  Daemon daemon([] {});
+  const std::size_t before = daemon.address_space();
+  // The first answer starts a thread that reads the record of the last repair.
+  const std::string_view request = "GET /node HTTP/1.0\r\n\r\n";
+  const Descriptor socket(try_connect("127.0.0.9", daemon.port()));
+  ::send(socket.get(), request.data(), request.size(), MSG_NOSIGNAL);
+  CHECK(read_answer(socket.get()).starts_with("HTTP/1.1 "));
+  CHECK(daemon.address_space() < before + (4 << 20));
 }
 
 namespace {
