@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/text.hpp"
+#include "ops/host/data_files.hpp"
 #include "ops/host/logs.hpp"
 #include "ops/host/perform.hpp"
 #include "ops/host/plan_error.hpp"
@@ -144,8 +145,8 @@ bool shows_progress(const Strings& titles, std::set<std::string>& segments) {
   for (const std::string& title : titles) {
     const Strings words = split(trimmed(title), ' ');
     if (std::ranges::count(words, "streaming") > 0) return true;
-    if (std::ranges::count(words, "startup") > 0 && words.back().size() == name_length)
-      segment = words.back();
+    if (std::ranges::count(words, "startup") == 0) continue;
+    if (words.back().size() == name_length && is_wal_name(words.back())) segment = words.back();
   }
   return segment.empty() || segments.insert(segment).second;
 }

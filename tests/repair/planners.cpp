@@ -610,6 +610,10 @@ TEST_CASE("a standby that asks for one segment on each timeline again makes no p
   CHECK_FALSE(gets_on(older));
   CHECK(gets_on(newer, "walreceiver streaming 0/10402000"));
   CHECK(gets_on("000000070000000000000042"));
+  // The names are quoted in a published message, and the server's owner can set any title.
+  const std::string other(newer.size(), 'x');
+  gets_on(other);
+  CHECK_FALSE(segments.contains(other));
 }
 
 TEST_CASE("a suspended restore_command is restored as it was, in whichever file it is set") {
