@@ -240,7 +240,7 @@ void compare_other_nodes(const Inputs& inputs, Plan& plan) {
   const Agent& agent = host.agent;
   const bool is_copy = !agent.own_program.empty() && agent.own_program != agent.program;
   // In a directory such as /tmp, another user of those hosts could put a program at that path.
-  const std::string copy = agent.is_in_private_directory ? agent.own_program : "./primgr";
+  const std::string copy = agent.is_in_private_directory ? agent.own_program : "/root/primgr";
   Task task{.description = "Set up the other nodes, in any order.",
             .commands = {setup_command(inputs, is_copy ? copy : primgr_name)}};
   for (const Registered_Node& node : inputs.database().nodes) {

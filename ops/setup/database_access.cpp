@@ -154,8 +154,8 @@ void compare_cluster_key(const Inputs& inputs, Plan& plan) {
 void compare_key_encryption(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   if (!host.agent.config.cluster_key_file.empty()) return plan.skip("the key is in a file");
-  // The row repmgrd-conninfo reports that.
-  if (inputs.probes.registrations.empty()) return plan.skip("the primary does not answer");
+  if (inputs.probes.registrations.empty())
+    return plan.add(Unchecked{"the primary cannot be queried"});
   const Query_Result clients =
       host.try_query({inputs.primary_login(), unencrypted_clients_sql, {host.name()}});
   if (!clients.error.empty()) plan.add(Unchecked{without_passwords(clients.error)});

@@ -990,6 +990,11 @@ Row_Cases next_failover_cases() {
          e.own_database.unencrypted = {{"n2"}, {"n3"}};
        },
        {"", "", "reaches n2, n3 unencrypted"}},
+      {"key-encryption",
+       "the primary does not answer",
+       on_standby,
+       [](auto& e) { e.probes.registrations.clear(); },
+       {.remark = "unchecked: the primary cannot be queried"}},
       {"publications",
        "FOR ALL TABLES",
        on_primary,
@@ -1100,7 +1105,7 @@ Row_Cases rehearsed_cases() {
              e.register_conninfo(3, "host=n3");
              e.host.agent.own_program = "/tmp/primgr";
            },
-           {.task = "root@n3# ./primgr --setup"}},
+           {.task = "root@n3# /root/primgr --setup"}},
           {"repmgrd-service",
            "its log cannot be opened",
            on_standby,
