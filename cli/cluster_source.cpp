@@ -21,9 +21,8 @@ namespace {
 // Asks as the user who controls the configuration. None: there is no answer with nodes.
 std::optional<Cluster_Status> ask_for_repair(const Config& config, Cluster_Request request) {
   const bool is_chosen_by_file = geteuid() == 0 && !config.file.empty();
-  request.user = ops::user_with_id(
-      is_chosen_by_file ? ops::control_of(std::filesystem::absolute(config.file)).owner
-                        : geteuid());
+  request.user = is_chosen_by_file ? ops::controller_of(std::filesystem::absolute(config.file))
+                                   : ops::user_with_id(geteuid());
   request.limit = 6s;
   std::optional<Cluster_Status> cluster = fetch_cluster(config, request).cluster;
   if (cluster && cluster->sites.empty()) cluster.reset();

@@ -5,6 +5,7 @@
 #include <cstdio>
 #include <filesystem>
 
+#include "ops/host/auto_conf.hpp"
 #include "ops/host/perform.hpp"
 #include "ops/host/server_environment.hpp"
 #include "ops/host/server_settings.hpp"
@@ -28,7 +29,7 @@ std::optional<std::string> command_behind(std::string_view mark, const std::stri
 }
 
 void edit_auto_conf(const Postgres& postgres, const Edit& edit) {
-  replace_file(postgres.owner, postgres.data_directory + "/postgresql.auto.conf", edit);
+  replace_file(postgres.owner, auto_conf_path(postgres.data_directory), edit);
 }
 
 }  // namespace

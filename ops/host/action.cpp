@@ -3,6 +3,7 @@
 #include <stdexcept>
 
 #include "base/text.hpp"
+#include "ops/host/auto_conf.hpp"
 #include "ops/host/pg_hba.hpp"
 #include "ops/host/shell_words.hpp"
 #include "ops/host/units.hpp"
@@ -96,7 +97,7 @@ Operation_Summary describe(const Copy_Value& copy) {
 
 Operation_Summary describe(const Alter_System& alter) {
   return {"alter-system",
-          alter.data_directory + "/postgresql.auto.conf",
+          auto_conf_path(alter.data_directory),
           {print_setting(Syntax::repmgr, alter.name, alter.value)}};
 }
 

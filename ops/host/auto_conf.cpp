@@ -11,10 +11,6 @@ namespace primgr::ops {
 
 namespace {
 
-std::string auto_conf_path(const Host& host) {
-  return host.postgres.data_directory + "/postgresql.auto.conf";
-}
-
 // `quoted`: the rest of a line, from the opening quote on. None: that is a syntax error.
 std::optional<std::string> read_quoted_value(std::string_view quoted) try {
   std::string value = take_quoted(quoted, true);
@@ -43,6 +39,10 @@ std::map<std::string, std::string> find_settings(const std::string& text, bool o
 
 }  // namespace
 
+std::string auto_conf_path(const std::string& data_directory) {
+  return data_directory + "/postgresql.auto.conf";
+}
+
 std::map<std::string, std::string> find_quoted_settings(const std::string& text) {
   return find_settings(text, false);
 }
@@ -61,7 +61,7 @@ std::string with_quoted_settings(std::string text,
 
 void perform(const Host& host, const Rewrite_Auto_Conf& rewrite) {
   const User& owner = host.postgres.owner;
-  const std::string path = auto_conf_path(host);
+  const std::string path = auto_conf_path(host.postgres.data_directory);
   const auto settings = find_quoted_settings(host.file(owner, path).text.value_or(""));
   // libpq reports version 0 for a broken connection. repmgr then writes the settings as for
   // PostgreSQL 11, into a file with which no later version starts.
@@ -85,7 +85,8 @@ void perform(const Host& host, const Rewrite_Auto_Conf& rewrite) {
 }
 
 void perform(const Host& host, const Edit_Primary_Conninfo& edit) {
-  replace_file(host.postgres.owner, auto_conf_path(host), [&](const std::string& text) {
+  const std::string path = auto_conf_path(host.postgres.data_directory);
+  replace_file(host.postgres.owner, path, [&](const std::string& text) {
     const std::string present = find_unquoted_setting(text, "primary_conninfo").value_or("");
     if (present.empty()) throw std::runtime_error("primary_conninfo is set in another file");
     const auto conninfo = conninfo_with(present, edit.values, true);

@@ -9,6 +9,8 @@
 
 namespace primgr::ops {
 
+std::string auto_conf_path(const std::string& data_directory);
+
 // The settings of such a file whose values have a quote or a backslash, except primary_conninfo,
 // which repmgr replaces. A line that repmgr has corrupted gives the value that it had before.
 std::map<std::string, std::string> find_quoted_settings(const std::string& text);

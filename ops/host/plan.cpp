@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "ops/host/auto_conf.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/host/plan_error.hpp"
 #include "ops/host/shell_words.hpp"
@@ -148,7 +149,7 @@ void Plan::set_server_setting(const std::string& description, const std::string&
                Alter_System{local_login(host_), postgres.data_directory, name, value}, needs});
     return;
   }
-  const std::string file = postgres.data_directory + "/postgresql.auto.conf";
+  const std::string file = auto_conf_path(postgres.data_directory);
   add(Action{description, postgres.owner, Set_Keys{file, Syntax::repmgr, {{name, value}}}, needs});
 }
 

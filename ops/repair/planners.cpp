@@ -30,7 +30,7 @@ void check_startable(const Host& host, Plan& plan) {
                      " is empty or has no valid control file. Is its disk mounted?");
   }
   const User& owner = host.postgres.owner;
-  const std::string auto_conf = host.postgres.data_directory + "/postgresql.auto.conf";
+  const std::string auto_conf = auto_conf_path(host.postgres.data_directory);
   const auto corrupted = find_corrupted_settings(host.file(owner, auto_conf).text.value_or(""));
   if (corrupted.empty()) return check_configuration(host, plan);
   plan.add(Action{"Restore the values that repmgr has corrupted", owner,

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "config/repmgrd_times.hpp"
+#include "ops/host/auto_conf.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/host/partial_record.hpp"
 #include "ops/host/server_settings.hpp"
@@ -157,9 +158,9 @@ void ensure_limits(const Standby_Goal& goal, Plan& plan) {
   }
   const Settings raised = find_low_limits(host, needed);
   if (raised.empty()) return;
-  plan.add(Action{
-      "Raise the limits that are lower than on " + goal.upstream.name, host.postgres.owner,
-      Set_Keys{host.postgres.data_directory + "/postgresql.auto.conf", Syntax::repmgr, raised}});
+  plan.add(Action{"Raise the limits that are lower than on " + goal.upstream.name,
+                  host.postgres.owner,
+                  Set_Keys{auto_conf_path(host.postgres.data_directory), Syntax::repmgr, raised}});
 }
 
 void ensure_replication_settings(const Standby_Goal& goal, Plan& plan) {

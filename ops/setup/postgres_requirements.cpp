@@ -112,7 +112,7 @@ void compare_wal_keep_size(const Inputs& inputs, Plan& plan) {
 void compare_auto_conf(const Inputs& inputs, Plan& plan) {
   if (inputs.is_witness()) return plan.skip("it is a witness");
   const Host& host = inputs.host;
-  const std::string path = host.postgres.data_directory + "/postgresql.auto.conf";
+  const std::string path = auto_conf_path(host.postgres.data_directory);
   const File_State file = host.file(host.postgres.owner, path);
   if (!file.error.empty()) plan.add(Unchecked{file.error});
   for (const auto& [name, value] : find_quoted_settings(file.text.value_or(""))) {

@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "base/file.hpp"
 #include "ops/host/auto_conf.hpp"
 #include "ops/host/perform.hpp"
 #include "ops/setup/sudo_rules.hpp"
@@ -36,6 +37,21 @@ TEST_CASE("a recovery.conf that repmgr writes is removed, and fails the step") {
     CHECK_NOTHROW(rewrite("true"));
   }
   CHECK_FALSE(std::filesystem::exists(path));
+}
+
+TEST_CASE("restore_command is restored although a repeated repair has hidden a timeline twice") {
+  const State_Folder data;
+  const std::string path = auto_conf_path(data.folder), text = "restore_command = 'fetch %f %p'\n";
+  std::ofstream(path) << text;
+  std::filesystem::create_directories(data.path("pg_wal/archive_status"));
+  Host host;
+  host.postgres.owner = user_with_id(geteuid());
+  host.postgres.data_directory = data.folder;
+  perform(host, Hide_Timeline{2});
+  perform(host, Hide_Timeline{3});
+  CHECK(primgr::read_file(path).find("00000003.history") != std::string::npos);
+  perform(host, Resume_Restore_Command{});
+  CHECK(primgr::read_file(path) == text);
 }
 
 TEST_CASE("a value that repmgr has corrupted in postgresql.auto.conf is restored") {
