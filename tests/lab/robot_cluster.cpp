@@ -305,8 +305,9 @@ Ran Scene_Cluster::fail_over(const std::string& verb, const std::string& success
     return Ran{event + ", although the estimate was: " + estimate.summary + " " + estimate.loss, 1};
   };
   if (!successor.empty() && estimate.promotes != successor) return wrong(successor + " leads");
-  // Several clusters share the processors, and a failed write takes some seconds.
-  constexpr double allowance = 15;
+  // Several clusters share the processors, and a failed write takes some seconds. This is still
+  // shorter than the 30 s after which `repmgr standby follow` gives up on a standby that is stuck.
+  constexpr double allowance = 25;
   const double expected =
       (verb == "poweroff" ? estimate.lost_host_seconds : estimate.promotion_seconds).value_or(30);
   require_success(verb, lab_.attempt(verb + " " + before.real_primary));

@@ -115,6 +115,12 @@ std::vector<Life_Event> life_faults() {
       "postgres@@P$ setsid psql -Xc \"SELECT pg_logical_emit_message(true, 'x', repeat('x', "
       "3000000)), pg_sleep(0.05) FROM generate_series(1, 100)\" </dev/null >/dev/null 2>&1 & sleep "
       "0.4";
+  // In a bulk load, the standbys drift further apart than this cluster's small wal_keep_size, so
+  // the slower one could not follow. For that event they have the value that --setup would set.
+  const auto in_settings = [](const std::string& command) {
+    return "postgres@@-$ cd /etc/postgresql/*/main/conf.d && " + command +
+           " && sync . && psql -Xc 'SELECT pg_reload_conf()'";
+  };
   const std::string hold_senders =
       "postgres@@P$ kill -STOP $(psql -XAtc 'SELECT pid FROM pg_stat_replication') && sleep 1";
   // The timer of --auto-rejoin may be faster.
@@ -128,7 +134,10 @@ std::vector<Life_Event> life_faults() {
       "grep '^\\[' /run/repair.log || systemctl is-enabled primgr-rejoin.timer";
   return {{"a crash", {"failover kill"}, true},
           {"a crash with commits that no standby has", {hold_senders, "failover kill"}, true},
-          {"a crash during a bulk load", {bulk_load, "failover kill"}, true},
+          {"a crash during a bulk load",
+           {in_settings("echo 'wal_keep_size = 1GB' >wal.conf"), bulk_load, "failover kill",
+            in_settings("rm wal.conf")},
+           true},
           {"the primary's host is lost", {"failover poweroff", "boot @P"}, true},
           {"a power cut of a standby", {"poweroff @S", "sleep 5", "boot @S"}, true},
           {"a mistaken promotion",
