@@ -305,8 +305,8 @@ Ran Scene_Cluster::fail_over(const std::string& verb, const std::string& success
     return Ran{event + ", although the estimate was: " + estimate.summary + " " + estimate.loss, 1};
   };
   if (!successor.empty() && estimate.promotes != successor) return wrong(successor + " leads");
-  // Several clusters share the processors, and a failed write takes some seconds. This is still
-  // shorter than the 30 s after which `repmgr standby follow` gives up on a standby that is stuck.
+  // Several clusters share the processors, and a failed write takes some seconds. So this finds a
+  // failover that does not end; `make forecasts` checks how long one takes.
   constexpr double allowance = 25;
   const double expected =
       (verb == "poweroff" ? estimate.lost_host_seconds : estimate.promotion_seconds).value_or(30);
