@@ -9,11 +9,11 @@
 #include <utility>
 
 #include "base/text.hpp"
-#include "ops/host/data_files.hpp"
 #include "ops/host/logs.hpp"
 #include "ops/host/perform.hpp"
 #include "ops/host/plan_error.hpp"
 #include "ops/host/two_phase_files.hpp"
+#include "ops/host/wal_segments.hpp"
 
 namespace primgr::ops {
 
@@ -140,13 +140,13 @@ int find_postmaster(const Host& host) {
 }
 
 bool shows_progress(const Strings& titles, std::set<std::string>& segments) {
-  constexpr std::size_t name_length = 24;
+  constexpr Lsn any_size = 1;
   std::string segment;
   for (const std::string& title : titles) {
     const Strings words = split(trimmed(title), ' ');
     if (std::ranges::count(words, "streaming") > 0) return true;
     if (std::ranges::count(words, "startup") == 0) continue;
-    if (words.back().size() == name_length && is_wal_name(words.back())) segment = words.back();
+    if (segment_named(words.back(), any_size)) segment = words.back();
   }
   return segment.empty() || segments.insert(segment).second;
 }

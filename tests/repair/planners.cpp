@@ -611,7 +611,8 @@ TEST_CASE("a standby that asks for one segment on each timeline again makes no p
   CHECK(gets_on(newer, "walreceiver streaming 0/10402000"));
   CHECK(gets_on("000000070000000000000042"));
   // The names are quoted in a published message, and the server's owner can set any title.
-  const std::string other(newer.size(), 'x');
+  const std::string other = "history.backup.partial.0";
+  REQUIRE(other.size() == newer.size());
   gets_on(other);
   CHECK_FALSE(segments.contains(other));
 }
