@@ -307,7 +307,7 @@ Ran Scene_Cluster::fail_over(const std::string& verb, const std::string& success
   if (!successor.empty() && estimate.promotes != successor) return wrong(successor + " leads");
   // Several clusters share the processors, and a failed write takes some seconds. So this finds a
   // failover that does not end; `make forecasts` checks how long one takes.
-  constexpr double allowance = 25;
+  constexpr double allowance = 15;
   const double expected =
       (verb == "poweroff" ? estimate.lost_host_seconds : estimate.promotion_seconds).value_or(30);
   require_success(verb, lab_.attempt(verb + " " + before.real_primary));
