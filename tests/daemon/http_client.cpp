@@ -150,8 +150,7 @@ int connect_from(const char* from, int port) {
   return fd;
 }
 
-std::string check_from(const char* from, int port) {
-  static constexpr std::string_view check = "OPTIONS /state HTTP/1.0\r\n\r\n";
+std::string check_from(const char* from, int port, std::string_view check) {
   const int fd = try_connect(from, port);
   if (fd < 0) return {};
   ::send(fd, check.data(), check.size(), MSG_NOSIGNAL);

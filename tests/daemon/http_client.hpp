@@ -73,7 +73,8 @@ int try_connect(const char* from, int port);
 
 // Makes a check from that address, as a load balancer does. Returns the answer, or empty if there
 // is none.
-std::string check_from(const char* from, int port);
+std::string check_from(const char* from, int port,
+                       std::string_view check = "OPTIONS /state HTTP/1.0\r\n\r\n");
 
 // Threads that send the same request from one address again and again, while this object exists.
 // `open`: how many connections each thread leaves open. With 0, it reads each answer.

@@ -144,10 +144,8 @@ TEST_CASE("a thread that starts late leaves the spare address space to the heap"
   Daemon daemon([] {});
   const std::size_t before = daemon.address_space();
   // The first answer starts a thread that reads the record of the last repair.
-  const std::string_view request = "GET /node HTTP/1.0\r\n\r\n";
-  const Descriptor socket(try_connect("127.0.0.9", daemon.port()));
-  ::send(socket.get(), request.data(), request.size(), MSG_NOSIGNAL);
-  CHECK(read_answer(socket.get()).starts_with("HTTP/1.1 "));
+  const std::string answer = check_from("127.0.0.9", daemon.port(), "GET /node HTTP/1.0\r\n\r\n");
+  CHECK(answer.starts_with("HTTP/1.1 "));
   CHECK(daemon.address_space() < before + (4 << 20));
 }
 
