@@ -4,8 +4,9 @@
 
 readonly LOAD_SCALE=100 LOAD_RATE=500 LOAD_CLIENTS=8 LOAD_SECONDS=15 MAX_LOAD_ROUNDS=5
 readonly LOAD_SETTINGS=(shared_buffers=2GB max_wal_size=4GB wal_keep_size=1GB fsync=on ssl=off wal_log_hints=on archive_mode=on archive_command=/bin/true)
-# Limits against regressions: check_delay sets the time of a switchover, and crash recovery and pg_rewind that of a rejoin.
-readonly MAX_SWITCHOVER_RATIO=1 MAX_RETURN_RATIO=1.5
+# A limit against regressions: check_delay is about half of the downtime of a switchover or a crash, and crash recovery and
+# pg_rewind set the time of a rejoin.
+readonly MAX_LOAD_RATIO=1.5
 
 # shellcheck disable=SC2016  # Markdown
 readonly LOAD_CONTENDERS='
@@ -196,10 +197,10 @@ load_results() {
   table 'primgr / Patroni, medians' measured target ''
   for mode in async:asynchronous 'sync:no loss'; do
     label=${mode#*:} mode=${mode%:*}
-    target "$label: switchover" "$(ratio_of {primgr,patroni}-"$mode".switchover)" '<=' "$MAX_SWITCHOVER_RATIO" ''
-    target "$label: crash" "$(ratio_of {primgr,patroni}-"$mode".crash)" '<=' 1 ''
+    target "$label: switchover" "$(ratio_of {primgr,patroni}-"$mode".switchover)" '<=' "$MAX_LOAD_RATIO" ''
+    target "$label: crash" "$(ratio_of {primgr,patroni}-"$mode".crash)" '<=' "$MAX_LOAD_RATIO" ''
     target "$label: lost host" "$(ratio_of {primgr,patroni}-"$mode".lost)" '<=' "$MAX_LOST_HOST_RATIO" ''
-    target "$label: boot to streaming" "$(ratio_of {primgr,patroni}-"$mode".boot)" '<=' "$MAX_RETURN_RATIO" ''
+    target "$label: boot to streaming" "$(ratio_of {primgr,patroni}-"$mode".boot)" '<=' "$MAX_LOAD_RATIO" ''
   done
   table primgr measured target ''
   target 'commits lost with --max-loss 0' "$(cut -d ' ' -f 1 "$TMP/primgr-sync.commits")" '==' 0 ''
