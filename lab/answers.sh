@@ -39,8 +39,9 @@ haproxy_view() {
   done || true
 }
 
-# Whether HAProxy lets anybody in: after a start it first checks each server.
+# Whether HAProxy lets anybody in: after a start the generated configuration first checks each server.
 haproxy_open() {
+  [[ -z $OPT_NO_SETUP ]] || return 0
   curl -q -s --max-time 1 --unix-socket "$DIR/haproxy.stats" 'http://haproxy/;csv' 2>/dev/null |
     grep -q '^start,first_checks,.*,DOWN,'
 }

@@ -5,7 +5,7 @@
 
 declare -a OPT_NAMES=() OPT_SITES=() OPT_WITNESSES=() OPT_SET=() OPT_REPMGR_SET=() OPT_POSTGRES_SET=()
 OPT_NODES='' OPT_REPMGRD=yes OPT_HAPROXY=yes OPT_WAIT=yes OPT_STATE_FILE='' OPT_TLS='' OPT_SSH='' OPT_PRIMGR_USER='' OPT_HOSTS='' OPT_BARE=''
-OPT_WAL_SEGSIZE='' OPT_ON_DISK='' OPT_EXT4='' OPT_SYNCHRONOUS=''
+OPT_WAL_SEGSIZE='' OPT_ON_DISK='' OPT_EXT4='' OPT_SYNCHRONOUS='' OPT_NO_SETUP=''
 
 parse_up() {
   while (($#)); do
@@ -22,6 +22,7 @@ parse_up() {
       --postgres-set) [[ $2 == *=* ]] || wrong "--postgres-set: '$2' is not 'key = value'"; OPT_POSTGRES_SET+=("$2"); shift ;;
       --hosts) [[ $2 == debian || $2 == redhat ]] || wrong "--hosts: debian or redhat"; OPT_HOSTS=$2; shift ;;
       --bare) OPT_BARE=yes ;;
+      --no-setup) OPT_NO_SETUP=yes ;;
       --on-disk) OPT_ON_DISK=yes ;;
       --ext4) OPT_EXT4=yes ;;
       --wal-segsize) [[ $2 =~ ^[1-9][0-9]*$ ]] || wrong "--wal-segsize: '$2' is no number of megabytes"; OPT_WAL_SEGSIZE=$2; shift ;;
@@ -40,6 +41,7 @@ parse_up() {
     shift
   done
   [[ -n $OPT_HOSTS || -z $OPT_WAL_SEGSIZE ]] || wrong '--wal-segsize goes with --hosts'
+  [[ -z $OPT_NO_SETUP || ($OPT_HOSTS && -z $OPT_BARE) ]] || wrong '--no-setup goes with --hosts, and without --bare'
   [[ -z $OPT_ON_DISK || ($OPT_HOSTS == debian && -z ${LAB_CACHE:-}) ]] || wrong '--on-disk goes with --hosts debian, and without LAB_CACHE'
   ! is_hosts || postpone_synchronous
 }
@@ -182,7 +184,7 @@ describe_lab() {
   read -r _ PRIMARY _ <"$DIR/nodes"
   {
     for name in LAB_NET HUB_NS WRITE_HOST WRITE_PORT READ_PORT PORTS_LINK PGBIN \
-      OPT_REPMGRD OPT_HAPROXY OPT_STATE_FILE OPT_TLS OPT_SSH OPT_PRIMGR_USER OPT_HOSTS OPT_BARE OPT_WAL_SEGSIZE OPT_ON_DISK OPT_EXT4; do
+      OPT_REPMGRD OPT_HAPROXY OPT_STATE_FILE OPT_TLS OPT_SSH OPT_PRIMGR_USER OPT_HOSTS OPT_BARE OPT_NO_SETUP OPT_WAL_SEGSIZE OPT_ON_DISK OPT_EXT4; do
       say "$name=${!name}"
     done
     say "OPT_SET=(${OPT_SET[*]@Q}) OPT_REPMGR_SET=(${OPT_REPMGR_SET[*]@Q}) OPT_POSTGRES_SET=(${OPT_POSTGRES_SET[*]@Q})"
@@ -229,6 +231,7 @@ made_from() {
     # Of repmgr.conf only what is registered. The rest is set in the copy.
     printf '%s\n' "${OPT_REPMGR_SET[@]}" | grep -E '^(conninfo|location|priority)' || true
     [[ $1 == bare ]] || cksum <"$PRIMGR"
+    [[ $1 == bare || -z $OPT_NO_SETUP ]] || say no-setup
   else
     printf '%s\n' "${OPT_REPMGR_SET[@]}"
     fill pg_hba.conf
@@ -278,7 +281,12 @@ start_hosts() {
   [[ $OPT_BARE ]] || ! is_saved hosts || saved=hosts
   make_hosts "$saved"
   if [[ -z $OPT_BARE && $saved != hosts ]]; then
-    verb_install quickly >/dev/null
+    if [[ $OPT_NO_SETUP ]]; then
+      verb_run_own_services
+      verb_install_health_check >/dev/null
+    else
+      verb_install quickly >/dev/null
+    fi
     [[ -z ${LAB_CACHE:-} ]] || add_to_cache
     [[ -n $OPT_REPMGRD ]] || for name in "${NODES[@]}"; do daemon repmgrd "$name" stop; done
   fi
@@ -306,6 +314,7 @@ add_to_cache() {
 ##     --hosts debian|redhat [--bare]    each a host with a systemd, made as repmgr's quickstart has it, and primgr as README.md
 ##                                       has it. debian: by Debian's packages; redhat: all of a server in its data directory.
 ##                                       --bare: without primgr
+##     --no-setup                        with --hosts: only the health check, beside the operator's own repmgrd and haproxy.cfg
 ##     --wal-segsize MB                  with --hosts, instead of 16; other nodes always have 1
 ##     --on-disk                         with --hosts debian: /var/lib/postgresql is in the lab's directory, and not in memory
 ##     --ext4                            with --hosts: all that a host stores is on a loop device, whose unsynchronized writes

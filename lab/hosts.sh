@@ -324,37 +324,3 @@ verb_boot() {
 
 ## hosts                the lines that /etc/hosts has for them
 verb_hosts() { known_hosts; }
-
-# The commands of README.md's installation, each on one line, with a prompt in place of the comment that names its hosts.
-readme_commands() {
-  awk '/^## / { inside = ($0 == "## Install") }
-       !inside || !sub(/^    +/, "") { next }
-       sub(/^# As root on /, "") { gsub(/, | and /, ","); prompt = "root@" substr($0, 1, length($0) - 1) "#"; next }
-       /&&$/ { command = command $0 " "; next }
-       { print prompt, command $0; command = "" }' "$HERE/../README.md"
-}
-
-## install [quickly]    puts primgr on hosts that have none, by the commands of README.md, which it prints. quickly: without
-##                      --check-cluster, and without --outage, so that repmgr keeps the times of --repmgr-set
-verb_install() {
-  local prompt command host
-  need_hosts install
-  for host in "${NODES[@]}"; do must_on "$host" root 'cp /run/lab/primgr .'; done
-  # Its nodes have other names here, perhaps.
-  while read -r prompt command; do
-    command=${command//n1:/${NODES[0]}:}
-    case $prompt in
-      root@lb#) prompt=lb ;;
-      root@n1#) prompt=${NODES[0]} ;;
-      *) prompt=${NODES[*]} ;;
-    esac
-    [[ ${1:-}$command != quickly*--check-cluster ]] || continue
-    [[ ${1:-} != quickly ]] || command=${command% --outage *}
-    for host in $prompt; do
-      say "root@$host# $command"
-      # --check-cluster is content when HAProxy has checked the nodes.
-      eventually on_host "$host" root "$command" >>"$DIR/lab.log" 2>&1 ||
-        fail "$host: this failed: $command"$'\n'"$(tail -n 50 "$DIR/lab.log")"
-    done
-  done < <(readme_commands)
-}

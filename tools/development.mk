@@ -2,7 +2,7 @@
 # need, through sudo if necessary.
 
 .PHONY: need-root lab-deps test-deps check check-alone $(CROSS:%=check-%) check-build check-httplib check-deploy check-ansible \
-        check-postgresql check-major-upgrade check-updates check-rehearsal simulate prove faults robot repairs lifetime forecasts harm fuzz sanitize sanitize-lab demo bench outage developer-programs \
+        check-postgresql check-major-upgrade check-updates check-rehearsal check-health-check simulate prove faults robot repairs lifetime forecasts harm fuzz sanitize sanitize-lab demo bench outage developer-programs \
         lint check-style tidy docs pictures format
 
 # ---- compiling the tests ------------------------------------------------------------------------
@@ -133,6 +133,11 @@ check-major-upgrade: need-root primgr lab-deps /var/tmp/primgr-postgresql/17/bin
 
 check-updates: need-root primgr lab-deps ## try --setup with Debian's needrestart and unattended-upgrades, on a host of the lab
 	@tests/lab/automatic_updates.sh
+
+check-health-check: need-root primgr lab-deps ## install only the health check as README.md does, and live with it until --setup
+	tests/lab/health_check.sh debian
+	tests/lab/health_check.sh redhat witness
+	tests/lab/health_check.sh debian witness own-role
 
 check-rehearsal: need-root primgr lab-deps ## leave the rehearsal running for 30 minutes, and measure its cost
 	@tests/lab/rehearsal_cost.sh

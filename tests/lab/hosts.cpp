@@ -82,7 +82,7 @@ std::vector<Command> commands_of(const std::string& page) {
 }
 
 std::vector<Command> readme_commands() {
-  return commands_of(text_below(primgr::read_file("README.md"), "## Install"));
+  return commands_of(text_below(primgr::read_file("README.md"), "### The managed node"));
 }
 
 Command haproxy_installation() {

@@ -25,7 +25,7 @@ std::string text_below(const std::string& page, const std::string& heading);
 // is one command without a prompt.
 std::vector<Command> commands_of(const std::string& page);
 
-// The commands of the installation in README.md.
+// The commands with which README.md installs a managed node.
 std::vector<Command> readme_commands();
 
 // Of those, the one that installs haproxy.cfg. The guides link to it.

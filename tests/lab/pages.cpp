@@ -71,9 +71,10 @@ std::string complaints(const Piece& piece, const std::string& folder) {
     return ran.status == 0 ? "" : ran.output;
   }
   if (piece.file.ends_with("/haproxy.cfg")) {
+    const std::string defaults =
+        "defaults\n mode tcp\n timeout client 1m\n timeout server 1m\n timeout connect 1s\n";
     const Ran ran =
-        check("defaults\n mode tcp\n timeout client 1m\n timeout server 1m\n timeout connect 1s\n" +
-                  piece.text + "\nlisten somewhere\n bind 127.0.0.1:1\n",
+        check(defaults + piece.text + defaults + "listen somewhere\n bind 127.0.0.1:1\n",
               "haproxy -c -f " + file);
     return ran.status == 0 && ran.output.find("WARNING") == ran.output.npos ? "" : ran.output;
   }

@@ -1,0 +1,91 @@
+# shellcheck shell=bash disable=SC2153
+# Part of lab/lab: puts primgr on the hosts, at either level of README.md, by the commands that are printed there.
+
+# readme_commands HEADING: the commands of that section, each on one line, with a prompt in place of the comment that names its hosts.
+readme_commands() {
+  awk -v heading="### $1" '
+    /^#/ { inside = ($0 == heading) }
+    !sub(/^    +/, "") { prompt = ""; next }
+    inside && sub(/^# As root on /, "") { gsub(/, | and /, ","); prompt = "root@" substr($0, 1, length($0) - 1) "#"; next }
+    prompt == "" { next }
+    /&&$/ { command = command $0 " "; next }
+    { print prompt, command $0; command = "" }' "$HERE/../README.md"
+}
+
+# Runs and prints the lines of readme_commands on its standard input. The nodes may have other names here.
+follow_readme() {
+  local prompt command host
+  while read -r prompt command; do
+    command=${command//n1:/${NODES[0]}:}
+    case $prompt in
+      root@lb#) prompt=lb ;;
+      root@n1#) prompt=${NODES[0]} ;;
+      *) prompt=${NODES[*]} ;;
+    esac
+    for host in $prompt; do
+      say "root@$host# $command"
+      # --check-cluster is content when HAProxy has checked the nodes.
+      eventually on_host "$host" root "$command" >>"$DIR/lab.log" 2>&1 ||
+        fail "$host: this failed: $command"$'\n'"$(tail -n 50 "$DIR/lab.log")"
+    done
+  done
+}
+
+# haproxy_lines PAGE FIRST_LINE: from that line to the end of its block of code, with a server line for each database node.
+haproxy_lines() {
+  local line name
+  while IFS= read -r line; do
+    case $line in
+      *' server n1 '*)
+        for name in "${NODES[@]}"; do
+          [[ ${KIND[$name]} == witness ]] || say "${line/n1 10.0.0.1/$name ${ADDRESS[$name]}}"
+        done ;;
+      *' server n'*) ;;
+      *) say "$line" ;;
+    esac
+  done < <(awk -v first="    $2" '$0 == first { inside = 1 } inside && !sub(/^    /, "") { exit } inside' "$HERE/../$1")
+}
+
+### Installing primgr on hosts that were brought up with --bare
+
+## install [quickly]    makes them managed nodes, by the commands of README.md, which it prints. quickly: without
+##                      --check-cluster, and without --outage, so that repmgr keeps the times of --repmgr-set
+verb_install() {
+  local host omissions=''
+  need_hosts install
+  for host in "${NODES[@]}"; do must_on "$host" root 'cp /run/lab/primgr .'; done
+  [[ ${1:-} != quickly ]] || omissions='/--check-cluster$/d; s/ --outage .*//'
+  follow_readme < <(readme_commands 'The managed node' | sed "$omissions")
+}
+
+enable_own_repmgrd() {
+  local service=repmgrd
+  if [[ $OPT_HOSTS == redhat ]]; then
+    service=repmgr-$(version)
+    must_on "$1" root "ln -s /lib/systemd/system/$service.service /etc/systemd/system/repmgrd.service && systemctl enable $(unit)"
+  else
+    must_on "$1" root "printf '%s\n' REPMGRD_ENABLED=yes REPMGRD_CONF=$(conf_on_hosts) REPMGRD_OPTS=--daemonize=false >/etc/default/repmgrd"
+  fi
+  must_on "$1" root "systemctl enable $service && systemctl restart $service"
+  eventually runs_repmgrd "$1" || fail "repmgrd of $1 does not start"
+}
+
+## run-own-services     what an operator has before primgr: repmgrd, started at each boot, and an HAProxy for something else
+verb_run_own_services() {
+  need_hosts run-own-services
+  in_parallel enable_own_repmgrd "${NODES[@]}"
+  cp "$TEMPLATES/quickstart/haproxy.cfg" "$DIR/own-haproxy.cfg"
+  must_on lb root 'cp /run/lab/own-haproxy.cfg /etc/haproxy/haproxy.cfg && systemctl restart haproxy'
+}
+
+## install-health-check after run-own-services: only the health check, by the commands of README.md, which it prints. HAProxy
+##                      also gets the manual's section for reads
+verb_install_health_check() {
+  local host
+  need_hosts install-health-check
+  cp "$HERE/../deploy/primgr.service" "$DIR"
+  for host in "${NODES[@]}"; do must_on "$host" root 'cp /run/lab/primgr /run/lab/primgr.service .'; done
+  { haproxy_lines README.md '# /etc/haproxy/haproxy.cfg' && haproxy_lines doc/loadbalancer.md 'listen postgres_read'; } >"$DIR/added.cfg"
+  must_on lb root 'cat /run/lab/added.cfg >>/etc/haproxy/haproxy.cfg'
+  follow_readme < <(readme_commands 'The health check')
+}

@@ -1,0 +1,286 @@
+#!/bin/bash
+# health_check.sh debian|redhat [witness] [own-role] [short]: installs only the health check on a lab of its own, by the commands of
+# README.md and doc/health-check.md, and follows what --status and --check-cluster print. The cluster then goes through a failover, a
+# reboot of all hosts, an upgrade, and --setup. As root, in a built checkout.
+#   witness    the third node is a witness
+#   own-role   before --setup, primgr gets its role by hand
+#   short      ends when the old primary has returned, and leaves --check-cluster out
+# Errors: status 1, after what was expected.
+set -euo pipefail
+cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.."
+
+readonly kind=$1 variant=" ${*:2} " nodes=(n1 n2 n3)
+export LAB=${LAB:-health-check-$$}
+trap 'lab/lab down' EXIT
+
+is() { [[ $variant == *" $1 "* ]]; }
+on() { lab/lab on "$@"; }
+step() { echo "$SECONDS s: $*"; }
+
+fail() {
+  echo "expected: $*"
+  on n3 root 'primgr --status' || true
+  exit 1
+}
+
+# await WHAT COMMAND…
+await() {
+  local end=$((SECONDS + 90)) said
+  until said=$("${@:2}" 2>&1); do
+    ((SECONDS < end)) || fail "$1"$'\n'"$said"
+    sleep 0.5
+  done
+}
+
+# says HOST COMMAND TEXT: whether the output of root's command has that text.
+says() { [[ $(on "$1" root "$2" 2>&1) == *"$3"* ]]; }
+answers() { [[ $(lab/lab http "$1" /state) == "HTTP/1.1 $2 "* ]]; }
+mentions_setup_once() { [[ $(grep -o -e --setup <<<"$1" | wc -l) == 1 ]] || fail "--setup is mentioned once in: $1"; }
+has_all_votes() { says n3 'primgr --status' '| 3 of 3 |'; }
+
+# Through HAProxy. Prints the name of the node that has committed.
+write() {
+  on lb root "psql -XAtq -h lb -p 5000 -U app -d postgres -c 'CREATE TABLE IF NOT EXISTS written ()' -c 'INSERT INTO written DEFAULT VALUES' \
+    -c \"SELECT 'n' || split_part(host(inet_server_addr()), '.', 4)\" -v ON_ERROR_STOP=1"
+}
+writes_go_to() { [[ $(write 2>/dev/null) == "$1" ]]; }
+
+# commands_of PAGE HEADING: the lines with a prompt in that section.
+commands_of() { awk -v heading="$2" '/^#/ { inside = ($0 ~ "^#+ " heading "$") } inside && /^    [a-z]+@[a-z0-9,]+[#$] /' "$1"; }
+
+# Runs the commands on its standard input, each on the hosts of its prompt. Other lines are changes to files, as --check-cluster prints
+# them, or are left out.
+follow() {
+  local line host file='' prompt='^    ([a-z]+)@([a-z0-9,]+)[#$] (.*)' user hosts command
+  while IFS= read -r line; do
+    if [[ $line =~ $prompt ]]; then
+      user=${BASH_REMATCH[1]} hosts=${BASH_REMATCH[2]} command=${BASH_REMATCH[3]}
+      for host in ${hosts//,/ }; do on "$host" "$user" "$command" >/dev/null || fail "this works on $host: $command"; done
+    elif [[ $line =~ ^\ {4}(/.*):$ ]]; then
+      file=${BASH_REMATCH[1]}
+    elif [[ $line == '      '* ]]; then
+      on "$1" root "mkdir -p ${file%/*} && echo '${line:6}' >>$file"
+    fi
+  done
+}
+
+# All that the health check must leave alone.
+fingerprint() {
+  local node
+  for node in "${nodes[@]}"; do
+    on "$node" root "find /etc/postgresql* /etc/repmgr* /etc/default/repmgrd /etc/sudoers* /var/lib/p*sql/*/* -maxdepth 3 -type f \
+      \\( -path '/etc/*' -o -name '*.conf' \\) 2>/dev/null | sort | xargs cksum"
+    on "$node" postgres "$pgbin/pg_dumpall --schema-only | grep -v 'restrict ' | cksum"
+  done
+}
+
+bring_up() {
+  local layout=()
+  ! is witness || layout=(--nodes 2 --witness --names "n1,n2,n3")
+  lab/lab up --hosts "$kind" --bare "${layout[@]}" --repmgr-set 'reconnect_attempts = 2' --repmgr-set 'reconnect_interval = 2' >/dev/null
+  lab/lab run-own-services
+  unit=$(lab/lab env | sed -n 's/^PG_UNIT=//p')
+  pgbin=$(on n1 postgres "psql -XAtc \"SELECT setting FROM pg_config WHERE name = 'BINDIR'\"")
+  conf=$(on n1 postgres "psql -XAt -d repmgr -c 'SELECT config_file FROM repmgr.nodes WHERE node_id = 1'")
+}
+
+install_health_check() {
+  local before
+  before=$(fingerprint)
+  lab/lab install-health-check >/dev/null
+  await 'all nodes vote' has_all_votes
+  [[ $(fingerprint) == "$before" ]] || fail 'PostgreSQL, repmgr and sudo are unchanged'
+  ! says lb 'haproxy -c -f /etc/haproxy/haproxy.cfg' WARNING || fail 'HAProxy has no warning'
+  await 'HAProxy sends writes to n1' writes_go_to n1
+}
+
+# README's line for scripts lets a job run on the primary alone.
+check_once() {
+  local guard node ran=''
+  guard=$(sed -n 's/^    \(primgr --once.*\)/\1/p' README.md)
+  for node in "${nodes[@]}"; do ran+=$(on "$node" postgres "$guard"$'\n'hostname 2>/dev/null); done
+  [[ $ran == "$1" ]] || fail "the job runs on $1, and not on: $ran"
+  await "$1 is the real primary" says n3 'primgr --once real-primary' "$1"
+}
+
+add_time_limits() {
+  local screen limits node role
+  await 'the missing timeout is the next step' says n1 'primgr --status | grep ^Next' tcp_user_timeout
+  screen=$(on n1 root 'primgr --status')
+  mentions_setup_once "$screen"
+  limits=$(grep ^Next <<<"$screen" | cut -d '`' -f 2)
+  for node in "${nodes[@]}"; do
+    [[ $node != n3 ]] || ! is witness || continue
+    if [[ $node == n1 ]]; then role=primary; else role=standby; fi
+    on "$node" root "sed -i \"/^conninfo/s/'$/ $limits'/\" $conf"
+    on "$node" postgres "$pgbin/repmgr -f $conf -q $role register --force --wait-sync=30" 2>/dev/null
+  done
+  for node in "${nodes[@]}"; do lab/lab repmgrd "$node" restart; done
+  await 'the cluster is HEALTHY' says n1 'primgr --status' HEALTHY
+  says n1 'primgr --status' 'not rehearsed' || fail 'the failover is said not to be rehearsed'
+}
+
+add_key() {
+  commands_of doc/health-check.md 'Authenticate the nodes' | head -n 1 | follow
+  local key node
+  key=$(on n1 root 'tar -C /etc -c primgr | base64 -w 0')
+  for node in n2 n3; do on "$node" root "echo $key | base64 -d | tar -C /etc -x"; done
+  commands_of doc/health-check.md 'Authenticate the nodes' | tail -n +2 | follow
+  await 'the key is enforced' says n1 'primgr --status' 'is enforced'
+}
+
+# The lab's hosts keep the trust rules of repmgr's quickstart, of which it rightly warns.
+follow_check_cluster() {
+  local findings
+  findings=$(on "$1" root 'primgr --check-cluster') || fail "--check-cluster finds no problem: $findings"
+  mentions_setup_once "$findings"
+  follow "$1" <<<"$findings"
+  findings=$(on "$1" root 'primgr --check-cluster') || fail "--check-cluster still finds no problem: $findings"
+  ! grep -E '^(WARNING|UNKNOWN)' <<<"$findings" | grep -v 'trusts the superuser' || fail 'the printed changes leave no warning'
+}
+
+has_new_primary() { [[ $(write 2>/dev/null) == n[23] ]]; }
+
+fail_over() {
+  lab/lab kill n1
+  await 'a standby takes over' has_new_primary
+  primary=$(write)
+  on n1 root "systemctl restart $unit"
+  await 'the old primary answers 509' answers n1 509
+  for _ in 1 2 3; do writes_go_to "$primary" || fail "writes stay on $primary"; done
+  says n1 'primgr --once 2>&1 >/dev/null' 'votes' || fail '--once gives the reason for Unknown'
+  check_once "$primary"
+}
+
+rejoin() {
+  await '--status advises a command on n1' says n3 'primgr --status' '    root@n1# '
+  for _ in 1 2 3; do
+    ! answers n1 202 || break
+    on n3 root 'primgr --status' | grep -m 1 '^    root@n1# ' | sed 's/$/ --yes/' | follow
+    sleep 3
+  done
+  await 'n1 is a standby' answers n1 202
+  await 'the cluster is HEALTHY again' says n3 'primgr --status' HEALTHY
+}
+
+reboot_all() {
+  local node
+  for node in "${nodes[@]}"; do [[ $node == "$primary" ]] || lab/lab poweroff "$node"; done
+  lab/lab reboot "$primary"
+  for node in "${nodes[@]}"; do [[ $node == "$primary" ]] || lab/lab boot "$node"; done
+  await "writes go to $primary again" writes_go_to "$primary"
+  await 'the cluster is HEALTHY after the reboot' says n3 'primgr --status' HEALTHY
+}
+
+# A client that connects for each write, and counts in /run/writes those that succeed and those that fail.
+start_writer() {
+  on lb root "systemd-run -q --unit writer --property RuntimeMaxSec=600 sh -c 'while :; do
+    psql -Xq -h lb -p 5000 -U app -d postgres -c \"INSERT INTO written DEFAULT VALUES\" && echo ok; sleep 0.05; done >/run/writes 2>&1'"
+}
+
+stop_writer() {
+  local failed
+  on lb root 'systemctl stop writer'
+  failed=$(on lb root 'grep -vx ok /run/writes') || true
+  [[ -z $failed ]] || fail "no write fails: $failed"
+  says lb 'cat /run/writes' ok || fail 'the client has written'
+  echo "$(on lb root 'wc -l </run/writes') writes, and none has failed"
+}
+
+# on_each_in_turn NODE…: the commands on its standard input, which have the prompt of all nodes.
+on_each_in_turn() {
+  local commands node
+  commands=$(cat)
+  for node; do
+    follow <<<"${commands//@n1,n2,n3/@$node}"
+    await 'all nodes vote again' has_all_votes
+  done
+}
+
+upgrade() {
+  local node
+  for node in "${nodes[@]}"; do on "$node" root 'echo a later version >>primgr'; done
+  commands_of doc/health-check.md Upgrade | on_each_in_turn "${others[@]}" "$primary"
+  for node in "${nodes[@]}"; do
+    # shellcheck disable=SC2016  # for the shell there
+    on "$node" root 'cmp primgr /proc/$(systemctl show -P MainPID primgr)/exe' || fail "$node runs the new program"
+  done
+}
+
+create_role() {
+  local writers=$primary node commands
+  ! is witness || writers+=,n3
+  for node in ${writers//,/ }; do on "$node" root "echo $(base64 -w 0 deploy/primgr.sql) | base64 -d >primgr.sql"; done
+  commands=$(commands_of doc/health-check.md 'Log in without superuser privileges')
+  head -n 1 <<<"${commands/@n1#/@$writers#}" | follow
+  tail -n +2 <<<"$commands" | on_each_in_turn "${others[@]}" "$primary"
+  check_own_user
+  commands_of doc/monitoring.md "PostgreSQL's log" | sed "s/@n1/@$writers/" | follow
+  await 'the cluster is HEALTHY with that role' says n3 'primgr --status' HEALTHY
+}
+
+check_own_user() {
+  local node query="SELECT DISTINCT usename FROM pg_stat_activity WHERE application_name = 'primgr'"
+  for node in "${nodes[@]}"; do
+    await "primgr on $node logs in as primgr" says "$node" "runuser -u postgres -- psql -XAtc \"$query\"" primgr
+  done
+}
+
+# The standbys come first, which is the wrong order, and only postgres may read the key. Neither may cost a vote.
+set_up() {
+  local node
+  if ! is own-role; then
+    for node in "${others[@]}"; do
+      says "$node" 'primgr --setup' 'primgr keeps running as postgres' || fail "--setup leaves the user of primgr on $node alone"
+      await 'all nodes still vote' has_all_votes
+    done
+    on "$primary" root 'primgr --setup' >/dev/null
+    for node in "${nodes[@]}"; do on "$node" root 'chgrp primgr /etc/primgr/cluster.key'; done
+  fi
+  echo "    root@n1,n2,n3# primgr --setup" | on_each_in_turn "$primary" "${others[@]}"
+  check_own_user
+  await 'the cluster is HEALTHY and rehearsed' says n3 'primgr --status | grep -c -e ^HEALTHY -e "is not rehearsed"' 1
+  await 'the cluster is HEALTHY after --setup' says n3 'primgr --status' HEALTHY
+}
+
+step "$kind hosts with repmgr and HAProxy"
+bring_up
+step 'the health check'
+install_health_check
+check_once n1
+step 'the changes that --status asks for'
+add_time_limits
+if ! is short; then
+  step 'a key, and the changes that --check-cluster asks for'
+  add_key
+  checks=()
+  for node in "${nodes[@]}"; do
+    follow_check_cluster "$node" &
+    checks+=($!)
+  done
+  for check in "${checks[@]}"; do wait "$check"; done
+  await 'the cluster is still HEALTHY' says n1 'primgr --status' HEALTHY
+fi
+step 'a failover, and the return of the old primary'
+fail_over
+! is short || exit 0
+
+mapfile -t others < <(printf '%s\n' "${nodes[@]}" | grep -vx "$primary")
+step 'a rejoin'
+rejoin
+step 'a reboot of all hosts'
+before=$(fingerprint)
+reboot_all
+check_once "$primary"
+step 'an upgrade'
+start_writer
+upgrade
+[[ $(fingerprint) == "$before" ]] || fail 'PostgreSQL, repmgr and sudo are still unchanged'
+if is own-role; then
+  step 'a role by hand'
+  create_role
+fi
+step '--setup'
+set_up
+stop_writer
+step passed
