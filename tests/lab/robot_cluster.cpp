@@ -83,14 +83,18 @@ void Scene_Cluster::apply_fault() {
   for (const std::string& action : scene_.fault) {
     const bool needs_successor = action.starts_with("then ");
     if (needs_successor && has_no_successor_) continue;
-    const Ran ran = act(needs_successor ? action.substr(std::strlen("then ")) : action);
-    if (ran.status != 0) std::cout << status() << '\n';
-    require_success(action, ran);
+    apply(needs_successor ? action.substr(std::strlen("then ")) : action);
   }
   remaining_ = lab_.nodes();
   std::erase_if(remaining_, [&](const std::string& node) {
     return scene_.lost.contains(node) || scene_.broken.contains(node);
   });
+}
+
+void Scene_Cluster::apply(const std::string& action) {
+  const Ran ran = act(action);
+  if (ran.status != 0) std::cout << status() << '\n';
+  require_success(action, ran);
 }
 
 Ran Scene_Cluster::act(const std::string& action) {
@@ -291,11 +295,13 @@ primgr::Cluster_Status Scene_Cluster::read_status() const {
   return primgr::parse_cluster_status(status("--json")).value_or(primgr::Cluster_Status());
 }
 
+bool Scene_Cluster::is_healthy() const {
+  const primgr::Cluster_Status cluster = read_status();
+  return cluster.verdict && cluster.verdict->health == primgr::Health::healthy;
+}
+
 bool Scene_Cluster::await_healthy_verdict() const {
-  return eventually(60, [&] {
-    const primgr::Cluster_Status cluster = read_status();
-    return cluster.verdict && cluster.verdict->health == primgr::Health::healthy;
-  });
+  return eventually(60, [&] { return is_healthy(); });
 }
 
 Ran Scene_Cluster::fail_over(const std::string& verb, const std::string& successor) {

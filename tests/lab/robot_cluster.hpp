@@ -26,12 +26,19 @@ class Scene_Cluster {
 
   // Runs the actions of the fault. Throws std::runtime_error if one fails.
   void apply_fault();
+  // The same for one action. Commands with a prompt, verbs of lab/lab and `sleep` are thread-safe.
+  void apply(const std::string& action);
+
+  const Lab& lab() const { return lab_; }
 
   // Runs a command exactly as it is. A lost host cannot be reached.
   Ran type(const Typed_Command& command) const;
   // The output of `primgr --status OPTIONS` on the first host where primgr answers. Empty: there is
   // no such host.
   std::string status(const std::string& options = "") const;
+  primgr::Cluster_Status read_status() const;
+  // Whether the verdict is HEALTHY.
+  bool is_healthy() const;
 
   // Why the cluster does not serve clients with all its nodes; empty: it does. This writes a row.
   std::string find_illness();
@@ -65,7 +72,6 @@ class Scene_Cluster {
 
  private:
   Ran act(const std::string& action);
-  primgr::Cluster_Status read_status() const;
   bool await_healthy_verdict() const;
   // Makes the primary fail by that verb of the lab, and compares what follows with the estimate.
   // `successor`: the only standby that can be expected to win; empty: any candidate can.

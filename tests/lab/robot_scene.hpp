@@ -70,6 +70,8 @@ struct Scene {
   std::vector<Typed_Command> also;
   // The fault may include a repair that completes. In the end, Scene_Cluster::audit() must pass.
   bool is_round_of_campaign = false;
+  // The verdict HEALTHY takes the place of --check-cluster, which needs 12 s.
+  bool ends_when_healthy = false;
 };
 
 // Throws Input_Error, which names the file and the line.

@@ -1,0 +1,188 @@
+#include "tests/lab/robot_operator.hpp"
+
+#include <algorithm>
+#include <iostream>
+#include <nlohmann/json.hpp>
+#include <regex>
+
+#include "base/text.hpp"
+
+namespace robot {
+
+namespace {
+
+// Seconds for which the advice must stay the same. The robot then runs its command;
+constexpr double reading_time = 1.5;
+// or the command of an alternative, if the first step is to wait or has to be done by hand;
+constexpr double patience_for_alternative = 25;
+// or gives up. That a host is gone is certain after wal_receiver_timeout, which is a minute.
+constexpr double patience = 100;
+constexpr std::size_t most_commands = 12;
+
+// The steps that --status advises.
+struct Advice_Shown {
+  std::string text;  // their reasons
+  std::string gist;  // the same with the commands and without times, to tell whether it has changed
+  bool starts_with_command = false;
+  bool has_command = false;
+};
+
+Advice_Shown read_advice(const Scene_Cluster& cluster) {
+  static const std::regex duration(R"(\b\d[\d.]*( (ms|s|min|h|bytes|kB|MB)\b)?)");
+  const primgr::Json status = primgr::parse_json(cluster.status("--json"), 9);
+  Advice_Shown advice;
+  for (const primgr::Json& step : primgr::list_at(status, "steps")) {
+    const std::string command = primgr::text_at(step, "command");
+    const std::string why = primgr::text_at(step, "why");
+    if (advice.text.empty()) advice.starts_with_command = !command.empty();
+    advice.has_command = advice.has_command || !command.empty();
+    advice.text += (advice.text.empty() ? "" : " Or: ") + why;
+    advice.gist += primgr::text_at(step, "node") + command + std::regex_replace(why, duration, "");
+  }
+  return advice;
+}
+
+// What the manual says of advice that has no command. Empty: the advice is not such.
+std::vector<Typed_Command> follow_manual(const std::string& advice,
+                                         const std::vector<std::string>& nodes) {
+  std::smatch found;
+  // It was run before the archive was back.
+  if (std::regex_search(advice, found, std::regex(R"(^On (\w+), the repair archive-wal failed)")))
+    return {{"root", found[1], "primgr --repair archive-wal"}};
+  if (!std::regex_search(advice, found, std::regex(R"(^Move ([0-9A-F]{8})\.history)"))) return {};
+  const std::string timeline = found[1];
+  std::vector<Typed_Command> commands = {
+      {"postgres", nodes.front(),
+       std::string("rm -rf {/run/lab/repository/archive/main/*,") + archive_directory + "}/" +
+           timeline + "*"}};
+  for (const std::string& node : nodes) {
+    commands.push_back({"postgres", node,
+                        "rm -f $(psql -XAtc 'SHOW data_directory')/pg_wal/" + timeline +
+                            ".history; primgr --rehearse"});
+  }
+  return commands;
+}
+
+class Robot {
+ public:
+  Robot(Scene_Cluster& cluster, const Scene& scene, bool is_experienced)
+      : cluster_(cluster), scene_(scene), is_experienced_(is_experienced) {}
+
+  Outcome repair() {
+    while (await_command()) {
+      const std::string status = cluster_.status();
+      const std::vector<std::string> lines = primgr::split(status, '\n');
+      const auto line = std::ranges::find_if(
+          lines, [](const std::string& text) { return parse_typed_command(text).has_value(); });
+      if (line == lines.end()) continue;  // the advice has just changed
+      const std::string command(primgr::trimmed(*line));
+      if (outcome_.commands.size() == most_commands ||
+          std::ranges::count(outcome_.commands, command) == 3) {
+        outcome_.failure = "the commands do not help" + in_parentheses(outcome_.failure);
+        break;
+      }
+      if (outcome_.commands.empty() && refusals_ == 0) std::cout << indented(status);
+      run(command);
+    }
+    outcome_.lost_rows = cluster_.count_lost_rows();
+    if (outcome_.failure.empty() && scene_.is_round_of_campaign)
+      outcome_.failure = cluster_.audit(outcome_.has_accepted_loss());
+    if (!outcome_.failure.empty() || !scene_.ends.empty()) std::cout << indented(cluster_.status());
+    if (cluster_.had_two_write_servers()) outcome_.failure = "HAProxy had two servers for writes";
+    return outcome_;
+  }
+
+ private:
+  static std::string in_parentheses(const std::string& text) {
+    return text.empty() ? "" : " (" + text + ")";
+  }
+  static std::string indented(const std::string& text) {
+    return "      " + primgr::joined(primgr::split(text, '\n'), "\n      ") + "\n";
+  }
+
+  // Returns false if there is nothing more to run, because the cluster is healthy or because no
+  // command is offered.
+  bool await_command() {
+    std::string gist;
+    auto since = Steady::now();
+    while (true) {
+      outcome_.failure = cluster_.find_illness();
+      const Advice_Shown advice = read_advice(cluster_);
+      outcome_.last_advice = advice.text;
+      if (std::exchange(gist, advice.gist) != advice.gist) since = Steady::now();
+      const double unchanged = seconds_since(since);
+      if (advice.starts_with_command && unchanged >= reading_time) return true;
+      if (unchanged >= reading_time && unchanged < patience && work_by_hand(advice.text)) continue;
+
+      if (!advice.starts_with_command && outcome_.failure.empty()) {
+        if (cluster_.await_delayed_actions()) continue;
+        outcome_.failure = find_unexpected_end(advice);
+        if (outcome_.failure.empty()) return false;
+      }
+      if (advice.has_command && unchanged >= patience_for_alternative) return true;
+      if (unchanged >= patience) return false;
+      std::this_thread::sleep_for(unchanged < 10 ? 1500ms : 4s);
+    }
+  }
+
+  // For a cluster that serves its clients. Empty: the scene may end here.
+  std::string find_unexpected_end(const Advice_Shown& advice) const {
+    if (scene_.ends_when_healthy) return cluster_.is_healthy() ? "" : "the verdict is not HEALTHY";
+    if (scene_.ends.empty()) return cluster_.find_remaining_problems();
+    if (!std::regex_search(advice.text, std::regex(scene_.ends)))
+      return "the advice lacks \"" + scene_.ends + "\"";
+    return primgr::joined(cluster_.find_failing_commands(), "; ");
+  }
+
+  bool work_by_hand(const std::string& advice) {
+    if (!is_experienced_ && !scene_.is_round_of_campaign) return false;
+    const std::vector<Typed_Command> commands = follow_manual(advice, cluster_.remaining());
+    if (commands.empty()) return false;
+    std::cout << "  " << advice << '\n' << std::flush;
+    for (const Typed_Command& command : commands) cluster_.type(command);
+    std::this_thread::sleep_for(1500ms);
+    return true;
+  }
+
+  void run(const std::string& command) {
+    outcome_.commands.push_back(command);
+    std::cout << "  " << outcome_.last_advice << "\n    " << command << '\n' << std::flush;
+    const Ran ran = cluster_.type(parse_typed_command(command).value());
+    // The timer of --auto-rejoin is at work, so this attempt does not count.
+    if (is_experienced_ && ran.output.find("another repair is running") != std::string::npos &&
+        ++refusals_ < 30) {
+      outcome_.commands.pop_back();
+      std::this_thread::sleep_for(3s);
+    }
+    // The last line of a successful command is its result.
+    const std::string shown = ran.status == 0
+                                  ? ran.output.substr(ran.output.rfind('\n') + 1)
+                                  : ran.output + "\nexit status " + std::to_string(ran.status);
+    std::cout << indented(shown) << std::flush;
+  }
+
+  Scene_Cluster& cluster_;
+  const Scene& scene_;
+  bool is_experienced_;
+  int refusals_ = 0;
+  Outcome outcome_;
+};
+
+}  // namespace
+
+// A rejoin needs --yes too, but only a promotion may exceed --max-loss.
+bool Outcome::has_accepted_loss() const {
+  return std::ranges::any_of(commands, [](const std::string& text) {
+    return text.find("--repair promote") != text.npos && text.ends_with(" --yes");
+  });
+}
+
+bool has_advice(const Scene_Cluster& cluster) {
+  return !read_advice(cluster).text.empty();
+}
+
+Outcome follow_advice(Scene_Cluster& cluster, const Scene& scene, bool is_experienced) {
+  return Robot(cluster, scene, is_experienced).repair();
+}
+
+}  // namespace robot

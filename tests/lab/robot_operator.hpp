@@ -1,0 +1,32 @@
+// The operator who knows nothing: it runs the first command that `primgr --status` prints, until
+// the cluster is healthy.
+
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "tests/lab/robot_cluster.hpp"
+
+namespace robot {
+
+struct Outcome {
+  std::string failure;  // empty: the cluster is as healthy as the scene expects
+  std::string last_advice;
+  std::vector<std::string> commands;
+  std::optional<std::size_t> lost_rows;
+
+  bool has_accepted_loss() const;
+};
+
+// Whether --status advises any step.
+bool has_advice(const Scene_Cluster& cluster);
+
+// `is_experienced`: the operator waits for a repair that the timer of --auto-rejoin has begun, and
+// follows the manual where the advice has no command. In a round of `make repairs`, it always does
+// the latter.
+Outcome follow_advice(Scene_Cluster& cluster, const Scene& scene, bool is_experienced = false);
+
+}  // namespace robot
