@@ -53,14 +53,38 @@ bool may_write(const User& user, const struct stat& status) {
          ((status.st_mode & S_IWGRP) && std::ranges::count(user.groups, status.st_gid) > 0);
 }
 
+// The path with those symbolic links resolved that only root can change.
+fs::path follow_links_of_root(const fs::path& path) {
+  fs::path reached;
+  for (const fs::path& name : fs::absolute(path)) {
+    const fs::path next = reached / name;
+    const bool is_followed = fs::is_symlink(next) && control_of(reached).root_only;
+    reached = is_followed ? follow_links_of_root(reached / fs::read_symlink(next)) : next;
+  }
+  return reached;
+}
+
+bool has_link_of_user(const fs::path& path) {
+  return follow_links_of_root(path).lexically_normal() != fs::weakly_canonical(path);
+}
+
+// Fails at any symbolic link, also at one that has only just taken the place of a directory.
+Descriptor open_without_links(const fs::path& directory) {
+  constexpr int flags = O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC;
+  Descriptor reached(open("/", flags | O_PATH));
+  for (const fs::path& name : directory.relative_path())
+    if (reached) reached.reset(openat(reached.get(), name.c_str(), flags | O_PATH));
+  if (reached) reached.reset(openat(reached.get(), ".", flags | O_RDONLY));
+  return reached;
+}
+
 // A name in a directory, with the file that has it now. Both are held open, so nobody can exchange
 // them between the check of their owners and the change.
 class Directory_Entry {
  public:
+  // The path must have no symbolic link.
   explicit Directory_Entry(const fs::path& path)
-      : path_(path),
-        name_(path.filename()),
-        directory_(open(path.parent_path().c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)) {
+      : path_(path), name_(path.filename()), directory_(open_without_links(path.parent_path())) {
     if (!directory_ || fstat(directory_.get(), &directory_status_) != 0) fail_on(path_, "write");
   }
 
@@ -132,9 +156,11 @@ class Directory_Entry {
   struct stat status_ {};
 };
 
-// The entry that the path leads to.
-Directory_Entry resolve_entry(const std::string& path) {
-  Directory_Entry entry(fs::weakly_canonical(path));
+// The entry that the path leads to. For another user, root follows no link that is not root's own.
+Directory_Entry resolve_entry(const User& user, const std::string& path) {
+  const bool is_deputy = geteuid() == 0 && !user.is_root();
+  Directory_Entry entry(is_deputy ? follow_links_of_root(path)
+                                  : fs::weakly_canonical(fs::absolute(path)));
   entry.open_present();
   return entry;
 }
@@ -156,7 +182,10 @@ File_State inspect_file(const User& user, const std::string& path) {
     const std::string link = fs::read_symlink(path, error);
     try {
       const std::string text = read_file(path);
-      const bool replaceable = resolve_entry(path).is_changeable_by(user);
+      const Directory_Entry entry = resolve_entry(user, path);
+      const bool needs_root = !user.is_root() && !entry.is_replaceable_without_root(user);
+      const bool replaceable =
+          entry.is_changeable_by(user) && !(needs_root && has_link_of_user(path));
       return {link, "", text, replaceable ? "replaceable" : ""};
     } catch (const std::exception& failure) {
       return {link, failure.what(), "", ""};
@@ -175,7 +204,7 @@ File_State inspect_file(const User& user, const std::string& path) {
 void replace_file(const User& user, const std::string& path, const Edit& edit, mode_t mode) {
   // Returns false if it takes root to keep the file's owner, or to rename in its directory.
   const auto replace = [&] {
-    const Directory_Entry entry = resolve_entry(path);
+    const Directory_Entry entry = resolve_entry(user, path);
     if (!entry.is_changeable_by(user)) {
       throw std::runtime_error(path + " leads to a file that " + user.name + " may not change");
     }
@@ -187,13 +216,18 @@ void replace_file(const User& user, const std::string& path, const Edit& edit, m
     make_directories(fs::absolute(path).parent_path());
   } else if (!call_as(user, [&] { return replace() ? Strings{"done"} : Strings(); }).empty()) {
     return;
+  } else if (has_link_of_user(path)) {
+    throw std::runtime_error("only root can replace " + path +
+                             ", and does not follow the symbolic link in that path");
   }
   if (!replace()) throw std::runtime_error("only root can replace " + path);
 }
 
 void install_program(const std::string& source, const std::string& path) {
-  make_directories(fs::path(path).parent_path());
-  Directory_Entry(path).replace(read_program(source), 0755);
+  const fs::path target = path;
+  make_directories(target.parent_path());
+  Directory_Entry(fs::canonical(target.parent_path()) / target.filename())
+      .replace(read_program(source), 0755);
 }
 
 void remove_path(const std::string& path) {

@@ -28,7 +28,9 @@ using Edit = std::function<std::string(const std::string&)>;
 
 // Replaces a file atomically and durably. It keeps its owner, group, mode, ACL and SELinux label,
 // and a symbolic link to it stays a link. A new file belongs to `user`, and has `mode`. It is
-// refused unless `user` may write to the file or to its directory. Throws std::runtime_error.
+// refused unless `user` may write to the file or to its directory. If it takes root to keep the
+// owner or to rename there, it is also refused if the path has a symbolic link that another user
+// than root can change. Throws std::runtime_error.
 void replace_file(const User& user, const std::string& path, const Edit& edit, mode_t mode = 0644);
 
 // Copies a program, as root. Whatever was at `path` is replaced. Throws std::runtime_error.

@@ -143,6 +143,17 @@ TEST_CASE("root changes for a user only what that user could change, and keeps o
   CHECK_THROWS(ops::replace_file(user, home + "/fifo", append));
   ops::replace_file(user, own, append);
   CHECK(shell("stat -c '%u %g %a' " + own + "; cat " + own).output == "65534 0 640\na\nb");
+  // Only root can replace that file, and follows its own links to it, but not the user's.
+  fs::create_symlink(own, directory.path("link"));
+  CHECK(ops::inspect_file(user, directory.path("link")).replaceable);
+  CHECK_NOTHROW(ops::replace_file(user, directory.path("link"), append));
+  fs::create_symlink(own, home + "/own");
+  fs::create_directory_symlink(directory.folder, home + "/up");
+  for (const std::string& path : {home + "/own", home + "/up/own"}) {
+    CHECK_FALSE(ops::inspect_file(user, path).replaceable);
+    CHECK_THROWS(ops::replace_file(user, path, append));
+  }
+  CHECK(read_file(own) == "a\nb\nb\n");
   const auto enter_home = [&] {
     become_controller_of(home);
     return ops::Strings{std::to_string(getuid())};
