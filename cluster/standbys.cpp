@@ -49,8 +49,22 @@ Advices resume_replay(const Cluster_View& view, const Node_Status& node) {
   return {{Repair::resume_replay, node, "WAL replay is paused on {node}."}};
 }
 
+// A writer without a quorum gets the vote of a stopped old primary sooner by a rewind than that of
+// a standby by a clone. This is the step that would be due if the standby's host were down.
+Advices rejoin_for_vote(const Cluster_View& view, const Node_Status& writer) {
+  if (view.primary) return {};
+  for (const Voter& voter : writer.voters) {
+    const Node_Status* node = view.find(voter.name);
+    if (!node || !node->answered || node->server != Server::stopped) continue;
+    Advices advices = win_vote(view, *node, writer);
+    if (!advices.empty() && advices.front().repair == Repair::rejoin) return advices;
+  }
+  return {};
+}
+
 // The standby receives no WAL from the writer, or does not name it as the primary.
-Advices restore_streaming(const Node_Status& standby, const Node_Status& writer) {
+Advices restore_streaming(const Cluster_View& view, const Node_Status& standby,
+                          const Node_Status& writer) {
   if (!standby.lag.streaming &&
       std::ranges::count(standby.unanswered, writer.row.name, &Missing_Vote::name) > 0) {
     return or_else({{Repair::by_hand, standby, writer,
@@ -63,10 +77,12 @@ Advices restore_streaming(const Node_Status& standby, const Node_Status& writer)
              "{other} lacks the replication slot that primary_slot_name on {node} names."}};
   }
   if (standby.position && standby.position < writer.notes.oldest_wal) {
-    return or_else({{Repair::wait, standby, writer,
-                     "{other} no longer has the WAL that {node} needs. If {node} has a "
-                     "restore_command, wait while its position advances."}},
-                   "If it does not advance",
+    const Advices wait = {{Repair::wait, standby, writer,
+                           "{other} no longer has the WAL that {node} needs. If {node} has a "
+                           "restore_command, wait while its position advances."}};
+    const Advices rejoin = rejoin_for_vote(view, writer);
+    return or_else(or_else(wait, "If it does not advance", rejoin),
+                   rejoin.empty() ? "If it does not advance" : "If that rejoin is not possible",
                    {{Repair::clone, standby, writer, "Clone {node} from {other}."}});
   }
   if (has_wal_past_promotion(standby, writer)) {
@@ -100,7 +116,7 @@ Advices attach_standby(const Cluster_View& view, const Node_Status& standby,
     return {{Repair::wait, standby, writer, "Wait: {node} has not replayed the promotion yet."}};
   }
   if (standby.lag.streaming && names_as_primary(standby, writer)) return {};
-  return restore_streaming(standby, writer);
+  return restore_streaming(view, standby, writer);
 }
 
 // Brings a stopped server back as a standby.

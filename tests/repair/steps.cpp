@@ -83,6 +83,18 @@ TEST_CASE("a promoted standby is not stopped in favour of a primary that does no
   CHECK(nodes.next() == "root@n3 primgr --repair follow n2");
 }
 
+TEST_CASE("without a quorum, the old primary may rejoin before a standby is cloned") {
+  Nodes nodes;
+  nodes.down(1, "stopped");
+  nodes.promoted(2);
+  nodes.writes(2, "Unknown", 0);
+  nodes.at(2)["oldestWal"] = "0/4000000";
+  const std::vector<std::string> steps = nodes.steps();
+  REQUIRE(steps.size() == 3);
+  CHECK(steps[1].ends_with("root@n1 primgr --repair rejoin n2"));
+  CHECK(steps[2].ends_with("root@n3 primgr --repair clone n2"));
+}
+
 TEST_CASE("a witness whose server lacks the role primgr is registered again") {
   Nodes nodes;
   nodes.down(3, "refuses", "role \"primgr\" does not exist", "right");
