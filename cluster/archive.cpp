@@ -30,11 +30,12 @@ std::string find_abandoned_history(const Cluster_View& view) {
 Advices timeline_is_abandoned(const Cluster_View& view) {
   const std::string file = view.primary ? find_abandoned_history(view) : "";
   if (file.empty()) return {};
-  return {Advice(Repair::by_hand, *view.primary,
-                 "Move {value} and the WAL of that timeline out of the archive. Then delete that "
-                 "file in pg_wal on each standby. Until then, a standby that restarts stays down, "
-                 "and a switchover fails.")
-              .with_value(file)};
+  return {
+      Advice(Repair::by_hand, *view.primary,
+             "Move {value}, any later history file, and the WAL of these timelines out of the "
+             "archive. Then delete those history files in pg_wal on each standby. Until then, a "
+             "standby may fail to restart or to follow a new primary, and a switchover fails.")
+          .with_value(file)};
 }
 
 Advices archive_has_gap(const Cluster_View& view) {

@@ -35,6 +35,7 @@ struct Control_Data {
   bool can_be_rewound = false;  // wal_log_hints or data checksums were on
   Lsn checkpoint = 0;           // where the record of the last one begins
   Lsn redo = 0;                 // where recovery from it starts
+  Lsn replayed = 0;             // on a standby: how far it has replayed, at the least
 };
 
 struct Server_Evidence {

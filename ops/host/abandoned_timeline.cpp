@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <filesystem>
 
@@ -40,20 +41,34 @@ std::string history_file_name(int timeline) {
   return name;
 }
 
-bool archive_has_history(const Host& host, const std::string& restore_command,
-                         const std::string& name) {
-  if (restore_command.empty()) return false;
+std::optional<std::vector<Timeline_End>> fetch_history(const Host& host,
+                                                       const std::string& restore_command,
+                                                       int timeline) {
+  if (restore_command.empty()) return std::vector<Timeline_End>();
   const Postgres& postgres = host.postgres;
   const std::string copy = "pg_wal/primgr-history-" + std::to_string(getpid());
   // Runs its arguments, and prints the file $0 that they have fetched.
   Strings command = {"sh", "-c", R"("$@" >/dev/null 2>&1 && cat "$0"; rm -f "$0")",
                      postgres.data_directory + "/" + copy};
-  const Strings fetch = server_command(postgres, restore_command, copy, name);
+  const Strings fetch =
+      server_command(postgres, restore_command, copy, history_file_name(timeline));
   command.insert(command.end(), fetch.begin(), fetch.end());
   const Program_Result result =
       host.run(postgres.owner, command, postgres.environment, inspection_limit);
-  if (result.has_timed_out) throw std::runtime_error("restore_command does not answer in time");
-  return !parse_timeline_history(result.output).empty();
+  if (result.has_timed_out) return std::nullopt;
+  return parse_timeline_history(result.output);
+}
+
+bool has_replayed_past_fork(const Host& host, const std::string& restore_command, int timeline) {
+  const Postgres& postgres = host.postgres;
+  const std::optional<Control_Data>& control = postgres.data.control;
+  const File_State copy =
+      host.file(postgres.owner, postgres.data_directory + "/pg_wal/" + history_file_name(timeline));
+  const auto ancestors = copy.text ? parse_timeline_history(*copy.text)
+                                   : fetch_history(host, restore_command, timeline);
+  if (!control || !ancestors || ancestors->empty()) return false;
+  const auto fork = std::ranges::find(*ancestors, control->timeline, &Timeline_End::timeline);
+  return fork == ancestors->end() || fork->position < control->replayed;
 }
 
 bool is_suspended(const std::string& restore_command) {

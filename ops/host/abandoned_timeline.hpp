@@ -9,7 +9,9 @@
 
 #pragma once
 
+#include <optional>
 #include <string>
+#include <vector>
 
 #include "ops/host/host.hpp"
 
@@ -18,10 +20,17 @@ namespace primgr::ops {
 // "0000000A.history".
 std::string history_file_name(int timeline);
 
-// Whether restore_command fetches that history file. It does no I/O except through Host. Throws
-// std::runtime_error if the command does not answer.
-bool archive_has_history(const Host& host, const std::string& restore_command,
-                         const std::string& name);
+// The two functions below do no I/O except through Host.
+
+// The ancestors of that timeline, from the history file that restore_command fetches. Empty: the
+// archive has no such file. None: the command does not answer in time.
+std::optional<std::vector<Timeline_End>> fetch_history(const Host& host,
+                                                       const std::string& restore_command,
+                                                       int timeline);
+
+// Whether this stopped standby finds a history file of that timeline, and has replayed WAL which
+// that history lacks. PostgreSQL then refuses to start it.
+bool has_replayed_past_fork(const Host& host, const std::string& restore_command, int timeline);
 
 // Whether this value of restore_command is that of Hide_Timeline.
 bool is_suspended(const std::string& restore_command);

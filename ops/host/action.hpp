@@ -203,6 +203,7 @@ struct Archive_Wal {
   Timeline_End fork;
   std::string keep;             // empty: there is no room
   std::set<std::string> moved;  // as in Keep_Request
+  bool keeps = true;            // false: Move_Kept_Wal follows
 };
 
 // Runs archive_command for what Archive_Wal has kept, and removes it and the record of the gap.
@@ -240,6 +241,13 @@ struct Rewind_Data {
 // Also creates standby.signal.
 struct Restore_Own_Files {};
 
+// Empties pg_wal before Delete_Old_Data, on a disk that may have no room for copies. The diverged
+// WAL and that which waits for the archiver are moved to these directories, unless they are empty.
+struct Move_Kept_Wal {
+  Timeline_End fork;
+  std::string diverged, unarchived;
+};
+
 struct Delete_Old_Data {
   Data_Areas areas;
 };
@@ -254,14 +262,16 @@ struct Install_Copy {
   Data_Areas areas;
 };
 
-using Operation = std::variant<
-    Set_Keys, Remove_Key, Add_Peer_Rule, Remove_Peer_Rule, Allow_Unit_Control, Write_File,
-    Install_Program, Make_Link, Remove_Path, Run_Sql, Copy_Value, Alter_System, Wait_For_Sql,
-    Control_Unit, Run_Program, End_Process, Wait_For_Repmgrd, Stop_Server, Start_Server,
-    Remove_Pid_File, Wait_For_Streaming, End_Replay_Conflicts, Recover_Server, Rewind_Data,
-    Restore_Own_Files, Delete_Old_Data, Take_Base_Backup, Install_Copy, Archive_Wal,
-    Rewrite_Auto_Conf, Edit_Primary_Conninfo, Append_Line, Record_Diverged_Wal, Archive_Kept_Wal,
-    Raise_Limits, Skip_Partial_Record, Unshare_Kept_Wal, Hide_Timeline, Resume_Restore_Command>;
+using Operation =
+    std::variant<Set_Keys, Remove_Key, Add_Peer_Rule, Remove_Peer_Rule, Allow_Unit_Control,
+                 Write_File, Install_Program, Make_Link, Remove_Path, Run_Sql, Copy_Value,
+                 Alter_System, Wait_For_Sql, Control_Unit, Run_Program, End_Process,
+                 Wait_For_Repmgrd, Stop_Server, Start_Server, Remove_Pid_File, Wait_For_Streaming,
+                 End_Replay_Conflicts, Recover_Server, Rewind_Data, Restore_Own_Files,
+                 Delete_Old_Data, Take_Base_Backup, Install_Copy, Archive_Wal, Rewrite_Auto_Conf,
+                 Edit_Primary_Conninfo, Append_Line, Record_Diverged_Wal, Archive_Kept_Wal,
+                 Raise_Limits, Skip_Partial_Record, Unshare_Kept_Wal, Hide_Timeline,
+                 Resume_Restore_Command, Move_Kept_Wal>;
 
 template <class Type, class... Types>
 concept One_Of = (std::is_same_v<Type, Types> || ...);

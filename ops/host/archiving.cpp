@@ -66,13 +66,21 @@ Strings list_kept_files(const fs::path& directory) {
   return names;
 }
 
-// Makes a copy of a kept file the only one in `staging`, marked as ready. Returns false, and
-// renames the file, if it is damaged. That is checked last, because 2.5.0 has left files that the
-// server may be overwriting just now, beginning with their header.
+// Makes a kept file the only one in `staging`, marked as ready. Returns false, and renames the
+// file, if it is damaged. That is checked last, because 2.5.0 has left files that the server may be
+// overwriting just now, beginning with their header.
+//
+// Any other file is linked, since the kept WAL may fill the disk. The server ignores `staging`.
 bool stage_kept_file(const Host& host, const fs::path& file, const fs::path& staging) {
+  const fs::path staged = staging / file.filename();
   fs::remove_all(staging);
   fs::create_directories(staging / "archive_status");
-  fs::copy_file(file, staging / file.filename());
+  std::error_code error;
+  if (fs::hard_link_count(file) == 1) fs::create_hard_link(file, staged, error);
+  if (!fs::exists(staged) && !fs::copy_file(file, staged, error)) {
+    fs::remove_all(staging);
+    throw fs::filesystem_error("cannot copy", file, staged, error);
+  }
   if (is_damaged_segment(file, system_identifier_of(host))) {
     fs::rename(file, file.string() + ".damaged");
     return false;
@@ -108,7 +116,7 @@ void perform(const Host& host, const Archive_Wal& archive) {
   }
   // The record comes first, because a repeated repair no longer finds the files that were moved.
   record_gap(left, archive.keep);
-  if (left.empty() || archive.keep.empty()) return;
+  if (left.empty() || archive.keep.empty() || !archive.keeps) return;
   const auto keep = [&] { keep_wal(wal, left, archive.keep, archive.moved); };
   do_as(owner, keep, tree_limit);
 }
@@ -146,6 +154,8 @@ void perform(const Host& host, const Archive_Kept_Wal& archive) {
                   last_lines(result.output));
   }
   do_as(owner, [&] {
+    if (directory.empty()) return;
+    fs::remove_all(directory / incomplete_name);
     std::error_code has_other_files;
     fs::remove(directory, has_other_files);
   });

@@ -47,6 +47,22 @@ bool leads_to_areas(const fs::path& entry) {
   return entry.filename() == (fs::is_symlink(entry) ? "pg_wal" : "pg_tblspc");
 }
 
+bool is_mounted_wal(const fs::path& entry) {
+  return entry.filename() == "pg_wal" && is_mount_point(entry);
+}
+
+// The directory itself, or one within it. Empty: there is none.
+fs::path find_mount_point(const fs::path& directory) {
+  if (is_mount_point(directory)) return directory;
+  std::error_code unreadable;
+  if (!fs::is_directory(fs::symlink_status(directory, unreadable))) return {};
+  for (const auto& entry : fs::directory_iterator(directory, unreadable)) {
+    if (!entry.is_directory(unreadable)) continue;
+    if (fs::path found = find_mount_point(entry); !found.empty()) return found;
+  }
+  return {};
+}
+
 // Gives `links` the entries of `wanted`. A link that both have stays as it is.
 void update_links(const fs::path& links, const fs::path& wanted) {
   for (const fs::path& link : contents_of(links)) {
@@ -171,6 +187,12 @@ bool are_on_one_file_system(const fs::path& path, const fs::path& other) {
   return device_of(path) == device_of(other) && !are_two_mounts;
 }
 
+bool is_mount_point(const fs::path& entry) {
+  std::error_code unreadable;
+  return fs::is_directory(fs::symlink_status(entry, unreadable)) &&
+         !are_on_one_file_system(entry, entry.parent_path());
+}
+
 Data_Area& wal_area_of(Data_Areas& areas) {
   const auto wal = std::ranges::find(areas, Data_Area::Kind::wal, &Data_Area::kind);
   return wal == areas.end() ? areas.front() : *wal;
@@ -202,7 +224,18 @@ std::string find_unusable_area(const Data_Areas& areas) {
     }
     for (const Data_Area& other : areas) {
       if (&other == &area || !is_within(area.directory, other.directory)) continue;
+      if (is_mounted_wal(area.directory) && area.directory == other.directory / "pg_wal") continue;
       return name + " lies within " + other.directory.string() + ", which primgr cannot replace";
+    }
+  }
+  return {};
+}
+
+std::string find_mount_in_old_data(const Data_Areas& areas) {
+  for (const Data_Area& area : areas) {
+    for (const fs::path& entry : old_entries_of(area)) {
+      const fs::path mount = find_mount_point(entry);
+      if (!mount.empty()) return mount.string() + " is a mount point. Unmount it for the clone";
     }
   }
   return {};
@@ -212,7 +245,10 @@ std::string find_unusable_area(const Data_Areas& areas) {
 // subdirectory that the new copy has too is this server's.
 std::vector<fs::path> old_entries_of(const Data_Area& area) {
   std::vector<fs::path> entries = contents_of(area.directory);
-  if (area.kind == Data_Area::Kind::data) std::erase_if(entries, belongs_to_node);
+  if (area.kind == Data_Area::Kind::data) {
+    std::erase_if(entries, belongs_to_node);
+    std::erase_if(entries, is_mounted_wal);
+  }
   if (area.kind != Data_Area::Kind::tablespace) return entries;
   std::erase_if(entries, [&](const fs::path& entry) {
     return !entry.filename().string().starts_with(area.version_prefix);
@@ -270,7 +306,10 @@ void install_copy(const Data_Areas& areas) {
     if (!old_data.empty() && area.old_place.empty()) {
       if (fs::is_symlink(link_to(area, old_data))) fs::remove(link_to(area, old_data));
     } else if (!old_data.empty()) {
-      redirect_link(link_to(area, old_data), area.old_place);
+      const fs::path link = link_to(area, old_data);
+      redirect_link(link, area.old_place);
+      if (is_mounted_wal(area.directory) && !fs::exists(link))
+        fs::create_directory_symlink(area.old_place, link);
     }
     redirect_link(link_to(area, data.staging()), area.directory);
     move_entries(contents_of(area.staging()), area.directory, false);

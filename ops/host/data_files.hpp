@@ -29,6 +29,7 @@ bool is_writable(const std::filesystem::path& directory);
 bool is_within(const std::filesystem::path& path, const std::filesystem::path& directory);
 // Whether a file can be renamed from one directory to the other. Neither need exist yet.
 bool are_on_one_file_system(const std::filesystem::path& path, const std::filesystem::path& other);
+bool is_mount_point(const std::filesystem::path& entry);
 // The path itself, or else the first of its parents that exists.
 std::filesystem::path nearest_existing(std::filesystem::path path);
 
@@ -63,7 +64,11 @@ std::uintmax_t size_of_tree(const std::filesystem::path& directory);
 // Why the areas cannot take a copy, apart from space; empty: they can.
 std::string find_unusable_area(const Data_Areas& areas);
 
-// The entries that are the server's, and that a clone replaces.
+// The same for a mount point among the old entries, which a clone can neither move nor delete.
+std::string find_mount_in_old_data(const Data_Areas& areas);
+
+// The entries that are the server's, and that a clone replaces. A pg_wal that is a mount point is
+// an area of its own.
 std::vector<std::filesystem::path> old_entries_of(const Data_Area& area);
 
 // The time limit for walking, deleting or flushing a whole database.

@@ -84,7 +84,7 @@ struct Data_Facts {
 struct Postgres {
   User owner = {};
   std::string data_directory = {};
-  std::string wal_directory = {};  // the target of pg_wal, if that is a link
+  std::string wal_directory = {};  // the target of a link pg_wal, or "pg_wal" for a mount point
   Strings tablespaces = {};        // the targets of the links in pg_tblspc
   int version = 0;                 // the major version
   std::string bindir = {};         // only the owner may run what is in there

@@ -26,7 +26,8 @@ void read_links(Postgres& postgres) {
   const Strings targets = call_as(postgres.owner, [&] {
     const fs::path data = postgres.data_directory;
     std::error_code error;
-    Strings found = {fs::read_symlink(data / "pg_wal", error)};
+    Strings found = {is_mount_point(data / "pg_wal") ? "pg_wal"
+                                                     : fs::read_symlink(data / "pg_wal", error)};
     for (const auto& entry : fs::directory_iterator(data / "pg_tblspc", error)) {
       if (entry.is_symlink(error)) found.push_back(fs::read_symlink(entry, error));
     }

@@ -131,7 +131,8 @@ std::uintmax_t size_of_old_data(const Data_Area& area) {
 
 std::string find_lack_of_space(const Data_Areas& areas, const Keep_Request& request,
                                const Area_Survey& survey, bool deletes_old) {
-  Room room;
+  // The WAL is kept before the old data are deleted, so it cannot count on their space.
+  Room room, before_deletion;
   for (const Data_Area& area : areas) {
     room.take(area.directory, area.needed);
     room.free(area.directory, size_of_tree(area.staging()));
@@ -148,16 +149,21 @@ std::string find_lack_of_space(const Data_Areas& areas, const Keep_Request& requ
   for (const auto& [directory, names] : request.wal) {
     const fs::path place = survey.wal_places.at(directory);
     const bool can_rename = are_on_one_file_system(place, wal);
+    constexpr std::uintmax_t small_files = 1 << 20;
+    if (!names.empty()) before_deletion.take(place, small_files);
     for (const std::string& name : names) {
       std::error_code is_gone;
       const std::uintmax_t size = fs::file_size(wal / name, is_gone);
       const bool is_renamed = can_rename && request.moved.contains(name);
       // A file that has left the old data is not freed with them.
       const bool takes_room = is_renamed ? deletes_old : !fs::exists(place / name);
-      if (!is_gone && takes_room) room.take_with_reserve(place, size);
+      if (is_gone || !takes_room) continue;
+      room.take_with_reserve(place, size);
+      if (!is_renamed) before_deletion.take_with_reserve(place, size);
     }
   }
-  return room.find_lack();
+  const std::string lack = room.find_lack();
+  return lack.empty() ? before_deletion.find_lack() : lack;
 }
 
 // ---- kept WAL
@@ -249,6 +255,8 @@ void unshare_kept_wal(const fs::path& directory) {
 
 Area_Survey survey_files(const Data_Areas& areas, const Keep_Request& request) {
   Area_Survey survey{find_unusable_area(areas)};
+  if (survey.unusable.empty() && request.moves_old_data)
+    survey.unusable = find_mount_in_old_data(areas);
   if (!survey.unusable.empty()) return survey;
   survey.needs_spare_home = needs_spare_home(areas) && !fs::exists(spare_home(geteuid()));
   const std::string name = name_old_data(areas.front().directory, request.stamp);

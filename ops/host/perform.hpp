@@ -47,6 +47,7 @@ void perform(const Host& host, const Raise_Limits& raise);
 void perform(const Host& host, const Recover_Server& recover);
 void perform(const Host& host, const Rewind_Data& rewind);
 void perform(const Host& host, const Restore_Own_Files& restore);
+void perform(const Host& host, const Move_Kept_Wal& move);
 void perform(const Host& host, const Delete_Old_Data& deletion);
 void perform(const Host& host, const Take_Base_Backup& backup);
 void perform(const Host& host, const Install_Copy& install);

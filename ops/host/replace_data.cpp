@@ -1,9 +1,11 @@
 // The operations that rewind or replace the data of a stopped server.
 
+#include <algorithm>
 #include <filesystem>
 #include <fstream>
 
 #include "base/text.hpp"
+#include "ops/host/diverged_wal.hpp"
 #include "ops/host/perform.hpp"
 #include "ops/host/plan_error.hpp"
 #include "ops/host/rewind_files.hpp"
@@ -39,15 +41,45 @@ void end_rewind(const Host& host, const Rewind_Files& files) {
   if (files.stage() == Rewind_Stage::files_aside) files.set_stage(Rewind_Stage::none);
 }
 
-void complete_rewind(const std::filesystem::path& data, const Rewind_Data& rewind) {
+void complete_rewind(const std::filesystem::path& data, const Rewind_Data& rewind,
+                     const Rewind_Files& files) {
   // pg_rewind changes nothing on a standby that has not replayed past the fork, and so leaves the
   // WAL that it has only received.
   if (rewind.fork && !std::filesystem::exists(data / "backup_label"))
     remove_wal_after(data / "pg_wal", rewind.fork->timeline, rewind.fork->position);
+  files.mark_wal_as_archived();
   // These come from the source, where version 2.4.0 has left them. Own ones prevent a rewind.
   for (const auto& entry : std::filesystem::directory_iterator(data)) {
     if (!describe_kept(entry.path().filename()).empty()) std::filesystem::remove_all(entry);
   }
+}
+
+// The oldest segment leaves first. So after an interruption, the server either has all WAL since
+// its checkpoint or does not start, and a repeated repair moves the rest.
+void move_kept_wal(const std::filesystem::path& wal, const Move_Kept_Wal& move) {
+  const Strings waiting = find_unarchived(wal);
+  Strings histories;
+  for (const std::filesystem::path& file : contents_of(wal)) {
+    if (file.extension() == ".history") histories.push_back(file.filename());
+  }
+  if (!move.diverged.empty()) keep_wal(wal, histories, move.diverged);
+  if (!move.unarchived.empty() && !waiting.empty()) create_private_directory(move.unarchived);
+  for (const Wal_Segment& segment : read_wal_segments(wal)) {
+    const bool waits = std::ranges::binary_search(waiting, segment.name);
+    const std::string place = is_diverged(segment, move.fork) ? move.diverged
+                              : waits                         ? move.unarchived
+                                                              : "";
+    if (place.empty()) {
+      std::filesystem::remove(wal / segment.name);
+    } else {
+      move_entry(wal / segment.name, place);
+    }
+  }
+  // The history files of timelines and backups.
+  const Strings rest = find_unarchived(wal);
+  if (!move.unarchived.empty() && !rest.empty())
+    keep_wal(wal, rest, move.unarchived, {rest.begin(), rest.end()});
+  flush_file_system(wal);
 }
 
 }  // namespace
@@ -89,7 +121,7 @@ void perform(const Host& host, const Rewind_Data& rewind) {
   const Program_Result result = run_while_working(host.postgres.owner, rewind.run.arguments,
                                                   rewind.run.environment, longest_stall);
   do_with_stopped_server(host, [&](const Rewind_Files& files) {
-    if (result.succeeded()) complete_rewind(data, rewind);
+    if (result.succeeded()) complete_rewind(data, rewind, files);
     if (result.succeeded() || std::to_string(files.fingerprint()) == before.at(0)) {
       files.set_stage(Rewind_Stage::files_aside);
     }
@@ -103,6 +135,12 @@ void perform(const Host& host, const Rewind_Data& rewind) {
 
 void perform(const Host& host, const Restore_Own_Files& /*restore*/) {
   do_with_stopped_server(host, [&](const Rewind_Files& files) { end_rewind(host, files); });
+}
+
+void perform(const Host& host, const Move_Kept_Wal& move) {
+  do_with_stopped_server(host, [&](const Rewind_Files& /*files*/) {
+    move_kept_wal(host.postgres.data_directory + "/pg_wal", move);
+  });
 }
 
 void perform(const Host& host, const Delete_Old_Data& deletion) {

@@ -10,6 +10,7 @@
 
 #include "base/text.hpp"
 #include "ops/host/kept_files.hpp"
+#include "ops/host/wal_segments.hpp"
 
 namespace primgr::ops {
 
@@ -127,6 +128,22 @@ void Rewind_Files::put_own_files_back() const {
   fs::remove_all(work_);
 }
 
+void Rewind_Files::mark_wal_as_archived() const {
+  const fs::path wal = data_ / "pg_wal", marks = wal / "archive_status";
+  Wal_Segments complete = read_wal_segments(wal);
+  if (!complete.empty()) complete.pop_back();
+  std::vector<std::string> names = find_unarchived(wal);
+  for (const Wal_Segment& segment : complete) names.push_back(segment.name);
+  for (const fs::path& segment : contents_of(wal_directory())) names.push_back(segment.filename());
+  for (const std::string& name : names) {
+    const fs::path done = marks / (name + ".done");
+    if (!std::ofstream(done))
+      throw fs::filesystem_error("cannot create", done, {errno, std::generic_category()});
+    fs::remove(marks / (name + ".ready"));
+  }
+  flush_file_system(wal);
+}
+
 std::string Rewind_Files::find_obstacle(const std::vector<std::string>& other_areas,
                                         int version) const {
   std::vector<fs::path> areas = {data_};
@@ -141,9 +158,9 @@ std::string Rewind_Files::find_obstacle(const std::vector<std::string>& other_ar
                                        !name.starts_with("PG_" + std::to_string(version) + "_");
       if (!describe_kept(name).empty() || is_of_other_version) return "it would delete " + path;
       if (is_directory && !is_writable(entry)) return "the server's owner may not write to " + path;
-      if (area == data_ && !can_rename && belongs_to_node(entry) && !is_own_and_readable(entry)) {
-        return path + " would get another owner";
-      }
+      if (area != data_ || !belongs_to_node(entry)) continue;
+      if (is_mount_point(entry)) return path + " is a mount point, and cannot be set aside";
+      if (!can_rename && !is_own_and_readable(entry)) return path + " would get another owner";
     }
   }
   return {};

@@ -39,6 +39,12 @@ class Rewind_Files {
   // Replaces those of the other node. Does nothing unless they are aside.
   void put_own_files_back() const;
 
+  // pg_rewind replaces archive_status with the source's. After a promotion, this server would
+  // archive each file that is marked as ready there, or not at all: a second time, which
+  // archive_command may refuse for ever, or with its discarded commits. So this marks the WAL as
+  // the WAL receiver does, except for the segment that is not complete yet.
+  void mark_wal_as_archived() const;
+
   // What pg_rewind would fail on or destroy, as a clause; empty: nothing. `other_areas`: the WAL
   // directory and the tablespaces. `version`: the major version.
   std::string find_obstacle(const std::vector<std::string>& other_areas, int version) const;

@@ -64,12 +64,15 @@ void mark_stop(const Host& host) {
   call_all({{host.postgres.owner, mark}}, 3s);
 }
 
+std::string read_title(int pid) {
+  std::string title;
+  std::getline(std::ifstream("/proc/" + std::to_string(pid) + "/cmdline"), title, '\0');
+  return title;
+}
+
 Strings read_titles_of_children(int postmaster) {
   Strings titles;
-  for (const int child : children_of(postmaster)) {
-    std::getline(std::ifstream("/proc/" + std::to_string(child) + "/cmdline"),
-                 titles.emplace_back(), '\0');
-  }
+  for (const int child : children_of(postmaster)) titles.push_back(read_title(child));
   return titles;
 }
 
@@ -115,6 +118,8 @@ std::optional<Control_Data> parse_control_data(const std::string& output) {
                whole_number(fields["Min recovery ending loc's timeline"]).value_or(0));
   control.checkpoint = parse_lsn(fields["Latest checkpoint location"]).value_or(0);
   control.redo = parse_lsn(fields["Latest checkpoint's REDO location"]).value_or(0);
+  control.replayed = std::max(control.checkpoint,
+                              parse_lsn(fields["Minimum recovery ending location"]).value_or(0));
   control.can_be_rewound = fields["wal_log_hints setting"] == "on" ||
                            whole_number(fields["Data page checksum version"]).value_or(0) != 0;
   return control;
@@ -149,6 +154,19 @@ bool shows_progress(const Strings& titles, std::set<std::string>& segments) {
     if (segment_named(words.back(), any_size)) segment = words.back();
   }
   return segment.empty() || segments.insert(segment).second;
+}
+
+// PostgreSQL has a wait event for this only from version 15 on.
+bool waits_for_archive(const Host& host) {
+  const int postmaster = find_postmaster(host);
+  if (postmaster == 0) return false;
+  for (const int child : children_of(postmaster)) {
+    if (std::ranges::count(split(read_title(child), ' '), "startup") == 0) continue;
+    for (const int command : children_of(child)) {
+      if (inspect_process(command).value_or(Process_Info()).age > 2s) return true;
+    }
+  }
+  return false;
 }
 
 bool has_standby_signal(const Host& host) {

@@ -28,6 +28,9 @@ bool has_standby_signal(const Host& host);
 // missing segment on each timeline in turn, again and again.
 bool shows_progress(const Strings& titles, std::set<std::string>& segments);
 
+// Whether recovery has been waiting for one run of restore_command for some seconds.
+bool waits_for_archive(const Host& host);
+
 // The `host` and `port` of its first Unix socket. Empty: it has none.
 Conninfo_Values find_socket(const Host& host);
 

@@ -100,14 +100,19 @@ void perform(const Host& host, const Wait_For_Streaming& wait) {
   };
   // A standby needs several attempts to get past a partial record. A reload begins the next one.
   int reloads_left = 4;
+  Time advanced = boottime();
   for (Standby_State before = state; successes < 3; before = state) {
+    // A standby asks the archive before it streams, however long that takes to answer.
+    bool is_archive_slow = false;
     const bool has_advanced = holds_within(longest_standstill, [&] {
       state = read_standby_state(host);
+      is_archive_slow = is_archive_slow || waits_for_archive(host);
       if (state.waits_to_retry && reloads_left-- > 0)
         run_queries({{local_login(host), "SELECT pg_reload_conf()"}});
       return has_caught_up() || (successes == 0 && state.replayed > before.replayed);
     });
-    if (has_advanced) continue;
+    if (has_advanced) advanced = boottime();
+    if (has_advanced || (is_archive_slow && boottime() - advanced < longest_silence)) continue;
     const bool receives_in_vain =
         state.last_received != before.last_received && !state.is_streaming && !state.is_delayed;
     if (state.replayed && (state.replayed > goal || receives_in_vain)) {

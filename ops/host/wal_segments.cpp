@@ -38,7 +38,7 @@ std::optional<Wal_Segment> segment_named(const std::string& name, Lsn size) {
   const auto timeline = whole_number(digits.substr(0, 8), 16);
   const auto high = whole_number<Lsn>(digits.substr(8, 8), 16),
              number = whole_number<Lsn>(digits.substr(16), 16);
-  if (!timeline || !high || !number || size == 0) return std::nullopt;
+  if (!timeline || *timeline < 1 || !high || !number || size == 0) return std::nullopt;
   const Lsn begin = (*high << 32) + *number * size;
   return Wal_Segment{name, *timeline, begin, begin + size};
 }

@@ -108,7 +108,8 @@ void fit_data_by_clone(const Standby_Goal& goal, Plan& plan) {
   add_sizes(host, upstream, areas, plan);
   if (has_own_configuration(host)) check_configuration(host, plan);
   const Wal_Keeping wal(context);
-  Area_Survey survey = check_data_areas(host, upstream, areas, for_clone(wal.request(true)), plan);
+  Area_Survey survey =
+      check_data_areas(host, upstream, areas, for_clone(wal.request(Old_Data::moved_aside)), plan);
 
   std::string old_places;
   const bool keeps_old_data = survey.lack_beside.empty();
@@ -121,7 +122,7 @@ void fit_data_by_clone(const Standby_Goal& goal, Plan& plan) {
   } else {
     plan.warnings.push_back("The old data of " + host.name() +
                             " are deleted before the copy, because " + survey.lack_beside + ".");
-    survey = host.survey(owner, areas, for_clone(wal.request(false)));
+    survey = host.survey(owner, areas, for_clone(wal.request(Old_Data::deleted)));
     if (!survey.lack_in_place.empty()) survey = host.survey(owner, areas, for_clone({}));
     check_deletable(host, upstream, survey);
     plan.checks.emplace_back("there is room for the copy in place of the old data");
@@ -129,7 +130,8 @@ void fit_data_by_clone(const Standby_Goal& goal, Plan& plan) {
   }
   add_pause_if_replaceable(context, true, plan);
   add_stop_keeping_wal(context, plan);
-  wal.add_actions(survey, old_places, plan);
+  wal.add_actions(survey, keeps_old_data ? Old_Data::moved_aside : Old_Data::deleted, old_places,
+                  plan);
   if (!keeps_old_data) {
     plan.add(Action{"Delete the old data, but not this node's own files", owner,
                     Delete_Old_Data{areas}});

@@ -113,13 +113,35 @@ void read_results(const Query_Result* results, Server_Evidence& server) {
   }
 }
 
+// For a repmgr role that may not read files. The WAL receiver gets the history in the same way.
+void read_history_by_replication(const Host& host, Server_Evidence& server) {
+  if (server.timeline == 1) {
+    server.ancestors.emplace();
+    return;
+  }
+  const Query_Result user =
+      host.try_query({login_at(host, server.node),
+                      "SELECT repluser FROM repmgr.nodes WHERE node_name = $1",
+                      {server.node.name}});
+  if (!first_row(user, 1)) return;
+  const Login login =
+      redirected(replication_login(host, host.repmgr.conf.conninfo, user.rows[0][0]), server.node);
+  const Query_Result history =
+      host.try_query({login, "TIMELINE_HISTORY " + std::to_string(server.timeline)});
+  if (const Strings* file = first_row(history, 2))
+    server.ancestors = parse_timeline_history(file->back());
+}
+
 std::vector<Server_Evidence> ask_servers(const Host& host, const std::vector<Node>& nodes) {
   std::vector<Query> queries;
   for (const Node& node : nodes) add_queries(login_at(host, node), queries);
   const std::vector<Query_Result> results = host.queries(queries, inspection_limit);
   std::vector<Server_Evidence> servers;
   for (std::size_t i = 0; i < nodes.size(); ++i) {
-    read_results(&results[i * queries_per_server], servers.emplace_back(Server_Evidence{nodes[i]}));
+    Server_Evidence& server = servers.emplace_back(Server_Evidence{nodes[i]});
+    read_results(&results[i * queries_per_server], server);
+    if (server.role == Server_Evidence::Role::writer && !server.ancestors)
+      read_history_by_replication(host, server);
   }
   return servers;
 }

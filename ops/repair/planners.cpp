@@ -8,6 +8,7 @@
 #include "cluster/objections.hpp"
 #include "cluster/situations.hpp"
 #include "cluster/synchronous.hpp"
+#include "ops/host/abandoned_timeline.hpp"
 #include "ops/host/auto_conf.hpp"
 #include "ops/host/diverged_wal.hpp"
 #include "ops/host/logins.hpp"
@@ -38,22 +39,33 @@ void check_startable(const Host& host, Plan& plan) {
   plan.add(Unchecked{"the rest of the configuration, which PostgreSQL cannot read before that"});
 }
 
-// A timeline after the primary's has never had a quorum, because its voters would refuse the older
-// one. A standby that has replayed it needs its files until it is rewound. 0: there is none.
-int find_timeline_to_hide(const Repair_Context& context) {
+// A timeline after that of a primary with a quorum has never had a quorum itself, because its
+// voters would refuse the older one. If the primary lacks its quorum, that timeline may be the
+// right one, so it is hidden only from a standby that cannot follow it. That standby has streamed
+// nothing of it, and returns to where it was before it stopped; whom it votes for is up to its
+// daemon.
+//
+// A standby that has replayed the timeline needs its files until it is rewound. 0: there is none.
+int find_timeline_to_hide(const Repair_Context& context, Plan& plan) {
+  const Host& host = context.host;
   const Evidence& evidence = context.evidence;
   const Server_Evidence* writer = find_only_writer(evidence);
-  const bool can_follow = writer && is_named_by_majority(evidence, *writer) &&
-                          evidence.has_standby_signal && evidence.control &&
+  const bool can_follow = writer && evidence.has_standby_signal && evidence.control &&
                           evidence.control->timeline <= writer->timeline;
-  return can_follow ? find_abandoned_timeline(context.host, writer->timeline) : 0;
+  if (!can_follow) return 0;
+  if (!is_named_by_majority(evidence, *writer)) {
+    const std::string command = read_server_setting(host, "restore_command");
+    if (!is_suspended(command) && !has_replayed_past_fork(host, command, writer->timeline + 1))
+      return 0;
+  }
+  return find_abandoned_timeline(host, writer->timeline, plan);
 }
 
 void plan_restart(const Repair_Context& context, Plan& plan) {
   check_startable(context.host, plan);
   add_pause_if_replaceable(context, true, plan);
   add_stop(context.host, plan);
-  add_standby_start(context.host, find_timeline_to_hide(context), plan);
+  add_standby_start(context.host, find_timeline_to_hide(context, plan), plan);
   add_pause_if_replaceable(context, false, plan);
   plan.result = "PostgreSQL is running on " + context.host.name();
 }
@@ -71,14 +83,10 @@ void plan_stop(const Repair_Context& context, Plan& plan) {
                               ? context.advice.on->clients_blocked.cause() == Cause::wal_stalled
                               : self.is_stalled;
   if (!is_stalled) add_pause_if_replaceable(context, true, plan);
-  // The standbys of a server that has lost WAL overwrite their current segment with whatever it
-  // sends. With archive_mode, a clean shutdown fills that segment with zeros, which destroys the
-  // commits that only they have.
-  if (is_stalled || context.advice.on == context.view.lacks_wal) {
-    add_immediate_stop(context.host, plan);
-  } else {
-    add_stop(context.host, plan);
-  }
+  // With archive_mode, a clean shutdown fills the current segment with zeros, and archives it with
+  // the commits that the cluster has left behind. If the server has lost WAL, its standbys also
+  // receive those zeros, which destroy the commits that only they have.
+  add_immediate_stop(context.host, plan);
   plan.result = "PostgreSQL is stopped on " + context.host.name();
 }
 
@@ -218,6 +226,12 @@ void plan_unregister(const Repair_Context& context, Plan& plan) {
              {row.at(1), "unregister", "--node-id=" + row.at(0)}, repmgr_environment(host),
              "repmgr could not unregister the node", plan);
   add_slot_removal(host, row.at(2), plan);
+  // With archive_mode = always, this node has archived what it received as a standby.
+  if (row.at(1) == "primary" &&
+      host.query({local_login(host), "SHOW archive_mode"}) == Rows{{"on"}}) {
+    plan.note("Take a new base backup now. The archive may lack the last WAL of " + name +
+              ", and then no earlier backup can be restored past the failover.");
+  }
   plan.result = name + " is unregistered";
 }
 
@@ -352,7 +366,7 @@ void set_and_restart(const Repair_Context& context, const std::string& verb,
   for (const auto& [name, value] : settings)
     plan.set_server_setting(verb + " " + name, name, value);
   add_stop(host, plan);
-  add_standby_start(host, find_timeline_to_hide(context), plan);
+  add_standby_start(host, find_timeline_to_hide(context, plan), plan);
   plan.result = "PostgreSQL is running with the new settings on " + host.name();
 }
 

@@ -141,7 +141,7 @@ void add_rewind(const Standby_Goal& goal, const Control_Data& control, Plan& pla
   for (Data_Area& area : areas) area.needed = room_for_rewind;
   for (const Wal_Segment& segment : source.wal.value_or(Wal_Segments()))
     wal_area_of(areas).needed += segment.end - segment.begin;
-  Keep_Request request = wal.request(false);
+  Keep_Request request = wal.request(Old_Data::rewound);
   for (const Wal_Segment& segment : wal.segments()) {
     if (rewind.needs(segment)) request.wal[""].push_back(segment.name);
   }
@@ -159,7 +159,7 @@ void add_rewind(const Standby_Goal& goal, const Control_Data& control, Plan& pla
   add_checkpoint_if_needed(host, upstream, plan);
   add_pause_if_replaceable(context, true, plan);
   add_clean_shutdown(context, control, plan);
-  wal.add_actions(survey, "", plan);
+  wal.add_actions(survey, Old_Data::rewound, "", plan);
   plan.add(Action{"Rewind the data directory", host.postgres.owner, rewind});
 }
 

@@ -93,7 +93,10 @@ void add_immediate_stop(const Host& host, Plan& plan) {
 }
 
 void add_stop_keeping_wal(const Repair_Context& context, Plan& plan) {
-  const bool is_writer = context.evidence.self.role == Server_Evidence::Role::writer;
+  const Evidence& evidence = context.evidence;
+  const bool is_writer = evidence.self.role == Server_Evidence::Role::silent
+                             ? evidence.control && !evidence.control->was_in_recovery
+                             : evidence.self.role == Server_Evidence::Role::writer;
   (is_writer ? add_immediate_stop : add_stop)(context.host, plan);
 }
 
@@ -106,7 +109,7 @@ void add_start(const Host& host, Plan& plan, bool was_rewound) {
                   Start_Server{command, by_unit, was_rewound}});
 }
 
-int find_abandoned_timeline(const Host& host, int timeline) {
+int find_abandoned_timeline(const Host& host, int timeline, Plan& plan) {
   const Postgres& postgres = host.postgres;
   const std::string name = history_file_name(timeline + 1);
   const std::string command = read_server_setting(host, "restore_command");
@@ -114,7 +117,15 @@ int find_abandoned_timeline(const Host& host, int timeline) {
   const bool has_copy =
       postgres.data.control && postgres.data.control->timeline <= timeline &&
       host.file(postgres.owner, postgres.data_directory + "/pg_wal/" + name).exists;
-  if (!has_copy && !is_suspended(command) && !archive_has_history(host, command, name)) return 0;
+  if (!has_copy && !is_suspended(command)) {
+    const auto history = fetch_history(host, command, timeline + 1);
+    if (!history) {
+      plan.add(
+          Unchecked{"whether the archive has an abandoned timeline, because restore_command does "
+                    "not answer in time"});
+    }
+    if (!history || history->empty()) return 0;
+  }
   if (postgres.version >= 14) return timeline + 1;  // a reload changes restore_command
   throw Plan_Error(host.name() + " would not start as a standby, because " + name +
                    " is of a timeline that the primary has never been on. Move the files of that "
@@ -132,8 +143,8 @@ void add_standby_start(const Host& host, int abandoned_timeline, Plan& plan, boo
   plan.add(Action{"Let restore_command fetch all files again", owner, Resume_Restore_Command{}});
   add_reload(host, plan);
   plan.note("While the archive has " + abandoned_history +
-            " as its newest history file, only a repair can start a standby. Move the files of "
-            "that timeline out of the archive.");
+            ", only a repair can start this standby. primgr --status says when to move the "
+            "files of that timeline out of the archive.");
 }
 
 void add_reload(const Host& host, Plan& plan) {

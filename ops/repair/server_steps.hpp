@@ -28,8 +28,9 @@ void add_immediate_stop(const Host& host, Plan& plan);
 void add_stop_keeping_wal(const Repair_Context& context, Plan& plan);
 void add_start(const Host& host, Plan& plan, bool was_rewound = false);
 // The timeline that would keep this node from starting as a standby of a primary on that one; see
-// abandoned_timeline.hpp. 0: there is none. Throws Plan_Error if no repair can get past it.
-int find_abandoned_timeline(const Host& host, int timeline);
+// abandoned_timeline.hpp. 0: there is none, or the plan says that this is not known. Throws
+// Plan_Error if no repair can get past it.
+int find_abandoned_timeline(const Host& host, int timeline, Plan& plan);
 // add_start() for a standby, with the result of that function.
 void add_standby_start(const Host& host, int abandoned_timeline, Plan& plan,
                        bool was_rewound = false);

@@ -78,8 +78,7 @@ void ensure_data_fit(const Standby_Goal& goal, Plan& plan) {
     plan.checks.push_back("the timeline of " + upstream.name + " continues that of " +
                           context.host.name());
   } else {
-    plan.add(Unchecked{"the timeline history of " + upstream.name +
-                       ", which repmgr's role cannot read"});
+    plan.add(Unchecked{"the timeline history of " + upstream.name + ", which could not be read"});
   }
 }
 
@@ -251,7 +250,7 @@ constexpr Standby_Row standby_rows[] = {
 void plan_standby(const Repair_Context& context, Plan& plan) {
   Upstream upstream = connect_upstream(context, plan);
   if (context.advice.repair != Repair::follow)
-    upstream.abandoned_timeline = find_abandoned_timeline(context.host, upstream.timeline);
+    upstream.abandoned_timeline = find_abandoned_timeline(context.host, upstream.timeline, plan);
   const Standby_Goal goal{context, upstream};
   for (const Standby_Row ensure : standby_rows) ensure(goal, plan);
   plan.result = context.host.name() +

@@ -52,16 +52,17 @@ std::set<std::string> Wal_Keeping::names_before_redo() const {
   return names;
 }
 
-Keep_Request Wal_Keeping::request(bool has_old_data) const {
+Keep_Request Wal_Keeping::request(Old_Data old_data) const {
   Keep_Request request{.stamp = context_.host.stamp, .moved = names_before_redo()};
   if (may_archive_) {
     request.wal[unarchived_name()] =
         without_diverged(context_.host.postgres.data.unarchived, segments_, *fork_);
   }
-  if (!fork_ || has_old_data) return request;
+  if (!fork_ || old_data == Old_Data::moved_aside) return request;
   Strings& diverged = request.wal[diverged_name()];
   for (const Wal_Segment& segment : segments_) {
     if (is_diverged(segment, *fork_)) diverged.push_back(segment.name);
+    if (old_data == Old_Data::deleted) request.moved.insert(segment.name);
   }
   return request;
 }
@@ -103,27 +104,15 @@ void Wal_Keeping::add_loss_record(const std::string& kept_in, bool is_moved, Pla
   if (!host.is_root) plan.note("--history shows the loss only after a repair by root.");
 }
 
-void Wal_Keeping::add_actions(const Area_Survey& survey, const std::string& old_places,
-                              Plan& plan) const {
+// The new primary has not archived the WAL that waits here, and point-in-time recovery needs it.
+// Crash recovery may add to it.
+void Wal_Keeping::add_archiving(const std::string& keep, bool is_moved, Plan& plan) const {
   const Host& host = context_.host;
-  if (!context_.evidence.control) return;
-  if (!fork_) return plan.add(Unchecked{"how many commits exist only on " + host.name()});
-  const auto place_of = [&](const std::string& name) {
-    const auto found = survey.wal_places.find(name);
-    return found == survey.wal_places.end() ? "" : found->second;
-  };
-  add_loss_record(old_places.empty() ? place_of(diverged_name()) : old_places, !old_places.empty(),
-                  plan);
-
-  note_abandoned_timeline(context_, fork_->timeline, plan);
-
-  // The new primary has not archived the WAL that waits here, and point-in-time recovery needs it.
-  // Crash recovery may add to it.
   const std::string command = may_archive_ ? read_archive_command(host) : "";
   if (!may_archive_ || (command.empty() && host.postgres.data.unarchived.empty())) return;
-  const std::string keep = place_of(unarchived_name());
   plan.add(Action{"Archive the WAL from before the failover that waits for the archiver",
-                  host.postgres.owner, Archive_Wal{command, *fork_, keep, names_before_redo()}});
+                  host.postgres.owner,
+                  Archive_Wal{command, *fork_, keep, names_before_redo(), !is_moved}});
   if (keep.empty()) {
     plan.warnings.emplace_back(
         "WAL that cannot be archived is deleted, which leaves a gap in the archive.");
@@ -132,6 +121,26 @@ void Wal_Keeping::add_actions(const Area_Survey& survey, const std::string& old_
               " exists, it has WAL that could not be archived. Copy it "
               "to the archive, or take a new base backup.");
   }
+}
+
+void Wal_Keeping::add_actions(const Area_Survey& survey, Old_Data old_data,
+                              const std::string& old_places, Plan& plan) const {
+  const Host& host = context_.host;
+  if (!context_.evidence.control) return;
+  if (!fork_) return plan.add(Unchecked{"how many commits exist only on " + host.name()});
+  const auto place_of = [&](const std::string& name) {
+    const auto found = survey.wal_places.find(name);
+    return found == survey.wal_places.end() ? "" : found->second;
+  };
+  const std::string diverged = place_of(diverged_name()), unarchived = place_of(unarchived_name());
+  add_loss_record(old_places.empty() ? diverged : old_places, old_data != Old_Data::rewound, plan);
+  note_abandoned_timeline(context_, fork_->timeline, plan);
+  add_archiving(unarchived, old_data == Old_Data::deleted, plan);
+  if (old_data != Old_Data::deleted || survey.wal_places.empty()) return;
+  const bool discards_nothing = commits_.are_none() && host.postgres.pid == 0;
+  plan.add(Action{"Move the WAL that is kept out of pg_wal, and delete the rest",
+                  host.postgres.owner,
+                  Move_Kept_Wal{*fork_, discards_nothing ? "" : diverged, unarchived}});
 }
 
 }  // namespace primgr::ops

@@ -9,6 +9,9 @@
 
 namespace primgr::ops {
 
+// What becomes of the rest of its data.
+enum class Old_Data { rewound, moved_aside, deleted };
+
 class Wal_Keeping {
  public:
   // Reads pg_wal.
@@ -20,16 +23,18 @@ class Wal_Keeping {
   // As find_common_redo_point(). 0: it is not known.
   Lsn redo() const { return redo_; }
 
-  // The WAL that needs room. `has_old_data`: the diverged WAL stays within the old data.
-  Keep_Request request(bool has_old_data) const;
+  // The WAL that needs room. The diverged WAL stays within old data that are moved aside.
+  Keep_Request request(Old_Data old_data) const;
 
   // Says which commits exist only on this node, and adds the actions that record their loss, and
   // that archive the WAL before them. WAL without a place in the survey is deleted, unless the old
   // data are moved to `old_places`. The server must be stopped by then.
-  void add_actions(const Area_Survey& survey, const std::string& old_places, Plan& plan) const;
+  void add_actions(const Area_Survey& survey, Old_Data old_data, const std::string& old_places,
+                   Plan& plan) const;
 
  private:
   void add_loss_record(const std::string& kept_in, bool is_moved, Plan& plan) const;
+  void add_archiving(const std::string& keep, bool is_moved, Plan& plan) const;
   std::string diverged_name() const;
   std::string unarchived_name() const;
   std::set<std::string> names_before_redo() const;

@@ -245,14 +245,19 @@ void probe_timelines(const Host& host, Probes& probes) {
       timelines.push_back(probe.server->timeline);
   }
   if (timelines.size() != 1) return;
-  const std::string name = history_file_name(timelines.front() + 1);
-  try {
-    if (host.file(postgres.owner, postgres.data_directory + "/pg_wal/" + name).exists ||
-        archive_has_history(host, database.setting("restore_command"), name)) {
-      probes.abandoned_history = name;
+  // If the next number is free, a promotion takes it, and the standbys then find the one after it.
+  for (const int timeline : {timelines.front() + 1, timelines.front() + 2}) {
+    const std::string name = history_file_name(timeline);
+    if (!host.file(postgres.owner, postgres.data_directory + "/pg_wal/" + name).exists) {
+      const auto history = fetch_history(host, database.setting("restore_command"), timeline);
+      if (!history) {
+        probes.history_error = "restore_command does not answer in time";
+        return;
+      }
+      if (history->empty()) continue;
     }
-  } catch (const std::runtime_error& error) {
-    probes.history_error = error.what();
+    probes.abandoned_history = name;
+    return;
   }
 }
 

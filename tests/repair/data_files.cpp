@@ -3,6 +3,8 @@
 #include "ops/host/data_files.hpp"
 
 #include <doctest/doctest.h>
+#include <sched.h>
+#include <sys/mount.h>
 
 #include <cstring>
 #include <filesystem>
@@ -10,9 +12,11 @@
 
 #include "base/file.hpp"
 #include "ops/host/kept_files.hpp"
+#include "ops/host/perform.hpp"
 #include "ops/host/rewind_files.hpp"
 #include "ops/host/server.hpp"
 #include "tests/state_folder.hpp"
+#include "tests/support.hpp"
 
 namespace {
 
@@ -24,6 +28,33 @@ using primgr::ops::Rewind_Stage;
 void put(const fs::path& path, const std::string& text) {
   fs::create_directories(path.parent_path());
   std::ofstream(path) << text;
+}
+
+std::string list(const fs::path& directory) {
+  std::set<std::string> names;
+  for (const fs::path& entry : fs::directory_iterator(directory)) names.insert(entry.filename());
+  return primgr::joined(std::vector(names.begin(), names.end()), " ");
+}
+
+// Runs `work` in a process of its own, in which an empty file system is mounted on the directory.
+std::string with_mount(const fs::path& directory, const std::string& size,
+                       const std::function<std::string()>& work) {
+  fs::create_directories(directory);
+  const auto mount_and_work = [&] {
+    if (unshare(CLONE_NEWNS) != 0 ||
+        mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) != 0 ||
+        mount("test", directory.c_str(), "tmpfs", 0, ("size=" + size).c_str()) != 0) {
+      throw std::runtime_error("cannot mount");
+    }
+    return primgr::ops::Strings{work()};
+  };
+  return primgr::ops::call_as({}, mount_and_work, std::chrono::minutes(2)).at(0);
+}
+
+bool can_mount(const std::string& test) {
+  const bool can = shell("unshare --mount true").status == 0;
+  if (!can) skipped.push_back(test + ": needs a mount namespace");
+  return can;
 }
 
 // A server whose data directory is a link to a volume, with its WAL and a tablespace elsewhere.
@@ -70,6 +101,13 @@ struct Server_Files {
     std::memcpy(&bytes[24], &system_identifier, sizeof system_identifier);
     std::memcpy(&bytes[32], &size, sizeof size);
     put(wal / name, bytes);
+  }
+  primgr::ops::Host host() const {
+    primgr::ops::Host host;
+    host.postgres.owner = primgr::ops::user_with_id(geteuid());
+    host.postgres.data_directory = data;
+    host.postgres.data.control = {.system_identifier = "7"};
+    return host;
   }
   // The contents that a server would find in that data directory, in each of the three areas.
   static std::string contents(const fs::path& directory) {
@@ -399,6 +437,89 @@ TEST_CASE_FIXTURE(Server_Files, "WAL that recovery needs returns after pg_rewind
   fs::remove(wal / "segment");
   files.put_own_files_back();
   CHECK(read_file(wal / "segment") == "old");
+}
+
+TEST_CASE_FIXTURE(Server_Files, "after a rewind, no complete WAL file is left to the archiver") {
+  const primgr::ops::Rewind_Files files(data);
+  const std::string own = "000000010000000000000001", diverged = "000000010000000000000002";
+  put(files.wal_directory() / own, "");
+  put_segment(diverged, 128);
+  put_segment("000000020000000000000002", 128);
+  put(wal / "00000002.history", "");
+  put(wal / "archive_status/00000002.history.ready", "");
+  files.mark_wal_as_archived();
+  CHECK(list(wal / "archive_status") == own + ".done " + diverged + ".done 00000002.history.done");
+}
+
+TEST_CASE_FIXTURE(Server_Files, "before old data are deleted, their WAL is kept without a copy") {
+  const std::string prefix = "00000002000000000000000", history = "00000002.history";
+  for (const unsigned number : {1U, 2U, 3U})
+    put_segment(prefix + std::to_string(number), primgr::Lsn{64} * number);
+  put(wal / history, "");
+  for (const std::string& name : {history, prefix + "2"})
+    put(wal / "archive_status" / (name + ".ready"), "");
+  perform(host(), primgr::ops::Move_Kept_Wal{{2, 200}, root / "diverged", root / "unarchived"});
+  CHECK(list(root / "diverged") == history + " " + prefix + "3");
+  CHECK(list(root / "unarchived") == history + " " + prefix + "2");
+  CHECK(list(wal) == "archive_status segment");
+}
+
+TEST_CASE_FIXTURE(Server_Files, "a copy of WAL does not count on the space of the old data") {
+  fs::resize_file(wal / "segment", fs::space(root).available * 2);
+  fs::resize_file(data / "base/1", fs::space(root).available * 2);
+  fs::create_directory(root / "primgr-diverged-1");
+  primgr::ops::Keep_Request request{true, "1", {{"primgr-diverged-1", {"segment"}}}};
+  CHECK(primgr::ops::survey_files(areas, request).lack_in_place != "");
+  request.moved = {"segment"};
+  areas[0].needed = fs::space(root).available * 2;
+  CHECK(primgr::ops::survey_files(areas, request).lack_in_place == "");
+}
+
+TEST_CASE_FIXTURE(Server_Files,
+                  "kept WAL is archived from a full disk, and its directory is removed") {
+  if (!can_mount("a full disk")) return;
+  const std::string name = "000000010000000000000001";
+  const fs::path disk = root / "disk", kept = disk / "primgr-unarchived-7";
+  put_segment(name, 64);
+  const auto archive = [&] {
+    put(kept / primgr::ops::incomplete_name, "");
+    fs::copy_file(wal / name, kept / name);
+    fs::create_directory(disk / "pg_wal");
+    primgr::ops::Host full = host();
+    full.postgres.data_directory = disk;
+    perform(full, primgr::ops::Archive_Kept_Wal{"cp %p " + root.string(), kept});
+    return list(disk) + " " + list(disk / "pg_wal");
+  };
+  CHECK(with_mount(disk, "1", archive) == "pg_wal ");
+  CHECK(fs::exists(root / name));
+}
+
+TEST_CASE_FIXTURE(Server_Files,
+                  "a clone keeps a pg_wal that is a mount point, and refuses others") {
+  if (!can_mount("mount points")) return;
+  const auto obstacle = [&] { return primgr::ops::survey_files(areas, {true, "1"}).unusable; };
+  CHECK(with_mount(data / "base/pgsql_tmp", "1m", obstacle).find("pgsql_tmp is a mount point") !=
+        std::string::npos);
+  CHECK(with_mount(data / "log", "1m", obstacle) == "");
+  const auto rewind = [&] { return primgr::ops::Rewind_Files(data).find_obstacle({}, 15); };
+  CHECK(with_mount(data / "log", "1m", rewind).ends_with("cannot be set aside"));
+
+  fs::remove(data / "pg_wal");
+  areas[1].directory = data / "pg_wal";
+  fs::create_directory(root / "primgr-old-1-wal");  // instead of the home directory
+  const auto clone = [&] {
+    put(data / "pg_wal/segment", "old");
+    if (!obstacle().empty()) return obstacle();
+    stage_copy();
+    install_copy();
+    return contents(data) + ", " + contents(areas[0].old_place);
+  };
+  CHECK(with_mount(data / "pg_wal", "1m", clone) == "new new new, old old old");
+}
+
+TEST_CASE("the timeline in the name of a segment is a positive number") {
+  CHECK(primgr::ops::segment_named("000000010000000000000001", 64));
+  CHECK_FALSE(primgr::ops::segment_named("-00000010000000000000001", 64));
 }
 
 TEST_CASE("a program may run for as long as it works, and no longer") {

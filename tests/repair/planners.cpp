@@ -12,6 +12,7 @@
 #include "ops/host/abandoned_timeline.hpp"
 #include "ops/host/plan_output.hpp"
 #include "ops/host/server.hpp"
+#include "ops/repair/gather.hpp"
 #include "tests/nodes.hpp"
 #include "tests/ops/example_host.hpp"
 
@@ -128,7 +129,8 @@ struct Repair_Scene {
       const ops::Plan made = plan(repair, target);
       std::string text = joined(made.checks, "\n") + "\n";
       for (const ops::Action& action : made.actions()) text += ops::print_action(action, 1, "");
-      return text + joined(made.warnings, "\n");
+      for (const ops::Unchecked& unchecked : made.unchecked()) text += unchecked.reason + "\n";
+      return text + joined(made.warnings, "\n") + joined(made.notes(), "\n");
     } catch (const ops::Plan_Error& error) {
       const std::string instead = error.instead ? find_repair(*error.instead)->name : "refused";
       return instead + ": " + error.what();
@@ -200,6 +202,22 @@ void abandon_timeline(Repair_Scene& scene) {
   scene.program.output = "2\t0/6000\tno recovery target specified\n";
 }
 
+// n2 accepts writes on timeline 2 without a quorum. n3 is stopped, and has replayed up to there.
+auto abandon_timeline_at_6000(Lsn replayed) {
+  return [replayed](Repair_Scene& scene) {
+    scene.stop_server();
+    abandon_timeline(scene);
+    scene.postgres.data.control->timeline = 2;
+    scene.postgres.data.control->replayed = replayed;
+  };
+}
+
+auto unregister_with(const char* type, const char* archive_mode) {
+  return [=](Repair_Scene& scene) {
+    scene.answers = {{"node_id, type", {{"1", type, "s"}}}, {"archive_mode", {{archive_mode}}}};
+  };
+}
+
 void fill_disk(Repair_Scene& scene) {
   scene.survey.lack_beside = "it is full";
 }
@@ -237,7 +255,9 @@ std::vector<Plan_Case> server_cases() {
          s.postgres.data.has_interrupted_rewind = true;
        },
        "refused: A rewind did not finish"},
-      {Repair::stop, 2, "", unchanged, "Stop PostgreSQL, by force"},
+      {Repair::stop, 2, "", unchanged, "Stop PostgreSQL immediately"},
+      {Repair::start, 3, "", abandon_timeline_at_6000(0x6001), "fetching 00000003.history"},
+      {Repair::start, 3, "", abandon_timeline_at_6000(0x6000), "Start PostgreSQL", "abandoned"},
       {Repair::stop, 3, "", unchanged, "refused: The PostgreSQL servers do not confirm"},
       {Repair::stop, 1, "", lose_wal_of_n1, "Stop PostgreSQL immediately"},
       {Repair::stop, 2, "",
@@ -379,6 +399,18 @@ std::vector<Plan_Case> standby_cases() {
          s.postgres.version = 13;
        },
        "refused: n1 would not start as a standby, because 00000003.history"},
+      {Repair::rejoin, 1, "n2",
+       [](S& s) {
+         s.settings["restore_command"] = "fetch %f %p";
+         s.program.has_timed_out = true;
+       },
+       "abandoned timeline, because restore_command does not answer", "Keep restore_command"},
+      {Repair::rejoin, 1, "n2",
+       [](S& s) {
+         s.postgres.pid = 100;
+         s.servers["n1"].role = Server_Evidence::Role::silent;
+       },
+       "Stop PostgreSQL immediately"},
       {Repair::rejoin, 1, "n2", answering("wal_status = 'lost'", {{"1"}}),
        "invalidated slot on n2"},
       {Repair::rejoin, 1, "n2", answering("WHERE slot_name", {{"1"}}),
@@ -393,9 +425,11 @@ std::vector<Plan_Case> standby_cases() {
          s.host.repmgr.conf.settings["tablespace_mapping"] = "/a=/here\n/b=/there";
        },
        "--tablespace-mapping=/a=/here/primgr-new"},
-      {Repair::clone, 1, "n2", unchanged, "Move the old data to", "Delete"},
+      {Repair::clone, 1, "n2", unchanged, "Move the old data to", "Delete the old"},
       {Repair::clone, 1, "n2", answering("pg_tablespace_location", {{"9", "/a=b"}}),
        "--tablespace-mapping=/a\\=b=/a\\=b/primgr-new"},
+      {Repair::clone, 1, "n2", fill_disk, "delete the rest.\n1. Delete the old data",
+       "Keep the WAL"},
       {Repair::clone, 1, "n2", fill_disk, "are deleted before the copy, because it is full"},
       {Repair::clone, 1, "n2",
        [](S& s) {
@@ -441,6 +475,10 @@ std::vector<Plan_Case> repmgr_and_agent_cases() {
        "witness register --force\n1. Create the role primgr"},
       {Repair::unregister_node, 2, "n1", answering("node_id, type", {{"1", "primary", "s"}}),
        "primary unregister --node-id=1", "slot"},
+      {Repair::unregister_node, 2, "n1", unregister_with("primary", "on"),
+       "Take a new base backup"},
+      {Repair::unregister_node, 2, "n1", unregister_with("primary", "off"), "Remove n1", "backup"},
+      {Repair::unregister_node, 2, "n1", unregister_with("standby", "on"), "Remove n1", "backup"},
       {Repair::unregister_node, 2, "n1",
        [](S& s) {
          s.answers = {{"node_id, type", {{"1", "primary", "s"}}},
@@ -572,6 +610,19 @@ TEST_CASE("every repair is planned, refused or replaced as its table says") {
     CAPTURE(std::string(repair.name));
     CHECK(covered.contains(repair.repair) == repair.is_planned_on_host());
   }
+}
+
+TEST_CASE("the primary's history is known although repmgr's role may not read its files") {
+  Repair_Scene scene(1);
+  scene.answers = {{"SELECT pg_is_in_recovery(), system", {{"f", "7", "2", "0/9000", "f", "", ""}}},
+                   {"SELECT repluser", {{"streamer"}}},
+                   {"TIMELINE_HISTORY 2", {{"00000002.history", "1\t0/5000\tno reason\n"}}}};
+  scene.host.queries = [&](const std::vector<ops::Query>& queries, Time /*limit*/) {
+    std::vector<ops::Query_Result> results;
+    for (const ops::Query& query : queries) results.push_back(scene.answer(query));
+    return results;
+  };
+  CHECK(find_fork(ops::gather_evidence(scene.host, "n2"), "n2") == Timeline_End{1, 0x5000});
 }
 
 TEST_CASE("a plan says what it destroys") {
