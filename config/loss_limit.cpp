@@ -7,8 +7,13 @@ namespace primgr {
 namespace {
 
 constexpr std::string_view validation_option = " --validate-failover ";
-// repmgrd takes death by a signal for an approval, so the shell has to turn that into a status.
-constexpr std::string_view validation_end = " || exit 1";
+// With a limit, every failure is a veto. repmgrd takes death by a signal for an approval, so the
+// shell has to turn that into a status. Without a limit, only veto_status is one.
+constexpr std::string_view strict_end = " || exit 1", lenient_end = " || test $? != 69 || exit 1";
+
+std::string_view validation_end(const Loss_Limit& limit) {
+  return limit ? strict_end : lenient_end;
+}
 
 }  // namespace
 
@@ -31,24 +36,27 @@ std::string print_loss_limit(const Loss_Limit& limit) {
 }
 
 std::string Validation_Command::print(const std::string& primgr) const {
-  if (!limit) return operators_own;
+  if (!asks_primgr) return operators_own;
   return primgr + std::string(validation_option) + print_loss_limit(limit) +
-         std::string(validation_end) + (operators_own.empty() ? "" : "; " + operators_own);
+         std::string(validation_end(limit)) + (operators_own.empty() ? "" : "; " + operators_own);
 }
 
 Validation_Command read_validation_command(const std::string& command) {
-  const std::size_t option = command.find(validation_option), end = command.find(validation_end);
+  const auto operators_own = [&] { return Validation_Command{std::nullopt, command, false}; };
+  const std::size_t option = command.find(validation_option), end = command.find(" || ");
   const bool is_first = command.find_first_of(";|&") == end + 1;
-  if (option >= end || end == command.npos || !is_first) return {std::nullopt, command};
-  const std::string rest = command.substr(end + validation_end.size());
-  if (!rest.empty() && !rest.starts_with(';')) return {std::nullopt, command};
+  if (option >= end || end == command.npos || !is_first) return operators_own();
   const std::size_t value = option + validation_option.size();
+  Loss_Limit limit;
   try {
-    return {parse_loss_limit(command.substr(value, end - value)),
-            rest.empty() ? "" : std::string(trimmed(rest.substr(1)))};
+    limit = parse_loss_limit(command.substr(value, end - value));
   } catch (const Input_Error&) {
-    return {std::nullopt, command};
+    return operators_own();
   }
+  if (!command.substr(end).starts_with(validation_end(limit))) return operators_own();
+  const std::string rest = command.substr(end + validation_end(limit).size());
+  if (!rest.empty() && !rest.starts_with(';')) return operators_own();
+  return {limit, rest.empty() ? "" : std::string(trimmed(rest.substr(1)))};
 }
 
 }  // namespace primgr

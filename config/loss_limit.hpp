@@ -20,10 +20,14 @@ std::string print_loss_limit(const Loss_Limit& limit);
 
 constexpr const char* validation_key = "failover_validation_command";
 
+// The exit status of --validate-failover for a veto.
+constexpr int veto_status = 69;
+
 // The two parts of a failover_validation_command.
 struct Validation_Command {
   Loss_Limit limit;
   std::string operators_own;  // runs after primgr has approved; empty: there is none
+  bool asks_primgr = true;    // if not, there is only `operators_own`
 
   // `primgr`: the shell command that runs primgr with this cluster's configuration.
   std::string print(const std::string& primgr) const;

@@ -127,6 +127,35 @@ Time Repmgrd_Times::shortest_fault() const {
   return until_election(*this, 0s) + from_setting(promote_delay);
 }
 
+Time Repmgrd_Times::restart_patience() const {
+  const Time attempt = attempt_timeout(*this);
+  const Time as_lost_host =
+      from_setting(monitor) / 2 + until_election(*this, attempt) + 2 * attempt;
+  constexpr Time promotion_and_notice = 5s;
+  return std::min(as_lost_host, until_election(*this, 0s) + from_setting(notification_timeout) -
+                                    from_setting(promote_delay) - promotion_and_notice);
+}
+
+Time Repmgrd_Times::shortest_fatal_restart() const {
+  const Time awaited = std::chrono::floor<std::chrono::seconds>(restart_patience()) -
+                       from_setting(monitor) + from_setting(promote_delay);
+  return asks_primgr ? std::max(shortest_fault(), awaited) : shortest_fault();
+}
+
+Time Repmgrd_Times::after_failed_restart() const {
+  const Time awaited = restart_patience() - from_setting(monitor) / 2 +
+                       from_setting(promote_delay) + from_setting(promote_sleep) +
+                       promotion_and_votes;
+  return asks_primgr ? std::max(after_crash(), awaited) : after_crash();
+}
+
+Time Repmgrd_Times::longest_failover() const {
+  const Time attempt = attempt_timeout(*this);
+  constexpr Time reserve = 3s;
+  return write_downtime(*this, attempt, attempt) + disconnecting(*this) +
+         from_setting(monitor) / 2 + reserve;
+}
+
 bool Repmgrd_Times::fits_consensus() const {
   return until_election(*this, 0s) >= 2 * from_setting(monitor);
 }
@@ -234,6 +263,16 @@ bool is_plain_follow(const std::string& command) {
   return runs_only(without_follow_fallback(command), "repmgr", {"standby", "follow"});
 }
 
+std::string follow_command_for(const std::string& command, int node_id) {
+  std::string filled;
+  for (std::size_t at = 0; at < command.size(); ++at) {
+    const std::string pair = command.substr(at, 2);
+    filled += pair == "%n" ? std::to_string(node_id) : pair.substr(0, 1);
+    if (pair == "%n" || pair == "%%") ++at;
+  }
+  return filled;
+}
+
 Repmgrd_Times read_times(const Repmgr_Settings& settings) {
   Repmgrd_Times times;
   times.attempts = setting_number(settings, "reconnect_attempts", times.attempts);
@@ -256,6 +295,7 @@ Repmgrd_Times read_times(const Repmgr_Settings& settings) {
     times.disconnect_timeout = setting_number(settings, "sibling_nodes_disconnect_timeout", 30);
   }
   times.commands = operator_commands(settings);
+  times.asks_primgr = read_validation_command(setting_text(settings, validation_key)).asks_primgr;
   return times;
 }
 
@@ -335,6 +375,20 @@ std::string describe_unknowns(const std::vector<std::string>& unknowns) {
          joined(unknowns) + ".";
 }
 
+std::string describe_restart(const Repmgrd_Times& times) {
+  const Time fault = times.shortest_fatal_restart();
+  if (fault > times.shortest_fault()) {
+    return "A restart or a crash recovery of the primary causes no failover if it takes less "
+           "than " +
+           whole_seconds(fault) + ". Run `repmgr service pause` before a longer one.";
+  }
+  return (fault < 1s
+              ? "Any restart of PostgreSQL on the primary can trigger a failover"
+              : "A restart of PostgreSQL on the primary can trigger a failover if it takes " +
+                    whole_seconds(fault)) +
+         ", so run `repmgr service pause` before a planned one.";
+}
+
 }  // namespace
 
 std::string describe_downtime(const Repmgrd_Times& times) {
@@ -369,18 +423,13 @@ std::string describe_downtime(const Repmgrd_Times& times) {
 
 std::string describe_failover(const Repmgr_Settings& settings) {
   const Repmgrd_Times times = read_times(settings);
-  const Time fault = times.shortest_fault();
-  const std::string restart =
-      fault < 1s ? "Any restart of PostgreSQL on the primary can trigger a failover"
-                 : "A restart of PostgreSQL on the primary can trigger a failover if it takes " +
-                       whole_seconds(fault);
   // The election begins if the probe and all attempts fail. An attempt sends its last SYN one
   // second before it gives up.
   const Time attempt = attempt_timeout(times);
   const Time interruption =
       attempt + until_election(times, attempt) - from_setting(times.failover_delay) - 1s;
-  return "If the primary fails: " + describe_downtime(times) + "\n" + restart +
-         ", so run `repmgr service pause` before a planned one.\n"
+  return "If the primary fails: " + describe_downtime(times) + "\n" + describe_restart(times) +
+         "\n"
          "These settings need a network that is never interrupted for " +
          whole_seconds(interruption) +
          " or longer, with round trips of up to 50 ms and at most 1 % packet loss.\n"

@@ -53,6 +53,7 @@ struct Repmgrd_Times {
   // How long the winner, and the standbys whose votes it needs, take to replay the WAL that they
   // have.
   Time replay = 0s;
+  bool asks_primgr = false;  // failover_validation_command runs --validate-failover
 
   // The mean write downtime if the server crashes and its host keeps running, so that each attempt
   // to connect is refused at once. It is a lower bound unless unknowns() is empty.
@@ -63,8 +64,17 @@ struct Repmgrd_Times {
   // The settings whose effect on the downtime cannot be computed.
   std::vector<std::string> unknowns() const;
 
-  // The shortest downtime of the primary's server, as in a restart, that can cause a failover.
+  // The shortest downtime of the primary's server that can cause a failover.
   Time shortest_fault() const;
+  // For how long after repmgrd last saw the primary --validate-failover waits for its restart. A
+  // lost host gets the same time, unless the other standbys would stop waiting for the winner.
+  Time restart_patience() const;
+  // The shortest restart or crash recovery that can cause a failover.
+  Time shortest_fatal_restart() const;
+  // The mean write downtime if the server is shut down or recovers, and is not back in time.
+  Time after_failed_restart() const;
+  // From the last sight of the primary until the winner's notice, at most, unless WAL is replayed.
+  Time longest_failover() const;
   // Whether the election is late enough for primary_visibility_consensus, which cancels it if any
   // node saw the primary less than two monitor_interval_secs ago.
   bool fits_consensus() const;
@@ -92,6 +102,8 @@ std::string with_follow_fallback(const std::string& command, const std::string& 
 std::string without_follow_fallback(std::string command);
 // Whether the command runs only `repmgr standby follow`, apart from those additions.
 bool is_plain_follow(const std::string& command);
+// The shell command that repmgrd runs in order to follow that node.
+std::string follow_command_for(const std::string& command, int node_id);
 
 // The times with which the loss of the primary's host stops writes for about `outage` at most.
 // None: `outage` is shorter than shortest_outage.

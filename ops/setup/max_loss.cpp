@@ -124,8 +124,8 @@ void compare_validation_command(const Inputs& inputs, Plan& plan) {
 }
 
 void plan_veto_removal(const Host& host, Plan& plan) {
-  const auto [limit, operators_own] = present_validation(host);
-  if (!limit) return;
+  const auto [limit, operators_own, asks_primgr] = present_validation(host);
+  if (!asks_primgr) return;
   const std::string description = "Remove the veto of --max-loss";
   if (!operators_own.empty()) {
     plan.set_repmgr_keys(description, {{validation_key, operators_own}});
