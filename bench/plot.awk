@@ -33,34 +33,7 @@ function panel(name, title, low, limit, limit_text,  i, top, most, width, at) {
   y += 12
 }
 
-# A bar of six pieces each, up to SCALE.
-function strips(name, title,  i, j, most, at, long, legend) {
-  if (!size[name]) return
-  write(20, y += 34, title, " class=\"title\"")
-  split("the old server stops|repmgr, until it promotes|PostgreSQL promotes|the standbys follow|check_delay|primgr and HAProxy", legend, "|")
-  for (j = 1; j <= 6; j++) {
-    if (j % 3 == 1) y += 20
-    at = 20 + 250 * ((j - 1) % 3)
-    printf "<rect x=\"%d\" y=\"%.1f\" width=\"12\" height=\"12\" class=\"%s\"/>\n", at, y - 10, PIECE[j]
-    write(at + 18, y, legend[j], "")
-  }
-  for (i = 1; i <= size[name]; i++) if (most < values[name, i]) most = values[name, i]
-  if (most > SCALE) most = SCALE
-  for (i = 1; i <= size[name]; i++) {
-    y += 22
-    write(LEFT - 8, y + 5, labels[name, i], " text-anchor=\"end\"")
-    at = LEFT
-    for (j = 1; j <= 6; j++) {
-      long = pieces[i, j] / most * WIDTH
-      if (long > LEFT + WIDTH - at) long = LEFT + WIDTH - at
-      printf "<rect x=\"%.1f\" y=\"%.1f\" width=\"%.1f\" height=\"15\" class=\"%s\"/>\n", at, y - 7, long, PIECE[j]
-      at += long
-    }
-    write(LEFT + WIDTH + 10, y + 5, "max. " sprintf("%.2f", values[name, i]), "")
-  }
-}
-
-BEGIN { FS = "|"; LEFT = 350; WIDTH = 400; SCALE = 15; split("other bad stop follow wait ours", PIECE, " ") }
+BEGIN { FS = "|"; LEFT = 350; WIDTH = 400 }
 /^## / { split($0, word, " "); part = word[2] }
 part == "http" && NF == 8 && cell(4) ~ /^[0-9]/ {
   add("http", cell(2) ", " cell(3), cell(4), cell(3) == "primgr" ? "ours" : "other")
@@ -73,25 +46,15 @@ part == "peers" && NF == 11 && cell(2) ~ /^[0-9]+, / {
 part == "hold" && NF == 12 && cell(3) ~ /^[0-9]/ {
   add("hold", cell(2) (cell(4) + 0 ? " (" cell(4) " of " cell(3) " failed)" : ""), cell(6), cell(11) != "met" ? "bad" : "ours")
 }
-part == "outage" { if (cell(2) == "reads") reads = NF == 10; else if (cell(2) == "writes") reads = 0 }
-part == "outage" && NF == 10 && reads && cell(3) ~ /^[0-9]/ {
-  longest = cell(5); gsub(/.*\(|\)/, "", longest)
-  add("reads", cell(2), longest, "ours")
-}
-part == "outage" && NF == 12 && cell(3) ~ /^[0-9]/ {
-  add("outage", cell(2), cell(5), "")
-  for (i = 1; i <= 6; i++) pieces[size["outage"], i] = cell(5 + i)
-}
+part == "outage" && NF == 8 && cell(3) ~ /^[0-9]/ { add("outage", cell(2), cell(3), "ours") }
 END {
-  print "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"860\" height=\"" 22 * (size["http"] + size["peers"] + size["hold"] + size["outage"] + size["reads"]) + 190 + (size["outage"] ? 86 : 0) + (size["reads"] ? 74 : 0) "\" font-family=\"sans-serif\" font-size=\"12\">"
-  print "<style>.title{font-size:14px;font-weight:bold}.ours{fill:#336791}.other{fill:#a9b8c6}.follow{fill:#d3b86b}.bad{fill:#b3402e}.stop{fill:#7a5c99}.wait{fill:#8fae6b}line{stroke:#b3402e;stroke-dasharray:4 3}.limit{fill:#b3402e}</style>"
+  print "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"860\" height=\"" 22 * (size["http"] + size["peers"] + size["hold"] + size["outage"]) + 220 "\" font-family=\"sans-serif\" font-size=\"12\">"
+  print "<style>.title{font-size:14px;font-weight:bold}.ours{fill:#336791}.other{fill:#a9b8c6}.bad{fill:#b3402e}line{stroke:#b3402e;stroke-dasharray:4 3}.limit{fill:#b3402e}</style>"
   print "<rect width=\"100%\" height=\"100%\" fill=\"#fff\"/>"
   y = -4
   panel("http", "GET /state, requests per second", 0, 0)
   panel("peers", "Time from start to a decision in ms, while dead peers drop all packets", 0, 1000, "peer_timeout")
   panel("hold", "p99 of a health check in ms (log scale), under load from another address", 0.1, 0)
-  strips("outage", "Write downtime in seconds while the primary changes: median of each phase, up to " SCALE " s")
-  y += 14
-  panel("reads", "Longest read downtime in seconds, parallel clients (log scale)", 0.01, 0)
+  panel("outage", "Median write downtime in seconds (log scale)", 0.05, 0)
   print "</svg>"
 }
