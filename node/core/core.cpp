@@ -109,8 +109,12 @@ Effects step(Core& core, const Event& event, Now now) {
 
 void Core_Step::operator()(const Looked& event) {
   const Facts before = std::exchange(core_.facts, event.facts);
-  if (!core_.looks.first_over) core_.looks.first_over = now_.time;
   const Facts& facts = core_.facts;
+  if (!core_.looks.first_over) {
+    core_.looks.first_over = now_.time;
+    if (facts.reachable && names_equal(core_.promise.bound_to(now_.time), core_.settings.node_name))
+      core_.overtaking.continues_until = now_.time + core_.settings.peer_timeout;
+  }
   if (facts.reachable) core_.looks.answered_at = facts.asked_at;
   const Replication& r = facts.replication;
   if (!facts.reachable) core_.timeline = 0;
@@ -140,6 +144,7 @@ void Core_Step::operator()(const Looked& event) {
   if (const Node* self = core_.self()) core_.scope.site = self->site;
   if (core_.settings.consensus_cluster) core_.scope.site.reset();
   have_own_part();
+  note_following(before);
   forget_others();
 }
 
@@ -175,6 +180,7 @@ void Core_Step::operator()(const Turn& event) {
       core_.reads.staleness.age(now_.missed);
       core_.facts.replication.stored.reset();  // its age is not known any more
       core_.members.age(now_.missed);
+      if (auto& kept_until = core_.overtaking.kept_until) *kept_until -= now_.missed;
       log(Log_Level::warning, "this machine was stopped for " + describe_duration(now_.missed) +
                                   ", or its clock was set forward by that time: all leases expire "
                                   "earlier by that time");
@@ -189,6 +195,7 @@ void Core_Step::operator()(const Turn& event) {
     case Phase::late:
       return drop_stragglers(event.voters);
     case Phase::states:
+      look_before_return();
       return ask_states();
     case Phase::decision:
       watch_staleness();
@@ -217,18 +224,32 @@ void Core_Step::ask_states() {
   ask_sites();
 }
 
+Decision Core_Step::decide_by_votes() const {
+  Decision decision = decide(core_.facts, core_.settings.node_name, core_.votes(), core_.lease(),
+                             now_.of_votes(), core_.required());
+  if (decision.state != State::primary) return decision;
+  std::string why = why_lists_forbid();
+  if (why.empty()) why = why_not_itself(core_);
+  return why.empty() ? decision : Decision{State::unknown, Time::max(), Reason(std::move(why))};
+}
+
 void Core_Step::decide_state() {
   if (!core_.looks.first_over) return;
   core_.looks.decided_on = core_.facts.asked_at;
   if (core_.decision.state == State::primary) core_.last_200 = now_.time;
+  Decision next = decide_by_votes();
+  note_return(next);
+  Reason waits = why_return_waits();
   core_.complete = !core_.facts.nodes_pending && core_.all_answered(Question_Kind::vote) &&
-                   has_asked_itself(core_) && !lists_may_change();
-  core_.decision = decide(core_.facts, core_.settings.node_name, core_.votes(), core_.lease(),
-                          now_.of_votes(), core_.required());
-  if (core_.decision.state != State::primary) return;
-  std::string why = why_lists_forbid();
-  if (why.empty()) why = why_not_itself(core_);
-  if (!why.empty()) core_.decision = {State::unknown, Time::max(), Reason(std::move(why))};
+                   has_asked_itself(core_) && !lists_may_change() &&
+                   waits.cause() != Cause::awaited;
+  if (waits.empty()) {
+    core_.overtaking.returns_since.reset();
+  } else {
+    next = {State::unknown, Time::max(), std::move(waits)};
+  }
+  count_time_as_primary(next);
+  core_.decision = std::move(next);
 }
 
 // ---- what can be read ---------------------------------------------------------------------------
@@ -370,6 +391,7 @@ Time Core::turn_due(Time now) const {
   if (who_asks_itself(*this)) consider(Question_Kind::state, id, refresh);
   if (members[id].has_to_hand_back(now)) due = std::min(due, now + undecided_interval);
   if (const auto over_at = votes_over_at(*this, now)) due = std::min(due, *over_at);
+  if (has_to_look(*this)) return now;
   if (bound_until && *bound_until > now) due = std::min(due, *bound_until);
   const lists::Members voters = candidate() ? voters_in(scope) : lists::Members();
   const Time interval = vote_interval(*this, now);
@@ -503,6 +525,11 @@ State_Report Core::state_report(Now at) const {
     report.wal = stored_wal(at);
     report.commit_wait = facts.notes.commit_wait;
   }
+  if (const std::optional<Followed>& own = members[id].followed) {
+    report.followed = {now - own->at + at.missed, own->primary};
+  }
+  report.promoting = is_promoting();
+  report.absentees = absentees(at);
   const Time paused_for = now - reads.paused_since.value_or(now);
   const Lag lag = report.state == State::standby ? measure_lag(facts, reads.replay) : Lag();
   if (lag.delay) report.late = std::max({*lag.delay, r.apply_delay, paused_for});

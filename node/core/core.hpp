@@ -24,6 +24,7 @@
 #include "node/peers/known_nodes.hpp"
 #include "node/peers/wire.hpp"
 #include "node/rules/model.hpp"
+#include "node/rules/overtaking.hpp"
 #include "node/rules/promise.hpp"
 #include "node/rules/reads.hpp"
 #include "node/rules/voting.hpp"
@@ -58,6 +59,8 @@ struct Core_Settings {
   std::string instance = {};
   // false (--once): reads which node the others name, and asks for no votes
   bool asks_for_votes = true;
+  // For how long a primary that returns waits for a node that is being promoted.
+  Time promotion_wait = std::chrono::seconds(15);
 };
 
 // The shortest time from one query of the database to the next.
@@ -102,7 +105,7 @@ struct Stored {
 };
 
 // The operator declares these voters lost, or makes this node forget the timeline of the Primary
-// that it voted for.
+// that it voted for, and the nodes that this Primary has overtaken.
 struct Told {
   std::optional<Lost_Declaration> lost;
   bool forget_timeline = false;
@@ -228,6 +231,15 @@ struct Core {
   // When the next turn begins at the latest.
   Time turn_due(Time now) const;
 
+  // -- One history (node/rules/overtaking.hpp).
+
+  // Whether its server has been told to promote, and this node has not been Primary since.
+  bool is_promoting() const;
+  // What it reports as a Primary; none: it is not Primary, or knows nothing of its standbys.
+  std::optional<Absentees> absentees(Now now) const;
+  // Whether it refuses that node its vote, because a promotion of that node is void.
+  bool is_overtaken(int node_id) const;
+
   // -- Lists of voters (node/rules/lists.hpp).
 
   // This node's part in the lists of its own scope; null: it has not read repmgr.nodes yet.
@@ -312,6 +324,15 @@ struct Core {
       Wal_Sample doubted;  // the same when that node first reported less; zero: it does not
     } wal;
   } voted;
+  struct Overtaking {
+    // Until when this process is known to have kept a Primary in that state with its vote.
+    std::optional<Time> kept_until;
+    lists::Members for_now;  // refused only as long as that node is Primary
+    lists::Members logged;   // of Primary_Timeline::overtaken
+    // Since when it has had a quorum again without being Primary; none: it has not.
+    std::optional<Time> returns_since;
+    Time continues_until{};  // until then, a quorum continues that of the previous process
+  } overtaking;
 
   // The store.
   Voter_Lists saved;  // what it is sure to hold; `unreadable`: until the node is not forgetful

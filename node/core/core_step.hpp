@@ -41,6 +41,7 @@ class Core_Step {
   }
   void ask_states();
   void watch_staleness();
+  Decision decide_by_votes() const;
   void decide_state();
   // In node/core/core_votes.cpp.
   // The node_ids of the voters in that scope whose votes for this node are unexpired.
@@ -87,6 +88,15 @@ class Core_Step {
   void take_effect(Core::Storing& next, bool is_stored);
   void declare(Core::Storing& next);
   void watch_lost(Core::Storing& next);
+  // In node/core/core_overtaking.cpp.
+  void note_following(const Facts& before);
+  void count_time_as_primary(const Decision& next);
+  void watch_overtaking();
+  void log_void_promotions();
+  void note_return(const Decision& by_votes);
+  void look_before_return();
+  // Why this node is not Primary yet although it has its quorum again; empty: it may be.
+  Reason why_return_waits() const;
   // In node/core/core_sites.cpp.
   void watch_sites();
   void ask_sites();
@@ -115,6 +125,9 @@ std::vector<std::pair<lists::Scope, lists::Members>> listed_elsewhere(const Core
 // names another node. So votes are over if its database is gone, is in recovery or names another
 // node, or if such a majority exists.
 std::optional<Time> votes_over_at(const Core& core, Time now);
+
+// Whether this node is a primary that returns, and has yet to ask a voter for its state.
+bool has_to_look(const Core& core);
 
 // The time from one question for a vote to the next.
 Time vote_interval(const Core& core, Time now);

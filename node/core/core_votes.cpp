@@ -106,9 +106,11 @@ void Core_Step::vote(Core::Awaited&& asked) {
                       timeline == known.timeline &&
                       has_lost_wal(known.received, wal->end,
                                    asked.asked_at - wal->age - core_.settings.peer_timeout);
+    const bool overtaken = same_cluster && core_.is_overtaken(numbers.candidate);
     const lists::Participant none{.forgetful = !core_.saved.unreadable.empty()};
     const lists::Participant* part = core_.part(scope);
-    const lists::Stated said = lists::stated(part ? *part : none, numbers, !votes || newer || lost);
+    const lists::Stated said =
+        lists::stated(part ? *part : none, numbers, !votes || newer || lost || overtaken);
     if (said.fetch) want(numbers.candidate, scope);
     asked.says = said.statement;
     // It would get the vote, except for its list or its WAL.
@@ -117,6 +119,8 @@ void Core_Step::vote(Core::Awaited&& asked) {
       ballot->newer_timeline = voted.number;
       ballot->lost_wal = lost || numbers.candidate == voted.lost;
       refuse(asked);
+    } else if (votes && overtaken) {
+      ballot->overtaken = true;
     }
   } else if (const lists::Participant* own = core_.part();
              named && own && (own->held.current.number.round.maker || own->held.pending.number)) {
@@ -159,8 +163,10 @@ void Core_Step::give_ballot(Ballot&& ballot, const Core::Awaited& asked) {
     Promise_History& history = core_.promise.history;
     ballot.lease = core_.settings.vote_lease;
     core_.bound_until = now_.time + ballot.lease;
+    const int candidate = core_.id_of(ballot.names);
+    if (candidate) core_.members.all[candidate].granted_at = asked.asked_at;
     history.granted(ballot.names, now_.time);
-    const auto& reported = core_.members[core_.id_of(ballot.names)].reported;
+    const auto& reported = core_.members[candidate].reported;
     if (reported && reported->first.state == State::primary) history.arrived(reported->second);
     if (const auto before = history.before(now_.time)) {
       ballot.before = before->name;
@@ -216,6 +222,7 @@ void Core_Step::own_ballot(const Ballot& ballot, const Core::Awaited& asked) {
   if (ballot.newer_timeline) {
     why = Reason(Cause::newer_timeline, std::to_string(ballot.newer_timeline));
   }
+  if (ballot.overtaken) why = Cause::overtaken;
   self.vote = {asked.asked_at, ballot.names, why, vote_lease};
   self.vote->to = core_.id_of(ballot.names);
   // It may have been renamed since it asked. So may it below.
@@ -433,7 +440,7 @@ void Core_Step::take_timeline() {
             ? "--forget-timeline changed nothing: this node has not voted for a Primary yet"
             : "--forget-timeline: this node may vote again for a Primary on a timeline before " +
                   std::to_string(voted.number));
-    voted.number = voted.node = voted.lost = 0;
+    voted = {voted.system};
     core_.voted.outdated = 0;
     core_.voted.refused.clear();
     // The operator does without what standbys have more than the primary.
@@ -467,6 +474,7 @@ void Core_Step::take_timeline() {
     voted.node = primary.node;
   }
   watch_wal();
+  watch_overtaking();
 }
 
 std::optional<Stored_Wal> Core::stored_wal(Now at) const {
@@ -522,6 +530,9 @@ void Core_Step::watch_wal() {
 
 // The node that this node names to a candidate.
 //
+// If its database names a node whose promotion is void, the vote stays with the Primary that has
+// overtaken that node.
+//
 // The database of a witness may go back to an old primary, if its repmgrd finds that one first.
 // (The database of a standby has the WAL of the node that it names.) The database is out of date if
 // the node that it names takes writes on an older timeline than that of the Primary that this node
@@ -538,8 +549,10 @@ void Core_Step::watch_wal() {
 std::optional<const Node*> Core_Step::named_for(int candidate) {
   const Node* named = core_.primary_at(now_);
   const Node* self = core_.self();
-  if (!named || !self || self->type != "witness") return named;
   const Primary_Timeline& voted = core_.voted.last;
+  const Node* asks = find_node(core_.nodes, candidate);
+  if (named && asks && asks->id == voted.node && core_.is_overtaken(named->id)) return asks;
+  if (!named || !self || self->type != "witness") return named;
   int& outdated = core_.voted.outdated;
   const auto& reported = core_.members[named->id].reported;
   if (outdated != named->id) outdated = 0;
@@ -559,7 +572,6 @@ std::optional<const Node*> Core_Step::named_for(int candidate) {
     }
     outdated = is_outdated ? named->id : 0;
   }
-  const Node* asks = find_node(core_.nodes, candidate);
   if (!asks || asks->id != voted.node || asks->id == named->id) return named;
   const bool silent = !outdated && core_.members[named->id].silent_since(Time::min());
   if (!outdated && !silent) return reported ? std::optional(named) : std::nullopt;
@@ -583,7 +595,7 @@ void Core_Step::begin_history(std::uint64_t system) {
                                 std::to_string(voted.system) +
                                 ": this is a different cluster, so the stored membership and "
                                 "timeline are no longer used");
-    voted.number = voted.node = voted.lost = 0;
+    voted = {};
   }
   for (lists::Participant& part : core_.parts) {
     if (part.held.scope.system == 0) part.held.scope.system = system;

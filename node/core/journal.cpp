@@ -423,6 +423,9 @@ Report Journal::report(const Core& core, Now at) const {
     if (member.reported && !listed) report.elsewhere.push_back({node.name, host, node.host});
   }
   if (const Node* lost = find_node(core.nodes, core.voted.last.lost)) report.lost_wal = lost->name;
+  for (const int id : core.voted.last.overtaken) report.overtaken.push_back(core.node_of(id).name);
+  if (const Node* by = find_node(core.nodes, core.voted.last.node); by && !report.overtaken.empty())
+    report.overtaken_by = by->name;
   report.cannot_store = core.store_again_at.has_value();
   report.namesakes = core.namesakes;
   report.cache_age = now - core.looks.decided_on;

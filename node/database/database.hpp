@@ -33,6 +33,11 @@ inline constexpr const char* opted_out_sql =
     " FROM pg_db_role_setting LEFT JOIN pg_database AS d ON d.oid = setdatabase,"
     " unnest(setconfig) AS c WHERE c ~* '^synchronous_commit=(?!on$|true|yes|1|remote_apply)') END";
 
+// Statements that return the same as primgr.pending_promotion(), for a superuser. They do not call
+// that function: the schema may be missing, be that of an older version, or belong to a role that a
+// superuser must not trust.
+std::string promotion_sql();
+
 // The connections to the local database, `max` at most. A connection counts until the *server* has
 // closed its end: a backend that hangs keeps its slot and its locks after its client has gone.
 //
@@ -208,7 +213,9 @@ class Database {
   std::string sql_of(int statement) const;
   // Fills in Server_Notes::commit_wait. `flushed`: the end of the WAL; none in recovery.
   void note_commit_wait(Server_Notes& read, std::optional<Lsn> flushed);
-  bool can_read_promotion() const { return facts_.in_recovery && has_current_schema_; }
+  bool can_read_promotion() const {
+    return facts_.in_recovery && (has_current_schema_ || facts_.superuser);
+  }
   enum class Phase { idle, waiting, connecting, checking, asking };
   // Statements that are sent one after the other on one connection. Phase::waiting: waits for a
   // connection. Phase::checking: checks whether the connection is to the server itself.

@@ -85,6 +85,18 @@ std::vector<Replication_Slot> read_slot_details(const std::string& text) {
 
 }  // namespace
 
+std::string promotion_sql() {
+  constexpr std::string_view quote = "$promotion$";
+  const std::string_view script =
+#include "primgr.sql.inc"
+      ;
+  const std::size_t begin = script.find(quote) + quote.size();
+  return "DO $$ DECLARE waits_for text; BEGIN " +
+         std::string(script.substr(begin, script.rfind(quote) - begin)) +
+         "; PERFORM set_config('primgr.waits_for', waits_for, false); END $$;"
+         " SELECT current_setting('primgr.waits_for')";
+}
+
 std::string Database::Result::text(int column, int row) const {
   if (row >= PQntuples(rows) || column >= PQnfields(rows)) return {};
   return {PQgetvalue(rows, row, column), static_cast<std::size_t>(PQgetlength(rows, row, column))};
@@ -176,6 +188,10 @@ const Database::Statement Database::statements[] = {
                        read.sender_lsn, read.received, read.since_commit, read.paused,
                        read.server_started, read.apply_delay, read.stored);
        read.receiving = !receiver.empty();
+       // A promotion is likely now, and a primary that returns must learn of it in time.
+       if (!read.receiving && database.facts_.notes.promotion_pending.has_value()) {
+         database.due_[promotion] = {};
+       }
        // The first eight digits of a WAL file's name are its timeline.
        read.timeline =
            file.empty() ? whole_number(restartpoint) : whole_number(file.substr(0, 8), 16);
@@ -383,6 +399,7 @@ void Database::note_commit_wait(Server_Notes& read, std::optional<Lsn> flushed) 
 }
 
 std::string Database::sql_of(int statement) const {
+  if (statement == promotion && !has_current_schema_) return promotion_sql();
   std::string sql = statements[statement].sql;
   if (constexpr std::string_view place = "{opted out}"; statement == notes)
     sql.replace(sql.find(place), place.size(), opted_out_sql);

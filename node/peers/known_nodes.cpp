@@ -9,6 +9,17 @@ namespace {
 // The shortest time from one question for a vote to the next.
 constexpr Time min_interval = 50ms;
 
+// When the node `id` last followed, by a report that was requested at `sent_at`. Its clock may tick
+// 1 % slower. Of an earlier version, only the present state tells.
+std::optional<Followed> last_followed(int id, const State_Report& report, Time sent_at) {
+  if (const auto& ago = report.followed) {
+    return Followed{sent_at - ago->age - ago->age / 100, ago->primary};
+  }
+  if (report.state == State::primary) return Followed{sent_at, id};
+  if (report.state != State::standby || report.promoting) return std::nullopt;
+  return Followed{sent_at, report.wal ? report.wal->from : 0};
+}
+
 // Stores what a reply tells about the node that sent it. `sent_at`: when the question was sent,
 // less the time that the clock has not counted since.
 void take_answer(Known_Node& member, const Replied& reply, Time now, Time sent_at) {
@@ -50,6 +61,10 @@ void take_answer(Known_Node& member, const Replied& reply, Time now, Time sent_a
         member.idle = idle;
         member.idle_list = report->list;
       }
+    }
+    const std::optional<Followed> followed = last_followed(reply.from, *report, sent_at);
+    if (followed && (!member.followed || followed->at >= member.followed->at)) {
+      member.followed = followed;
     }
     member.reported.emplace(*report, sent_at);
   } else if (const auto* sync = std::get_if<Sync_Report>(&reply.says)) {
@@ -135,6 +150,8 @@ void Known_Nodes::age(Time not_counted) {
     if (member.vote) member.vote->sent_at -= not_counted;
     member.sync.second -= not_counted;
     if (member.reported) member.reported->second -= not_counted;
+    if (member.followed) member.followed->at -= not_counted;
+    if (member.granted_at) *member.granted_at -= not_counted;
     if (auto& idle = member.idle) idle = {idle->from - not_counted, idle->to - not_counted};
   }
   hurry();

@@ -102,16 +102,22 @@ lists::Round read_round(const Json& json) {
   return {read_whole<std::uint64_t>(json[0], lists::highest_round), read_whole<int>(json[1])};
 }
 
+Members read_ids(const Json& json) {
+  Members members;
+  for (const Json& id : read_array(json, lists::most_members)) {
+    members.push_back(read_whole<int>(id));
+  }
+  if (std::ranges::adjacent_find(members, std::greater_equal<>()) != members.end()) damaged();
+  return members;
+}
+
 List read_list(const Json& json) {
   if (json.is_null()) return {};
   const Json& number = read_array(at(json, "number"), 3, 3);
-  List list{
-      {read_round(number), read_whole<std::uint32_t>(number[2])}, read_flag(json, "carries"), {}};
-  for (const Json& id : read_array(at(json, "members"), lists::most_members)) {
-    list.members.push_back(read_whole<int>(id));
-  }
-  const auto unordered = std::ranges::adjacent_find(list.members, std::greater_equal<>());
-  if (!list.number || list.members.empty() || unordered != list.members.end()) damaged();
+  List list{{read_round(number), read_whole<std::uint32_t>(number[2])},
+            read_flag(json, "carries"),
+            read_ids(at(json, "members"))};
+  if (!list.number || list.members.empty()) damaged();
   return list;
 }
 
@@ -207,9 +213,11 @@ std::string print_held(const Voter_Lists& lists) {
     lost.push_back({{"id", node.id}, {"name", url_encoded(node.name)}, {"since", since}});
     print_host(node, lost.back());
   }
-  const auto& [system, timeline, primary, without_wal] = lists.voted;
+  const auto& [system, timeline, primary, without_wal, overtaken] = lists.voted;
   Json voted = {{"system", std::to_string(system)}, {"timeline", timeline}, {"node", primary}};
   if (without_wal) voted["lost"] = without_wal;
+  // Version 2.6 and earlier ignore this key, so the format keeps its version.
+  if (!overtaken.empty()) voted["overtaken"] = overtaken;
   return dump({{"version", version},
                {"lists", sets},
                {"addresses", print_addresses(lists.held, lists.addresses)},
@@ -252,6 +260,7 @@ std::optional<Voter_Lists> parse_held(const std::string& text, bool whole_cluste
     lists.voted = {read_system(voted), read_whole<int>(at(voted, "timeline")),
                    read_whole<int>(at(voted, "node"))};
     if (voted.contains("lost")) lists.voted.lost = read_whole<int>(voted["lost"]);
+    if (voted.contains("overtaken")) lists.voted.overtaken = read_ids(voted["overtaken"]);
   }
   if (json.contains("lease")) {
     lists.vote_lease = std::chrono::milliseconds(read_whole<std::int64_t>(json["lease"], 120'000));

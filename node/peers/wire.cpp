@@ -46,6 +46,19 @@ std::optional<int> positive_at(const Json& object, const char* key) {
   return is_one ? std::optional(value.get<int>()) : std::nullopt;
 }
 
+// Sorted node_ids. None: it is not an array of them.
+std::optional<lists::Members> members_at(const Json& object, const char* key) {
+  const Json& value = at(object, key);
+  if (!value.is_array() || value.size() > lists::most_members) return std::nullopt;
+  lists::Members members;
+  for (const Json& id : value) {
+    if (!id.is_number_unsigned() || id.get<std::uint64_t>() > INT_MAX) return std::nullopt;
+    if (!members.empty() && id.get<int>() <= members.back()) return std::nullopt;
+    members.push_back(id.get<int>());
+  }
+  return members;
+}
+
 // What it says of the promise.
 void read_terms(const Json& body, Ballot& ballot) {
   ballot.lease = milliseconds_at(body, "lease").value_or(Time::max());
@@ -260,6 +273,7 @@ Answer primary_answer(const Ballot& ballot, bool tokens, bool down) {
   Json without_name = {{"state", to_string(down ? State::down : State::unknown)}};
   if (ballot.newer_timeline) without_name["newerTimeline"] = ballot.newer_timeline;
   if (ballot.lost_wal) without_name["lostWal"] = true;
+  if (ballot.overtaken) without_name["overtaken"] = true;
   Json body = name_body("Primary", ballot.names);
   if (ballot.lists) body["lists"] = without_name["lists"] = print_statement(*ballot.lists);
   if (tokens && ballot.granted) {
@@ -302,11 +316,25 @@ Answer state_answer(const State_Report& report) {
     body["idle"] = report.idle->from / 1ms;
     body["idleUntil"] = report.idle->to / 1ms + 1;
   }
-  // A list of standbys that would make the answer too long is left out, and is then not known.
+  if (const auto& followed = report.followed) {
+    body["followed"] = followed->primary;
+    body["followedAge"] = std::chrono::ceil<milliseconds>(followed->age) / 1ms;
+  }
+  if (report.promoting) body["promoting"] = true;
+  // Lists that would make the answer too long are left out, and are then not known.
+  std::size_t size = dump(body).size();
+  const auto add_if_it_fits = [&](const Json& fields) {
+    const std::size_t with = size + dump(fields).size();
+    if (with > max_reply_size) return;
+    body.update(fields);
+    size = with;
+  };
+  if (const auto& absentees = report.absentees) {
+    add_if_it_fits({{"absent", absentees->absent}, {"overtaken", absentees->overtaken}});
+  }
   if (const auto& wait = report.commit_wait;
       wait && dump(wait->standby_names).size() <= max_reply_size / 2) {
-    body["waitsFor"] = wait->standby_names;
-    body["waitsSince"] = print_lsn(wait->since);
+    add_if_it_fits({{"waitsFor", wait->standby_names}, {"waitsSince", print_lsn(wait->since)}});
   }
   return {status_of(report.state), dump(body)};
 }
@@ -357,8 +385,9 @@ Ballot http_node_reports_primary(const Http_Reply& reply, Reason& why) {
   } else if (reply.status == 503) {
     const int newer = positive_at(body, "newerTimeline").value_or(0);
     const std::string state = state_at(body);
-    why = at(body, "lostWal") == true ? Reason(Cause::lost_wal)
-          : newer                     ? Reason(Cause::newer_timeline, std::to_string(newer))
+    why = at(body, "lostWal") == true     ? Reason(Cause::lost_wal)
+          : newer                         ? Reason(Cause::newer_timeline, std::to_string(newer))
+          : at(body, "overtaken") == true ? Reason(Cause::overtaken)
           : parse_state(state) == State::down
               ? Reason(Cause::no_database)
               : Reason("its state is " + (state.empty() ? "not reported" : state));
@@ -392,7 +421,15 @@ State_Report http_node_reports_state(const Http_Reply& reply) {
   report.instance = string_at(body, "instance", longest_token);
   constexpr std::int64_t year = 365ll * 24 * longest_milliseconds;
   report.late = milliseconds_at(body, "late", year);
-  if (*state == State::primary) report.position = parse_lsn(string_at(body, "position"));
+  if (const auto primary = positive_at(body, "followed");
+      primary && at(body, "followedAge").is_number_unsigned()) {
+    report.followed = {*milliseconds_at(body, "followedAge", year), *primary};
+  }
+  report.promoting = at(body, "promoting") == true;
+  if (*state != State::primary) return report;
+  report.position = parse_lsn(string_at(body, "position"));
+  const auto absent = members_at(body, "absent"), overtaken = members_at(body, "overtaken");
+  if (absent && overtaken) report.absentees = {*absent, *overtaken};
   return report;
 }
 

@@ -19,6 +19,7 @@
 
 #include "base/json.hpp"
 #include "node/rules/model.hpp"
+#include "node/rules/overtaking.hpp"
 #include "node/rules/reads.hpp"
 #include "node/rules/voting.hpp"
 
@@ -125,6 +126,10 @@ struct State_Report {
   bool detailed = false;
   // The name of the node that answers, if it was asked under another name; else empty.
   std::string name = {};
+  // See node/rules/overtaking.hpp. None, or false: not known, or an earlier version.
+  std::optional<Followed_Ago> followed = {};
+  bool promoting = false;                   // Core::is_promoting()
+  std::optional<Absentees> absentees = {};  // of a Primary
 };
 
 // ---- questions

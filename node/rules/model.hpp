@@ -165,7 +165,7 @@ struct Commit_Wait {
   Lsn since = 0;                   // commits up to this position may not have waited for them
 };
 
-// What people are told of a server. No decision depends on it. None: not known.
+// What people are told of a server. Votes depend on promotion_pending only. None: not known.
 struct Server_Notes {
   std::optional<bool> repmgrd_runs, repmgrd_paused;
   std::optional<double> upstream_seen;  // seconds since its repmgrd saw the primary
@@ -266,6 +266,8 @@ struct Primary_Timeline {
   int number = 0;            // 0: there was none
   int node = 0;  // the node_id of that Primary; 0: none may be on the timeline before `number`
   int lost = 0;  // the node_id of a server that has lost WAL, until it is a standby; 0: none
+  // The nodes whose promotion, if they have one, is void: see node/rules/overtaking.hpp.
+  lists::Members overtaken = {};
 
   bool operator==(const Primary_Timeline&) const = default;
 };

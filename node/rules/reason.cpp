@@ -32,6 +32,8 @@ constexpr Words words[] = {
     {Cause::newer_timeline, "newerTimeline", "has voted for a Primary on the newer timeline ", ""},
     {Cause::lost_wal, "lostWal",
      "refuses its vote, because the candidate has lost WAL that a standby has received", ""},
+    {Cause::overtaken, "overtaken",
+     "refuses its vote, because another node has been Primary since the candidate's promotion", ""},
     {Cause::unauthenticated, "unauthenticated", "does not authenticate itself",
      "an older primgr or another program answers on its port; upgrade primgr there, or see "
      "\"Before a downgrade\" in doc/upgrade.md"},
@@ -56,6 +58,8 @@ constexpr Words words[] = {
     {Cause::right, "right", "", ""},
     {Cause::locked, "locked", "", ""},
     {Cause::no_primary_row, "noPrimaryRow", "", ""},
+    {Cause::awaits_promotion, "awaitsPromotion",
+     "it has a quorum again, but waits for the outcome of the promotion of ", ""},
 };
 
 Words words_of(Cause cause) {

@@ -29,6 +29,7 @@ enum class Cause {
   no_database,     // it names no primary, and its state is Down
   newer_timeline,  // it has voted for a Primary on a newer timeline
   lost_wal,        // it knows that the candidate has lost WAL
+  overtaken,       // it knows that the candidate's promotion is void
   // It did not sign its response with an accepted cluster key:
   unauthenticated,  // it does not know the protocol
   no_key,
@@ -48,6 +49,8 @@ enum class Cause {
   right,           // primgr's user may not read it (42501)
   locked,          // (55P03)
   no_primary_row,  // repmgr.nodes has no active primary
+  // This node:
+  awaits_promotion,  // it has its quorum again, but waits for a node that is being promoted
 };
 
 // The word for a cause in JSON; empty for `none` and `other`. The cause of a word; `other`: there

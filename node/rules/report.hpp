@@ -176,6 +176,10 @@ struct Report {
   std::optional<Failover_Votes> failover;        // for a standby: its votes if it were promoted
   std::vector<Missing_Vote> unanswered;          // registered nodes that do not answer this node
   std::string lost_wal;  // the node whose server has lost WAL, as this voter knows; empty: none
+  // The nodes whose promotion, if they have one, is void as this voter knows; and the last Primary
+  // that it has voted for, if there are any.
+  std::vector<std::string> overtaken;
+  std::string overtaken_by;
   // for a Primary: other nodes of its site that are Primary, too
   std::vector<std::string> other_primaries;
   // The operator's last declaration of lost voters, and whether it is not judged yet because the

@@ -41,7 +41,8 @@ struct Ballot {
   // The timeline of a Primary that the voter has voted for, if the candidate is on an older one and
   // gets no vote for that reason; else 0.
   int newer_timeline = 0;
-  bool lost_wal = false;  // it gets no vote since it has lost WAL, see has_lost_wal()
+  bool lost_wal = false;   // it gets no vote since it has lost WAL, see has_lost_wal()
+  bool overtaken = false;  // it gets no vote since its promotion is void, see overtaking.hpp
   // The voter's reply about lists of voters; none: the question has no numbers.
   std::optional<lists::Statement> lists = {};
   // If granted: the node that had the vote before, see Promise_History. Empty: there is none to

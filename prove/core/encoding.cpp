@@ -137,9 +137,10 @@ class Encoder {
     text(site.value_or("")), number(static_cast<std::int64_t>(system));
   }
   void timeline(const Primary_Timeline& voted) {
-    const auto& [system, on, node, lost] = voted;
+    const auto& [system, on, node, lost, overtaken] = voted;
     number(static_cast<std::int64_t>(system)), number(on), number(node);
     if (settings_.snapshots) number(lost);
+    if (settings_.histories) ids(overtaken);
   }
   void participant(const lists::Participant& part) {
     const auto& [id, its, forgetful, candidate] = part;
@@ -213,10 +214,15 @@ class Encoder {
     number(static_cast<std::int64_t>(position.value_or(0)));
     number(timeline.value_or(0));
     number(static_cast<std::int64_t>(received.value_or(0)));
+    if (!settings_.histories) return;
+    flag(notes.promotion_pending == true);
+    for (const Attached_Standby& standby : standbys) text(standby.name);
+    byte(0);
   }
   void database(const Database_State& database) {
-    const auto& [up, in_recovery, names, rows, position, timeline] = database;
+    const auto& [up, in_recovery, names, rows, position, timeline, promoting, followers] = database;
     flag(up), flag(in_recovery), number(names), byte(rows), byte(position), byte(timeline);
+    if (settings_.histories) flag(promoting), byte(followers);
   }
 
   void promise(const Promise& promise) {
@@ -235,7 +241,7 @@ class Encoder {
     if (found == members.all.end()) return;
     const auto& [address, polls, reported, idle, idle_list, silent_before, silent,
                  something_answered, sync, seen, its_vote, bound_until, mine, to_hand_back,
-                 to_fetch, fetched] = found->second;
+                 followed, granted_at, confirms, unconfirmed, to_fetch, fetched] = found->second;
     for (const Question_Kind kind : {Question_Kind::vote, Question_Kind::state,
                                      Question_Kind::lists, Question_Kind::hand_back}) {
       const auto& [asked_at, under_way, missed_before, content, answered] =
@@ -281,11 +287,23 @@ class Encoder {
         flag(time && *time >= *declared_at);
       }
     }
+    if (const auto& returns_since = host_.core.overtaking.returns_since) {
+      flag(std::max(silent, something_answered) >= returns_since);
+    }
     if (!settings_.reads) return;
+    if (id == host_.core.id) flag(followed && followed->primary != id);
+    if (settings_.histories) {
+      flag(followed.has_value());
+      if (followed) since(followed->at), number(followed->primary);
+      since(granted_at), flag(confirms), number(unconfirmed / std::chrono::milliseconds(1));
+    }
     flag(reported.has_value());
     if (reported) {
       const auto& [state, unbound_for, idle_ago, list, position, on, wal, system, commit_wait,
-                   instance, node_id, late, detailed, name] = reported->first;
+                   instance, node_id, late, detailed, name, followed_ago, promoting, absentees] =
+          reported->first;
+      flag(promoting), flag(absentees.has_value());
+      if (absentees) ids(absentees->absent), ids(absentees->overtaken);
       byte(static_cast<unsigned>(state));
       number(static_cast<std::int64_t>(position.value_or(0)));
       number(on.value_or(0));
@@ -325,9 +343,9 @@ class Encoder {
 
   void core(const Core& core) {
     const auto& [settings, id, its_facts, its_nodes, namesakes, ignored_rows, its_timeline, looks,
-                 reads, members, parts, scope, list_changed_at, sites, lost, voted, saved,
-                 store_again_at, storing, its_promise, awaited, bound_until, freed_at, last_200,
-                 decision, complete] = core;
+                 reads, members, parts, scope, list_changed_at, sites, lost, voted, overtaking,
+                 saved, store_again_at, storing, its_promise, awaited, bound_until, freed_at,
+                 last_200, decision, complete] = core;
     const auto& [first_over, answered_at, decided_on] = looks;
     const auto& [server_started, replay, paused_since, its_staleness, followed_site, wanted_at] =
         reads;
@@ -336,6 +354,13 @@ class Encoder {
     if (settings_.snapshots) {
       const auto& [node, on, by_standbys, doubted] = wal;
       timeline(last), number(node), number(on), received(by_standbys), received(doubted);
+    }
+    const auto& [kept_until, for_now, logged, returns_since, continues_until] = overtaking;
+    since(returns_since);
+    if (settings_.reads) until(continues_until);
+    if (settings_.histories) {
+      since(kept_until.value_or(first_over.value_or(now_))), ids(for_now);
+      timeline(host_.lists.voted);
     }
     facts(its_facts);
     flag(first_over.has_value());
@@ -375,7 +400,7 @@ class Encoder {
   const Host& host_;
   const Host_Settings& settings_;
   // Else how stale a read would be does not matter.
-  const bool checks_reads_ = settings_.reads && !settings_.snapshots;
+  const bool checks_reads_ = settings_.reads && !settings_.snapshots && !settings_.histories;
   const Time now_;
   Encoded out_;
 };

@@ -102,6 +102,7 @@ void Host::read_database(const Database_State& says) {
       node.site = says.rows >> (4 + k) & 1 ? "t" : "s";
       node.active = true;
       node.type = k + 1 == says.names ? "primary" : "standby";
+      if (settings->witness && k == 2) node.type = "witness";
       facts.nodes.push_back(std::move(node));
     }
     if (settings->to_cluster && settings->left_out != Left_Out::lists_lost) {
@@ -117,8 +118,22 @@ void Host::read_database(const Database_State& says) {
       if (settings->snapshots) r.stored = says.position;
       if (says.in_recovery) r.received = says.position;
     }
+    if (settings->histories) read_history(says, facts);
   }
   run(Looked{std::move(facts)});
+}
+
+void Host::read_history(const Database_State& says, Facts& facts) const {
+  facts.notes.promotion_pending = says.promoting && settings->left_out != Left_Out::pending_seen;
+  Replication& r = facts.replication;
+  r.stored = says.position;
+  r.standbys_asked_at = now;
+  for (int k = 0; k < settings->nodes && settings->left_out != Left_Out::confirmations; ++k) {
+    if (!(says.followers >> k & 1)) continue;
+    Attached_Standby& standby = r.standbys.emplace_back();
+    standby.name = name(k);
+    standby.flushed = says.position;
+  }
 }
 
 void Host::look(const Database_State& says) {
@@ -218,6 +233,7 @@ void Host::ask_others() {
 void Host::decide(Store store) {
   run(Turn{Phase::decision});
   in_turn(Turn{Phase::lists}, store);
+  if (settings->left_out == Left_Out::refused_for_now) core.overtaking.for_now.clear();
   if (settings->left_out == Left_Out::hand_back_delay) core.last_200.reset();
   const auto members = core.members.all;
   const auto parts = core.parts;
@@ -244,6 +260,10 @@ Http_Reply Host::serve(const std::string& target, const std::string& fresh, Stor
     // A voter that hears nothing of what a primary has only compares what that asks with.
     const bool tells = report.state == State::standby || left_out != Left_Out::lost_remembered;
     if (left_out == Left_Out::lost_wal || !tells) report.wal.reset();
+    if (left_out == Left_Out::overtaking) report.absentees.reset();
+    if (left_out == Left_Out::following_told && report.state != State::standby) {
+      report.followed.reset();
+    }
     return reply_of(state_answer(report));
   }
   if (target.starts_with("/lists")) {
@@ -284,7 +304,9 @@ Http_Reply Host::serve_vote(const std::string& target, const std::string& fresh,
     // How long ago the candidate's last 200 was is only for users.
     in_turn(Handed_Back{handed_back->by, token, {}}, store);
     if (const Node* named = core.primary_at(moment())) ballot.names = named->name;
-  } else if (left_out == Left_Out::grants) {
+  } else if (left_out == Left_Out::grants ||
+             (left_out == Left_Out::stays_with_primary && question.candidate == name(0) &&
+              core.is_overtaken(database.names))) {
     if (const Node* named = core.primary_at(moment())) ballot.names = named->name;
   } else {
     if (left_out == Left_Out::token_shown && question.token) {
@@ -303,7 +325,7 @@ Http_Reply Host::serve_vote(const std::string& target, const std::string& fresh,
     }
     ballot.before.clear();  // only for users, like the next one
     ballot.newer_timeline = 0;
-    ballot.lost_wal = false;
+    ballot.lost_wal = ballot.overtaken = false;
     if (left_out == Left_Out::kept_promise) at(Promise_Grant{}, core.promise).kept_until = {};
   }
   if (obliging && !handed_back) read_database(database);
@@ -358,6 +380,7 @@ void Host::restart() {
   if (left_out == Left_Out::lists_kept) {
     for (lists::Held& held : lists.held) held.pending = {};
   }
+  if (left_out == Left_Out::record_kept) lists.voted.overtaken.clear();
   if (settings->new_disks >> self & 1 || left_out == Left_Out::former_lists) lists = {};
   if (settings->to_cluster >> self & 1) core.settings.consensus_cluster = true;
   core = Core(core.settings, remembered(core.settings, known, has_file, now), lists);

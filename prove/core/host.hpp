@@ -50,6 +50,14 @@ enum class Left_Out {
   lost_remembered,       // it gets them when it has written as much again
   name_verified,         // whoever shows the token of a lease can rename it
   instance_kept,         // a request without an instance erases that of the lease
+  overtaking,            // a Primary reports no absent nodes, as in version 2.6
+  look_first,            // a primary returns without waiting for a promotion, as in version 2.6
+  record_kept,           // the record of overtaken nodes does not survive a reboot
+  pending_seen,          // a standby that has been told to promote counts as following
+  refused_for_now,       // a node is refused only when it is in the record
+  stays_with_primary,    // a voter whose database names an overtaken node votes for nobody
+  following_told,        // a node does not report when it last followed
+  confirmations,         // a Primary does not see which standbys confirm WAL
 };
 
 // The result of a store. fails_written: it fails for the caller, but the data is on the disk.
@@ -63,6 +71,8 @@ struct Database_State {
   // is n1.
   std::uint8_t rows = 0;
   std::uint8_t position = 0, timeline = 0;  // of the WAL that it has
+  bool promoting = false;                   // it is in recovery, and has been told to promote
+  std::uint8_t followers = 0;               // the nodes that confirm its WAL: bit 0 is n1
 
   bool operator==(const Database_State&) const = default;
 };
@@ -76,6 +86,8 @@ struct Host_Settings {
   bool lists = false;      // lists of voters are fetched, and may change
   bool reads = false;      // staleness matters
   bool snapshots = false;  // servers may lose WAL
+  bool histories = false;  // promotions may be overtaken
+  bool witness = false;    // n3 is one
   int new_disks = 0;       // these nodes lose their state_directory with each restart
   int to_cluster = 0;      // these nodes have consensus = cluster from their restart on
 };
@@ -153,6 +165,7 @@ class Host {
   // Runs an event with the store, as Repmgr_Node::in_turn() does.
   Effects in_turn(const Event& event, Store store);
   void read_database(const Database_State& says);
+  void read_history(const Database_State& says, Facts& facts) const;
   void first_look();
   Http_Reply serve_vote(const std::string& target, const std::string& fresh, Store store);
   Now moment() const;

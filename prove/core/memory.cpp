@@ -52,9 +52,10 @@ std::string key_of(std::uint32_t host, const Operation& o, const std::vector<Ori
       for (const Origin token : tokens) put(token, 1);
       break;
     case Operation::looks: {
-      const auto& [up, in_recovery, names, rows, position, timeline] = o.database;
+      const auto& [up, in_recovery, names, rows, position, timeline, promoting, followers] =
+          o.database;
       put(up, 1), put(in_recovery, 1), put(static_cast<std::uint64_t>(names), 1), put(rows, 1);
-      put(position, 1), put(timeline, 1);
+      put(position, 1), put(timeline, 1), put(promoting, 1), put(followers, 1);
       break;
     }
     case Operation::passes:

@@ -4,6 +4,25 @@ namespace primgr::prove {
 
 using namespace std::chrono_literals;
 
+namespace {
+
+// A scope with histories, in which so many of these faults happen.
+Core_Scope story(const char* name, const char* what, int faults, bool witness = false,
+                 int count = 1) {
+  return {.name = name,
+          .what = what,
+          .any_database = false,
+          .reads = true,
+          .histories = true,
+          .faults = faults,
+          .witness = witness,
+          .changes = count,
+          .units = 6,
+          .live = count == 1 ? 1U : 20U};
+}
+
+}  // namespace
+
 const std::vector<Core_Scope>& core_scopes() {
   static const std::vector<Core_Scope> all = {
       {.name = "takeover",
@@ -334,6 +353,19 @@ const std::vector<Core_Scope>& core_scopes() {
        .rounds = 4,
        .changes = 2,
        .units = 3},
+      story("history", "n2 is promoted beside n1, and n3 follows, step by step", 0),
+      story("history-witness", "the same; n3 is a witness, and n1's server stops and starts",
+            stops_of_the_server, true),
+      story("history-return", "the same with the standby n3", stops_of_the_server),
+      story("history-reboot", "n2 is promoted in steps, and n3 reboots", power_cuts_of_the_voter),
+      story("history-daemon", "n2 is promoted in steps, and its daemon stops and starts",
+            stops_of_the_daemon),
+      story("history-network", "n2 is promoted in steps, and the network splits and heals",
+            partitions),
+      story("history-power", "n2 is promoted in steps, and n1 or n2 loses power and boots",
+            power_cuts_of_database_nodes),
+      story("history-twice", "n2 is promoted in steps, and any two faults begin and end",
+            all_faults, false, 2),
   };
   return all;
 }
@@ -391,6 +423,20 @@ const std::vector<Core_Rule>& core_rules() {
       {Left_Out::lost_wal, "lost-wal", "a server that has lost WAL gets votes", "snapshot"},
       {Left_Out::lost_remembered, "lost-remembered",
        "a server that has lost WAL gets votes when it has written as much again", "snapshot"},
+      {Left_Out::overtaking, "overtaking", "no promotion is void, as in version 2.6", "history"},
+      {Left_Out::look_first, "look-first",
+       "a primary returns without waiting for a promotion, as in version 2.6", "history-return"},
+      {Left_Out::record_kept, "record-kept", "a reboot erases the record of overtaken nodes",
+       "history-reboot"},
+      {Left_Out::pending_seen, "pending-seen", "a pending promotion is not seen", "history"},
+      {Left_Out::refused_for_now, "refused-for-now",
+       "a primary that has just returned is given up for an older promotion", "history-return"},
+      {Left_Out::stays_with_primary, "stays-with-primary",
+       "a voter that follows an overtaken node votes for nobody", "history"},
+      {Left_Out::following_told, "following-told",
+       "a promoted node does not report when it last followed", "history-network"},
+      {Left_Out::confirmations, "confirmations",
+       "a Primary does not see which standbys confirm WAL", "history-daemon"},
   };
   return all;
 }

@@ -10,6 +10,16 @@
 
 namespace primgr::prove {
 
+// The faults of a scope with histories, as bits.
+enum Story_Faults {
+  stops_of_the_server = 1,  // of n1
+  partitions = 2,
+  power_cuts_of_database_nodes = 4,  // of n1 or n2
+  power_cuts_of_the_voter = 8,       // of n3
+  stops_of_the_daemon = 16,          // of n2
+  all_faults = 31,
+};
+
 struct Core_Scope {
   const char* name;
   const char* what;
@@ -40,6 +50,11 @@ struct Core_Scope {
   bool databases = false;  // databases may be down; what they name changes only by a step
   bool lists = false, reads = false;
   bool snapshots = false;  // at first the server of n1 comes back from a snapshot
+  // The steps are those of story.cpp, and `changes` is the number of faults. Needs `reads`.
+  bool histories = false;
+  int faults = 0;        // Story_Faults
+  bool witness = false;  // n3 is one
+  Time promotion_wait = std::chrono::seconds(3);
   // A node that a candidate reaches fetches its lists at once, if there is anything to fetch.
   bool fused = false;
   int lost = 0;              // these nodes may be declared lost, once they are gone

@@ -85,6 +85,10 @@ void Core_Search::successors(const State& state, Go go) {
     action.how = static_cast<std::uint8_t>(how);
     go(action);
   };
+  if (scope_.histories) {
+    for (const Action& next : story_steps(state)) go(next);
+    return;
+  }
   // With other steps before that, there are too many states.
   if (scope_.snapshots && state.changes == scope_.changes) {
     for (const int writes_on : {0, 1}) step(Action::loses_wal, 0, writes_on);
@@ -220,6 +224,15 @@ bool Core_Search::heals(const State& from, int k) {
 }
 
 std::string Core_Search::unhealed(const State& state) {
+  if (scope_.histories) {
+    ++healed;
+    for (const bool without_n1 : {false, true}) {
+      if (story_ends_well(state, without_n1)) continue;
+      unhealed_ = without_n1;
+      return result.empty() ? "the faults have ended, and no node becomes Primary" : result;
+    }
+    return {};
+  }
   for (int k = 0; k < scope_.nodes; ++k) {
     if (!(scope_.candidates >> k & 1) || state.gone >> k & 1) continue;
     if (!heals(state, k)) {
@@ -281,6 +294,8 @@ Core_Search::State Core_Search::first_state() {
     // A question may follow another one at the same time.
     settings.refresh_interval = Time::zero();
     if (scope_.reads) settings.peer_timeout = 100ms;
+    settings.promotion_wait =
+        settings_.left_out == Left_Out::look_first ? Time::zero() : scope_.promotion_wait;
     const lists::List& known = (scope_.first | scope_.aware) >> k & 1
                                    ? (scope_.behind ? made : before)
                                : scope_.behind >> k & 1 ? before
@@ -292,6 +307,11 @@ Core_Search::State Core_Search::first_state() {
     state.ago[k] = check_delay_ms_;
   }
   // n1 is Primary.
+  if (scope_.histories) {
+    pass(state, -1);
+    pass_in_story(state);
+    return state;
+  }
   look(state, 0, database_of(0, 0, scope_.first));
   const std::uint8_t fates[most_nodes] = {};
   if (scope_.snapshots) state.timeline = 1;
@@ -313,7 +333,9 @@ void Core_Search::tell(std::size_t at) {
     act(state, came_[way[i]].action);
     report();
   }
-  if (unhealed_ >= 0) heals(state, unhealed_);
+  if (unhealed_ >= 0) {
+    scope_.histories ? story_ends_well(state, unhealed_) : heals(state, unhealed_);
+  }
   telling_ = false;
   result = found;
 }

@@ -44,6 +44,18 @@ class Core_Search {
     std::uint8_t used, reply, kind, asker, peer, current;
     Token tokens[tokens_of_text];
   };
+  // What has happened in a scope with histories, see story.cpp.
+  struct Story {
+    std::uint8_t stage, partition;
+    bool n3_follows, server_stopped, only_daemon_stopped;
+    // For n1 and n2: the steps of time in which the other one was Primary after n2's promotion was
+    // requested.
+    std::uint8_t lacks[2];
+    bool returned_knowing;  // n1 has returned within reach of the promotion, and no fault followed
+    bool lagged;            // n2 lacks commits of the time before its promotion
+    bool forgot;            // a daemon has lost what it had in memory
+    std::uint8_t unused[2];
+  };
   struct State {
     std::uint32_t host[most_nodes];
     // The tokens of each host, in the order of Known::tokens.
@@ -58,6 +70,7 @@ class Core_Search {
     std::uint8_t writer, fork, timeline;
     std::uint8_t lost;  // nodes whose servers have lost WAL, and are no standbys since
     std::uint8_t unused;
+    Story story;
   };
   static_assert(std::has_unique_object_representations_v<State>);
 
@@ -88,7 +101,8 @@ class Core_Search {
       declares,
       replicates,
       loses_wal,
-      intrudes
+      intrudes,
+      continues  // the story
     } kind{};
     std::uint8_t a = 0, b = 0, how = 0;
     Store store{};
@@ -127,6 +141,18 @@ class Core_Search {
   // In prove/core/stranger.cpp: the number of different requests, and one of them to a node.
   static int stranger_requests();
   void intrude(State& state, int voter, int request);
+  // In prove/core/story.cpp.
+  static bool has_server(const State& state, int k);
+  Database_State database_in_story(const State& state, int k) const;
+  std::vector<Action> story_steps(const State& state) const;
+  void boot(State& state, int k);
+  void take_turns(State& state);
+  void pass_in_story(State& state);
+  int most_lost_units() const;
+  void continue_story(State& state, const Action& action);
+  void check_history(const State& state, int k);
+  bool story_ends_well(const State& from, bool without_n1);
+
   void rename_tokens(State& state);
   void check(const State& state, int k, bool was_primary);
   void check_quorum(const State& state);

@@ -32,6 +32,8 @@ Core_Search::Core_Search(const Core_Scope& scope, Left_Out left_out)
   settings_.new_disks = scope.new_disks;
   settings_.to_cluster = scope.to_cluster;
   settings_.snapshots = scope.snapshots;
+  settings_.histories = scope.histories;
+  settings_.witness = scope.witness;
   no_reply_ = memory.text("0 ");
   if (left_out == Left_Out::clock_rate) scope_.rates[0] = 700;
 }
@@ -43,6 +45,7 @@ Core_Search::Core_Search(const Core_Scope& scope, Left_Out left_out)
 // may still use that other node.
 void Core_Search::check(const State& state, int k, bool was_primary) {
   if (!was_primary || !result.empty()) return;
+  if (scope_.histories) check_history(state, k);
   if (state.lost >> k & 1) result = n(k) + " is Primary, and has lost rows that standbys have";
   for (int other = 0; other < scope_.nodes; ++other) {
     if (other == k || known(state, k).host.is_apart(known(state, other).host)) continue;
@@ -262,7 +265,7 @@ void Core_Search::pass(State& state, int standing) {
     const bool still = primary(state, k);
     if (still) left = check_delay_ms_;
     state.ago[k] = static_cast<std::uint16_t>(std::min<int>(left, check_delay_ms_));
-    if (scope_.reads && still) {
+    if (scope_.reads && !scope_.histories && still) {
       Database_State says = known(state, k).host.database;
       ++says.position;
       state.writer = static_cast<std::uint8_t>(k);
@@ -518,6 +521,9 @@ void Core_Search::act(State& state, const Action& action) {
     case Action::intrudes:
       intrude(state, k, action.b | action.how << 8);
       break;
+    case Action::continues:
+      continue_story(state, action);
+      break;
     case Action::declares:
       say(n(action.b) + " is gone for good, and the operator of " + n(k) + " says so by --lost");
       state.gone |= static_cast<std::uint8_t>(1U << action.b | 0x80);
@@ -541,7 +547,7 @@ void Core_Search::act(State& state, const Action& action) {
   }
   rename_tokens(state);
   if (scope_.healthy && result.empty()) check_quorum(state);
-  if (scope_.reads && !scope_.snapshots) check_reads(state);
+  if (scope_.reads && !scope_.snapshots && !scope_.histories) check_reads(state);
 }
 
 }  // namespace primgr::prove

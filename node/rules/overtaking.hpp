@@ -1,0 +1,104 @@
+// One history: when a promotion is void because another node has overtaken it, and for which node
+// a primary waits before it returns. Pure functions: no I/O, no state. Thread-safe. They throw
+// std::bad_alloc only.
+//
+// Leases ensure that two nodes are never Primary at once. These rules ensure that the next Primary
+// lacks only what it had not received when its promotion was requested, and the commits of at most
+// longest_loss() further.
+//
+// A node *follows* while it is a standby that has not been told to promote, or while it is Primary.
+// Its promotion was therefore requested after it last followed. No node needs to have seen the
+// promotion itself, which matters if the host loses power a moment later.
+//
+// 1. The Primary P reports which voters do not confirm WAL to it, and which of these have not done
+//    so while P was Primary for the grace period (Absentees).
+// 2. A voter that has voted for P records those of the latter that did not follow during the grace
+//    period before that vote (find_overtaken()). It stores the record, and refuses these nodes.
+// 3. It removes a node from the record on positive evidence only: the node confirms WAL to the
+//    Primary, or it has followed since. Otherwise only the operator removes it.
+// 4. As long as P is Primary, the voter treats in the same way the absent nodes for which only the
+//    voter's own condition holds. It stores nothing, so if P fails early, the cluster goes forward.
+// 5. A voter whose database names a node that it refuses continues to vote for P.
+// 6. A primary that has lost its quorum asks the other voters for their states before it returns,
+//    and waits for one that is being promoted (is_being_promoted()), unless that one is refused.
+//
+// Why the loss is bounded. Suppose that P was Primary for longer than longest_loss() after the
+// promotion of B was requested. The votes of P's last quorum were granted at most vote_lifetime()
+// before its end. By then, P had reported B for a refresh_interval, in which each of these voters
+// asks for P's state. So a quorum has recorded B. Every quorum of B shares a voter with that one.
+// The argument needs voters that reach P at its own address, because a request for a vote alone
+// must change nothing durable. All times are those of one clock, or ages.
+//
+// Why no ordinary failover is refused. A standby that confirms WAL is not reported, even if its
+// daemon is down. A standby that only lags is seen as a standby, or else it reports afterwards how
+// long ago it last followed. In both cases that is later than the last vote for the failed primary.
+//
+// Rules 4 to 6 are not needed for the bound. They avoid the loss within it where that costs no
+// outage, and the outage where a void promotion would otherwise cause one.
+
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+
+#include "node/rules/voting.hpp"
+
+namespace primgr {
+
+// For how long another node may be Primary after a promotion, before that promotion is void. In
+// this time the voters must begin to follow a node that is promoted beside a running primary.
+inline Time grace_period(const Lease& lease) {
+  return lease.vote_lease;
+}
+
+// The bound of the guarantee: 8 s with the default settings.
+inline Time longest_loss(const Lease& lease, Time refresh_interval) {
+  return grace_period(lease) + refresh_interval + vote_lifetime(lease);
+}
+
+// When a node is last known to have followed, at the earliest.
+struct Followed {
+  Time at{};
+  int primary = 0;  // the node_id of its primary, or its own if it was Primary; 0: not known
+};
+
+// The same as a node reports it.
+struct Followed_Ago {
+  Time age{};
+  int primary = 0;
+};
+
+// What a Primary reports of the voters of its site, except for witnesses.
+struct Absentees {
+  lists::Members absent = {};     // they do not confirm WAL to it
+  lists::Members overtaken = {};  // those of `absent` that have missed the grace period
+
+  bool operator==(const Absentees&) const = default;
+};
+
+// Whether a standby confirms WAL: it has flushed all that its primary has (`end`), or more than at
+// the previous reading. A row of pg_stat_replication alone shows nothing, because it outlives a
+// lost connection by wal_sender_timeout.
+inline bool confirms_wal(std::optional<Lsn> flushed, std::optional<Lsn> before,
+                         std::optional<Lsn> end) {
+  return flushed && ((end && *flushed >= *end) || (before && *flushed > *before));
+}
+
+// Those of `suspects` that are not known to have followed after `since`. To follow a node that is
+// itself overtaken does not count, because the standby then has the history of that node.
+lists::Members find_overtaken(const lists::Members& suspects,
+                              const std::map<int, Followed>& followed, Time since);
+
+// What a voter reports of its server, as far as a primary that returns needs it.
+struct Reported_Server {
+  State state = State::down;
+  bool promoting = false;       // it was told to promote, and has not been Primary since
+  std::optional<int> timeline;  // none: not known
+};
+
+// Whether that server is promoted, or is being promoted, in place of a primary on `own_timeline`
+// (0: not known). The timeline alone shows it if the daemon is an older one, or has restarted.
+bool is_being_promoted(const Reported_Server& server, int own_timeline);
+
+}  // namespace primgr
