@@ -349,6 +349,8 @@ TEST_CASE("documents: doc/http.md has each field, with its type, and when it is 
     told.notes.promotion_waits_for = "replay";
     told.failed_repair = Failed_Repair{"rejoin", target, "The login failed."};
     told.conf.max_loss = 0;
+    told.overtaken = {"n3"};
+    told.overtaken_by = target;
     told.history.emplace_back().lost = {"n2", 4096};
     told.history.back().from = told.history.back().to = State::standby;
     told.primary_position = {"n2", 0x100, 1s, Commit_Wait{target}};
@@ -362,8 +364,9 @@ TEST_CASE("documents: doc/http.md has each field, with its type, and when it is 
     Json written;
     Fields writer(written);
     fields(writer, told);
-    for (const char* key : {"repair", "replication", "repmgr", "discarded", "archiveGap", "history",
-                            "primaryPosition", "rehearsal", "problemDetails"})
+    for (const char* key :
+         {"repair", "replication", "repmgr", "discarded", "archiveGap", "history",
+          "primaryPosition", "rehearsal", "problemDetails", "overtaken", "overtakenBy"})
       after_failure[key] = written[key];
     reference.check("/node", after_failure);
   }
@@ -384,6 +387,17 @@ TEST_CASE("documents: doc/http.md has each field, with its type, and when it is 
   voter.look(make_facts(make_site(3), true));
   reference.check("/primary",
                   Json::parse(get_reported_primary(voter.node, vote_params(held_number())).body),
+                  true);
+  Voter_Lists overtaken = held_lists();
+  overtaken.voted = {0, 1, 3, 0, {1}};
+  World refuses{World::named("n2"), {[] { return Grant{}; }, nullptr}, {}, overtaken};
+  Facts pending = make_facts(make_site(3), true);
+  pending.notes.promotion_pending = true;
+  refuses.look(pending);
+  reference.check("/primary",
+                  Json::parse(get_reported_primary(refuses.node, vote_params(held_number())).body),
+                  true);
+  reference.check("/state", Json::parse(get_reported_state(refuses.node, {{"node", "n2"}}).body),
                   true);
   Voter_Lists unreadable;
   unreadable.unreadable = "damaged";

@@ -183,6 +183,15 @@ void Simulation::settle() {
   }
 }
 
+void Simulation::promote_leader_afresh() {
+  for (const bool in_recovery : {true, false}) {
+    Facts facts = facts_of(leader_);
+    facts.asked_at = clock(leader_);
+    facts.in_recovery = in_recovery;
+    hosts_[leader_].node->learn(std::move(facts));
+  }
+}
+
 bool Simulation::lacks_renamed_voters() {
   if (!members_) return false;
   const lists::Served served = lists_of(*hosts_[leader_].node, scope_of(leader_));

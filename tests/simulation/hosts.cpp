@@ -12,6 +12,7 @@ void Simulation::start(std::size_t i) {
   if (broken_ == Broken::no_check_delay || broken_ == Broken::handed_back_at_once) {
     settings.check_delay = 0s;
   }
+  if (broken_ == Broken::returns_without_looking) settings.promotion_wait = 0s;
   Grant_Store store;
   if (host.file) {
     store.load = [&host] { return host.kept; };
@@ -200,6 +201,11 @@ void Simulation::serve_state(std::size_t i, std::size_t j, std::uint64_t id, con
     Json body = Json::parse(said.body);
     body["idle"] = 3'600'000;
     body["idleUntil"] = 0;
+    said.body = dump(body);
+  }
+  if (broken_ == Broken::nobody_overtaken) {
+    Json body = Json::parse(said.body);
+    body.erase("absent");
     said.body = dump(body);
   }
   states_[{i, j}] = {said.status, said.body, "", sent_at};

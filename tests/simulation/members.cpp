@@ -40,7 +40,16 @@ Facts Simulation::facts_of(std::size_t i) {
   r.server_started = std::to_string(host.starts);
   r.timeline = static_cast<int>(host.timeline) + 1;
   r.position = host.replayed;
+  if (reads_standbys_) r.standbys_asked_at = clock(i);
+  for (std::size_t k = 0; reads_standbys_ && k < hosts_.size(); ++k) {
+    if (!hosts_[k].streaming || (members_ ? hosts_[k].upstream : hosts_[k].names) != i) continue;
+    if (rows_[k].type == "witness") continue;
+    Attached_Standby& standby = r.standbys.emplace_back();
+    standby.name = hosts_[k].name;
+    standby.flushed = hosts_[k].received;
+  }
   if (!facts.in_recovery) return facts;
+  facts.notes.promotion_pending = host.promoting;
   r.received = host.received;
   r.receiving = host.streaming;
   if (!host.streaming) return facts;

@@ -5,14 +5,20 @@
 #include <cstdio>
 #include <future>
 
-Simulation::Simulation(std::uint64_t seed, Broken broken)
-    : random_(seed), broken_(broken), cluster_(chance(0.25)), tempo_(0.3 + 3 * uniform()) {
-  members_ = broken_ == Broken::nothing ? chance(0.5) : needs_members();
-  const int sites = chance(0.5) || breaks_reads() ? 1 : 2;
-  const int size = needs_members() || breaks_reads() ? 3 + static_cast<int>(random_() % 5)
-                                                     : 1 + static_cast<int>(random_() % 7);
+Simulation::Simulation(std::uint64_t seed, Broken broken, bool plays_failover)
+    : random_(seed),
+      broken_(broken),
+      plays_failover_(plays_failover),
+      reads_standbys_(plays_failover || (broken == Broken::nothing && seed % 2 == 0)),
+      cluster_(chance(0.25)),
+      tempo_(0.3 + 3 * uniform()) {
+  members_ = broken_ == Broken::nothing && !plays_failover ? chance(0.5) : needs_members();
+  const int sites = chance(0.5) || breaks_reads() || plays_failover ? 1 : 2;
+  const int size = plays_failover                      ? 3 + static_cast<int>(random_() % 3)
+                   : needs_members() || breaks_reads() ? 3 + static_cast<int>(random_() % 5)
+                                                       : 1 + static_cast<int>(random_() % 7);
   hosts_.resize(static_cast<std::size_t>(size));
-  const bool mixed = chance(0.5);
+  const bool mixed = chance(0.5) && !plays_failover;
   nothing_promised_ = chance(0.7);
   check_delay_ = chance(0.5) || broken_ == Broken::no_check_delay ? 1s : 100ms;
   for (int i = 0; i < size; ++i) {
@@ -24,7 +30,8 @@ Simulation::Simulation(std::uint64_t seed, Broken broken)
     host.lease = 3s + check_delay_;
     if (mixed) host.lease += std::chrono::milliseconds(random_() % 3000);
     rows_.push_back(make_node(i + 1, "n" + std::to_string(i + 1), "standby", host.site));
-    if (i == size - 1 && size > 2 && chance(0.1)) rows_.back().type = "witness";
+    if (i == size - 1 && size > 2 && chance(plays_failover ? 0.4 : 0.1))
+      rows_.back().type = "witness";
   }
   history_.push_back({0, rows_, 0});
   for (std::size_t i = 0; i < hosts_.size(); ++i) {
@@ -63,6 +70,7 @@ bool Simulation::run(double seconds) {
     if (!step()) return false;
   }
   settle();
+  if (reads_standbys_) promote_leader_afresh();
   const double bound = now_ + settle_bound();
   const auto leader = [&] { return is_primary(leader_); };
   while (now_ < bound && !leader()) {

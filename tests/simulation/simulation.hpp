@@ -50,13 +50,18 @@ class Simulation {
     wall_clock,
     one_clock,
     timelines_ignored,
+    // Of one history, as in version 2.6.
+    nobody_overtaken,
+    returns_without_looking,
     // Of the staleness of standbys.
     nobody_answers_primary,
     staleness_stands_still,
     report_counts_for_ever
   };
 
-  explicit Simulation(std::uint64_t seed, Broken broken = Broken::nothing);
+  // `plays_failover`: for run_failover() instead of run().
+  explicit Simulation(std::uint64_t seed, Broken broken = Broken::nothing,
+                      bool plays_failover = false);
   ~Simulation() {
     for (std::size_t i = 0; i < hosts_.size(); ++i) crash(i);
   }
@@ -65,6 +70,10 @@ class Simulation {
   // if a rule was violated: see what().
   bool run(double seconds);
 
+  // One failover in steps, with a second event inside. False as for run().
+  bool run_failover();
+
+  std::size_t last_primary() const { return last_primary_; }
   long steps() const { return steps_; }
   long primaries() const { return primaries_; }
   long outlived() const { return outlived_; }
@@ -102,6 +111,8 @@ class Simulation {
     std::size_t timeline = 0;
     Lsn received = 1, replayed = 1;
     bool streaming = false, replays = true;
+    bool promoting = false;            // it has been told to promote, and is still in recovery
+    double requested_at = 0;           // Commit::primary_time when it was told
     int starts = 0, starts_known = 0;  // of the server; as primgr has learnt
     std::size_t names = 0;             // whom its database names
     // In a simulation with members_: what its database holds, and which server it replicates from.
@@ -213,6 +224,15 @@ class Simulation {
 
   // The primary's server fails, and no other node becomes Primary: whoever served goes on serving.
   bool reads_outlive_the_primary();
+
+  // In promotions.cpp.
+
+  void lose_power(std::size_t i, double seconds);
+  void when(std::function<bool()> is_possible, std::function<void()> event);
+  void promote_in_steps(std::size_t successor);
+  void begin_failover();
+  // How the commits that the Primary i lacks exceed the guarantee; empty: they do not.
+  std::string lost_too_much(std::size_t i, const std::deque<Commit>& lost) const;
 
   // In simulation_hosts.cpp.
 
@@ -343,6 +363,8 @@ class Simulation {
   // Everything is up again; databases name whom they did.
   void repair();
   void settle();
+  // The leader's daemon sees that it is a standby, and is then promoted. So it is not void.
+  void promote_leader_afresh();
 
   // Whether the leader needs votes under names that nodes have no longer: they were renamed, and
   // unregistered before a majority knew that. Then its operator has to help.
@@ -353,6 +375,10 @@ class Simulation {
 
   std::mt19937_64 random_;
   const Broken broken_;
+  const bool plays_failover_;
+  const bool reads_standbys_;  // the daemons see pg_stat_replication, so promotions can be void
+  // Commit::primary_time when the old primary returned, if it could know of the promotion.
+  std::optional<double> returned_at_;
   const bool cluster_;  // consensus = cluster
   Time check_delay_{};  // the setting of each node, and the delay of each load balancer
   const double tempo_;  // a fault comes within so many seconds of the last

@@ -48,7 +48,7 @@ void Simulation::receive(std::size_t i) {
   const Host& sender = hosts_[source];
   host.streaming = host.db_up && sender.db_up && source != i && takes_writes(source) &&
                    !cut_.contains({i, source}) && !cut_.contains({source, i}) &&
-                   (!members_ || host.replicates);
+                   (!members_ || host.replicates) && !host.promoting;
   if (!host.streaming) return;
   // One that has diverged is rewound.
   if (!has(sender.timeline, sender.received, host.timeline, host.received)) {
@@ -69,9 +69,13 @@ void Simulation::write_wal() {
     if (!is_primary(i)) continue;
     primary = true;
     // What the Primary does not have is lost, and can be read nowhere.
+    std::deque<Commit> lost;
     std::erase_if(commits_, [&](const Commit& commit) {
-      return !has(hosts_[i].timeline, hosts_[i].received, commit.timeline, commit.record);
+      if (has(hosts_[i].timeline, hosts_[i].received, commit.timeline, commit.record)) return false;
+      lost.push_back(commit);
+      return true;
     });
+    if (what_.empty()) what_ = lost_too_much(i, lost);
     commits_.push_back({hosts_[i].timeline, hosts_[i].received, primary_time_});
   }
   if (primary) primary_time_ += interval;
