@@ -151,6 +151,10 @@ CREATE OR REPLACE FUNCTION primgr.get_upstream_last_seen() RETURNS integer
 LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS 'SELECT repmgr.get_upstream_last_seen()';
 
+CREATE OR REPLACE FUNCTION primgr.get_new_primary() RETURNS integer
+LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+AS 'SELECT repmgr.get_new_primary()';
+
 -- PostgreSQL itself masks the password in the column conninfo.
 CREATE OR REPLACE FUNCTION primgr.stat_wal_receiver() RETURNS SETOF pg_stat_wal_receiver
 LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -303,7 +307,8 @@ BEGIN
       10)::regrole AS owner
     FROM pg_proc AS p WHERE p.oid = ANY ('{primgr.next_keys(), primgr.without_secrets(text),
       primgr.nodes(), primgr.repmgrd_is_running(), primgr.repmgrd_is_paused(),
-      primgr.get_repmgrd_pid(), primgr.get_upstream_last_seen(), primgr.stat_wal_receiver(),
+      primgr.get_repmgrd_pid(), primgr.get_upstream_last_seen(), primgr.get_new_primary(),
+      primgr.stat_wal_receiver(),
       primgr.stat_replication(), primgr.stat_activity(), primgr.pending_promotion(), primgr.faults(),
       primgr.store_keys(json), primgr.store_settings(boolean), primgr.rotate_key(),
       primgr.create_key(), primgr.allow_older_nodes(), primgr.disallow_older_nodes()}'::regprocedure[])
@@ -326,7 +331,7 @@ GRANT EXECUTE ON FUNCTION primgr.without_secrets(text) TO PUBLIC;
 GRANT USAGE ON SCHEMA primgr TO primgr;
 GRANT SELECT ON primgr.cluster_keys, primgr.settings TO primgr;
 GRANT EXECUTE ON FUNCTION primgr.nodes, primgr.repmgrd_is_running, primgr.repmgrd_is_paused,
-  primgr.get_repmgrd_pid, primgr.get_upstream_last_seen, primgr.stat_wal_receiver,
+  primgr.get_repmgrd_pid, primgr.get_upstream_last_seen, primgr.get_new_primary, primgr.stat_wal_receiver,
   primgr.stat_replication, primgr.stat_activity, primgr.pending_promotion, primgr.faults
   TO primgr;
 -- The names of the WAL files show the timeline of a standby that replays from an archive.

@@ -399,6 +399,7 @@ Report Journal::report(const Core& core, Now at) const {
                                              : Server::refuses;
   if (is_up) report.replication = facts.replication;
   if (is_up) report.notes = facts.notes;
+  report.notes.end = facts.notes.end;
   if (auto& seen = report.notes.upstream_seen) *seen += in_seconds(now - facts.notes.read_at);
   if (is_up) report.clients_blocked = why_clients_are_blocked(facts);
   report.last_position = last_position_;

@@ -208,7 +208,20 @@ std::set<std::string> Database::take_sqlstates(std::string& message) {
 // shutdown begins by terminating the sessions, and is done by the same postmaster.
 void Database::note_termination(const PGresult* error) {
   const char* sqlstate = PQresultErrorField(error, PG_DIAG_SQLSTATE);
-  if (sqlstate && sqlstate == std::string_view("57P01")) was_terminated_ = true;
+  if (!sqlstate || sqlstate != std::string_view("57P01")) return;
+  was_terminated_ = true;
+  // The death of the postmaster and an immediate shutdown have the same SQLSTATE, and other
+  // sources.
+  const char* source = PQresultErrorField(error, PG_DIAG_SOURCE_FUNCTION);
+  if (source && source == std::string_view("ProcessInterrupts")) was_shut_down_ = true;
+}
+
+void Database::note_end(const Exchange& exchange) {
+  Server_End& end = down_.notes.end = {was_shut_down_};
+  if (was_shut_down_ || !exchange.gone) return;
+  for (const Time crash : crashes_) end.earlier_crashes.push_back(exchange.asked_at - crash);
+  crashes_.insert(crashes_.begin(), exchange.asked_at);
+  if (crashes_.size() > 2) crashes_.pop_back();
 }
 
 Database::Database(Database_Settings settings, Resolve resolve, Logger log,
@@ -431,7 +444,7 @@ void Database::connect(Exchange& exchange, Time budget) try {
 // the connection. advance() notices a failure by the connection's status.
 void Database::check(Exchange& exchange) {
   survey_connect_error_.clear();  // the server accepts connections again
-  was_terminated_ = false;
+  was_terminated_ = was_shut_down_ = false;
   const std::string user = PQuser(exchange.connection);
   if (!settings_.other_users.empty() && log_ && std::exchange(let_in_, user) != user) {
     log_(Log_Level::info, std::string("logged in to PostgreSQL at ") + PQhost(exchange.connection) +
@@ -549,7 +562,7 @@ bool Database::fail(Exchange& exchange, const Reason& problem) {
       statements[replication].store(*this, none);
     }
   } else {
-    facts_.reachable = false;
+    if (std::exchange(facts_.reachable, false)) note_end(exchange);
     down_.asked_at = exchange.asked_at;
     down_.gone = exchange.gone;
     down_.problem = problem;

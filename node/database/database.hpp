@@ -255,6 +255,8 @@ class Database {
   static std::set<std::string> take_sqlstates(std::string& message);
   // Notes an error that ends a session, as a shutdown does.
   void note_termination(const PGresult* error);
+  // Notes how the server has ended, when it has just become unreachable.
+  void note_end(const Exchange& exchange);
   void send(Exchange& exchange);
   bool read_results(Exchange& exchange);
   bool take_answer(Exchange& exchange);
@@ -271,8 +273,9 @@ class Database {
   const Resolve resolve_;
   const Logger log_;
   const std::function<void(Database_Keys)> use_keys_;
-  bool has_schema_ = false;          // the role may use the schema primgr (deploy/primgr.sql)
-  bool has_current_schema_ = false;  // it has the functions that version 2.3.0 lacks
+  bool has_schema_ = false;           // the role may use the schema primgr (deploy/primgr.sql)
+  bool has_current_schema_ = false;   // it has the functions that version 2.3.0 lacks
+  bool has_notice_function_ = false;  // version 2.6.0 lacks it
   std::optional<Commit_Wait> commit_wait_;    // as last read, also before a restart of the server
   std::size_t user_ = 0;                      // 0: that of conninfo; n: the nth of other_users
   std::string let_in_;                        // whom the server let in last, as logged
@@ -281,6 +284,8 @@ class Database {
   Exchange pulse_, survey_, login_;
   Time login_due_ = Time::max();  // when to begin the next probe of a login
   bool was_terminated_ = false;   // the server has ended a session since the last login
+  bool was_shut_down_ = false;    // it has done so as in a fast shutdown
+  std::vector<Time> crashes_;     // the last two, the latest first
   // The last results of both. `problem`: why repmgr.nodes could not be read.
   Facts facts_;
   Facts down_;                    // what is reported while the server is not reachable

@@ -30,6 +30,7 @@ constexpr std::pair<std::string_view, std::string_view> schema_functions[] = {
     {"repmgr.repmgrd_is_paused()", "primgr.repmgrd_is_paused()"},
     {"repmgr.get_repmgrd_pid()", "primgr.get_repmgrd_pid()"},
     {"repmgr.get_upstream_last_seen()", "primgr.get_upstream_last_seen()"},
+    {"repmgr.get_new_primary()", "primgr.get_new_primary()"},
     {"pg_stat_wal_receiver", "primgr.stat_wal_receiver()"},
     {"pg_stat_replication", "primgr.stat_replication()"},
     {"pg_stat_activity", "primgr.stat_activity()"}};
@@ -132,15 +133,17 @@ const Database::Statement Database::statements[] = {
     // Asked in each survey, because --setup revokes the direct privileges while the daemon runs. A
     // schema that another role has created under that name is not used, unless that role decides
     // what the nodes are anyway.
-    {"SELECT bool_or(p.proname = 'nodes'), bool_or(p.proname = 'faults')"
+    {"SELECT bool_or(p.proname = 'nodes'), bool_or(p.proname = 'faults'),"
+     " bool_or(p.proname = 'get_new_primary')"
      " FROM pg_namespace AS n JOIN pg_roles AS r ON r.oid = n.nspowner"
      " JOIN pg_proc AS p ON p.pronamespace = n.oid"
-     " WHERE n.nspname = 'primgr' AND p.proname IN ('nodes', 'faults')"
+     " WHERE n.nspname = 'primgr' AND p.proname IN ('nodes', 'faults', 'get_new_primary')"
      " AND (r.rolsuper OR r.oid IN (SELECT extowner FROM pg_extension WHERE extname = 'repmgr'))"
      " AND has_schema_privilege(n.oid, 'USAGE') AND has_function_privilege(p.oid, 'EXECUTE')",
      [](Database& database, Result& result) {
        if (result.problem.empty()) {
-         result.read_row(0, database.has_schema_, database.has_current_schema_);
+         result.read_row(0, database.has_schema_, database.has_current_schema_,
+                         database.has_notice_function_);
        }
      }},
     {"SELECT s.allow_older_nodes, left(k.key, 256)"
@@ -300,7 +303,7 @@ const Database::Statement Database::statements[] = {
      " CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END, "
      " {opted out}, pg_is_in_recovery() AND delay > '0' AND (waits_for_delay OR"
      " clock_timestamp() - pg_last_xact_replay_timestamp() - delay BETWEEN '-1 s' AND '5 s'),"
-     " current_setting('restore_command') <> ''"
+     " {has notice}, current_setting('restore_command') <> ''"
      " FROM (SELECT count(*) FILTER (WHERE backend_type = 'client backend'),"
      " bool_or(wait_event ~* '^wal(init)?(write|sync)$'),"
      " bool_or(wait_event = 'RecoveryApplyDelay') FROM pg_stat_activity)"
@@ -316,7 +319,8 @@ const Database::Statement Database::statements[] = {
                        read.rewindable, read.repmgrd_connected, read.slot, slots,
                        read.read_only_database, read.repmgrd_registered, read.synchronous_commit,
                        slot_details, read.free_connections, read.waits_for_wal, flushed,
-                       read.opted_out, read.replay_on_schedule, read.has_restore_command);
+                       read.opted_out, read.replay_on_schedule, read.repmgrd_has_notice,
+                       read.has_restore_command);
        read.read_at = result.asked_at;
        if (PQntuples(result.rows) > 0) database.note_commit_wait(read, flushed);
        read.slot_details = read_slot_details(slot_details);
@@ -403,6 +407,11 @@ std::string Database::sql_of(int statement) const {
   std::string sql = statements[statement].sql;
   if (constexpr std::string_view place = "{opted out}"; statement == notes)
     sql.replace(sql.find(place), place.size(), opted_out_sql);
+  if (constexpr std::string_view place = "{has notice}"; statement == notes) {
+    const bool can_read = !has_schema_ || has_notice_function_;
+    sql.replace(sql.find(place), place.size(),
+                can_read ? "repmgr.get_new_primary() <> -1" : "NULL");
+  }
   if (!has_schema_) return sql;
   for (const auto& [direct, function] : schema_functions) {
     for (std::size_t at = 0; (at = sql.find(direct, at)) != sql.npos; at += function.size()) {

@@ -165,6 +165,13 @@ struct Commit_Wait {
   Lsn since = 0;                   // commits up to this position may not have waited for them
 };
 
+// How a server that is down has ended.
+struct Server_End {
+  bool was_shut_down = false;  // in an orderly way, as at the beginning of a restart
+  // If it has crashed: how long before that it had crashed the last two times, the latest first.
+  std::vector<Time> earlier_crashes = {};
+};
+
 // What people are told of a server. Votes depend on promotion_pending only. None: not known.
 struct Server_Notes {
   std::optional<bool> repmgrd_runs, repmgrd_paused;
@@ -210,6 +217,9 @@ struct Server_Notes {
   // PostgreSQL starts no WAL receiver as long as it finds such WAL in pg_wal or in the archive.
   bool replay_on_schedule = false;
   bool has_restore_command = false;
+  // Another repmgrd has told this one to follow a node, or to repeat the election.
+  bool repmgrd_has_notice = false;
+  Server_End end = {};  // the only note of a server that is down
 };
 
 constexpr const char* standby_limits[] = {"max_connections", "max_worker_processes",

@@ -24,7 +24,7 @@ SELECT r.rolcanlogin AND obj_description(n.oid, 'pg_namespace') = 'primgr schema
             WHERE pronamespace = 'repmgr'::regnamespace AND proname = p.proname),
            (SELECT relowner FROM pg_class WHERE oid = 'repmgr.nodes'::regclass AND relname = p.proname),
            n.nspowner))
-         AND bool_or(p.proname = 'faults')
+         AND bool_or(p.proname = 'get_new_primary')
        FROM pg_proc AS p WHERE p.pronamespace = n.oid AND p.prosecdef)
   AND (SELECT count(*) = 2 FROM pg_class AS c WHERE c.relnamespace = n.oid AND c.relispopulated
        AND c.relname IN ('cluster_keys', 'settings') AND has_table_privilege(r.oid, c.oid, 'SELECT'))
