@@ -148,6 +148,7 @@ struct Agent {
   std::optional<User> daemon_user = {};
   Unit rejoin_timer = {};  // of --auto-rejoin
   Unit rehearsal_timer = {};
+  Unit watch_service = {};  // of repmgrd; a rehearsal does not inspect it
 };
 
 struct Host {

@@ -109,6 +109,22 @@ Query_Result read_answer(const Call_Result& answer) {
   return result;
 }
 
+// The login must outlive the call.
+Call ping_call(const Login& login) {
+  const auto ping = [&login] {
+    Conninfo_Values values = login.conninfo;
+    values["connect_timeout"] = "2";
+    return Strings{std::to_string(call_with(values, PQpingParams))};
+  };
+  return {login.user, ping, login.environment};
+}
+
+Ping read_ping(const Call_Result& result) {
+  const auto is = [&](PGPing ping) { return result.values == Strings{std::to_string(ping)}; };
+  if (is(PQPING_OK)) return Ping::accepts;
+  return is(PQPING_REJECT) ? Ping::rejects : Ping::no_answer;
+}
+
 }  // namespace
 
 std::vector<Query_Result> run_queries(const std::vector<Query>& queries, Time limit) {
@@ -130,18 +146,15 @@ Rows run_query(const Query& query, Time limit) {
 
 std::vector<bool> ping_servers(const std::vector<Login>& logins) {
   std::vector<Call> calls;
-  for (const Login& login : logins) {
-    const auto ping = [&login] {
-      Conninfo_Values values = login.conninfo;
-      values["connect_timeout"] = "2";
-      return Strings{call_with(values, PQpingParams) == PQPING_OK ? "ok" : ""};
-    };
-    calls.push_back({login.user, ping, login.environment});
-  }
+  for (const Login& login : logins) calls.push_back(ping_call(login));
   std::vector<bool> answers;
   for (const Call_Result& result : call_all(calls))
-    answers.push_back(result.values == Strings{"ok"});
+    answers.push_back(read_ping(result) == Ping::accepts);
   return answers;
+}
+
+Ping ping_server(const Login& login, Time limit) {
+  return read_ping(call_all({ping_call(login)}, limit).front());
 }
 
 std::string quote_literal(const std::string& text) {

@@ -46,6 +46,10 @@ Rows run_query(const Query& query, Time limit = inspection_limit);
 // Whether each server accepts connections, whether or not it would accept that login.
 std::vector<bool> ping_servers(const std::vector<Login>& logins);
 
+// The same for one server. It rejects connections while it starts, recovers or shuts down.
+enum class Ping { accepts, rejects, no_answer };
+Ping ping_server(const Login& login, Time limit);
+
 // A string constant of SQL, whatever standard_conforming_strings is.
 std::string quote_literal(const std::string& text);
 

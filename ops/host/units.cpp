@@ -83,7 +83,9 @@ Unit inspect_unit(const std::string& name) {
           .main_pid = whole_number(properties["MainPID"]).value_or(0),
           .user = properties["User"],
           .command = properties["ExecStart"],
-          .restarts = properties["Restart"] == "always" || properties["Restart"] == "on-failure"};
+          .restarts = properties["Restart"] == "always" || properties["Restart"] == "on-failure",
+          .is_failing =
+              properties["ActiveState"] == "failed" || properties["ActiveState"] == "activating"};
 }
 
 Unit unit_of_process(int pid) {

@@ -16,6 +16,7 @@ struct Unit {
   bool restarts = false;     // after a failure
   // This user cannot ask systemd. All but root need D-Bus for that, which a minimal host lacks.
   bool is_unknown = false;
+  bool is_failing = false;  // it has failed, or waits for its next start; nobody has stopped it
 };
 
 // Whether systemd runs this host.
