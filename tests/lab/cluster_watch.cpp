@@ -188,6 +188,11 @@ std::optional<double> Cluster_Watch::writable_after(std::size_t node, double tim
   return first == times.end() ? std::nullopt : std::optional(*first);
 }
 
+std::vector<double> Cluster_Watch::writable_times(std::size_t node) const {
+  const std::lock_guard lock(mutex_);
+  return nodes_[node]->writable;
+}
+
 std::vector<Sample> Cluster_Watch::read_samples() const {
   const std::lock_guard lock(mutex_);
   return read_samples_;

@@ -84,6 +84,8 @@ class Cluster_Watch {
   // When a database was first seen to accept writes after `time`, after it was in recovery or
   // unreachable.
   std::optional<double> writable_after(std::size_t node, double time) const;
+  // All such times.
+  std::vector<double> writable_times(std::size_t node) const;
 
   std::vector<Sample> samples() const;
   // For the routing of reads. A sample is 200 while haproxy.cfg uses that node for reads, as a

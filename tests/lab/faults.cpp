@@ -27,6 +27,7 @@
 #include "tests/lab/fault_members.hpp"
 #include "tests/lab/haproxy_watch.hpp"
 #include "tests/lab/lab.hpp"
+#include "tests/lab/lost_commits.hpp"
 #include "tests/lab/row_writers.hpp"
 
 namespace {
@@ -131,9 +132,10 @@ class Campaign {
     const std::size_t violations = report_violations(samples);
     const std::size_t overlaps = report_overlaps(), stale = report_stale(rows);
     const std::size_t misrouted = count_misrouted(rows, samples);
-    const std::size_t lost = count_lost(rows);
+    const Lost_Rows lost = find_lost(rows);
     MESSAGE("rows acknowledged: ", rows.size(),
-            ", lost in failovers: ", trouble_.empty() ? std::to_string(lost) : "unknown",
+            ", lost in failovers: ", trouble_.empty() ? std::to_string(lost.count) : "unknown",
+            ", seconds from a promotion to the last of them: ", lost.seconds_after_promotion,
             ", accepted by a server that primgr refused: ", misrouted,
             ", sent to a standby: ", writers_->sent_to_standbys());
     const auto reads = reader_->reads();
@@ -144,7 +146,8 @@ class Campaign {
     const double isolated_max = timing_.lease - timing_.check_delay + isolated_beyond_lease;
     const std::vector<std::pair<std::string, bool>> guarantees = {
         {"never two primaries", violations == 0},
-        {"no acknowledged row is lost with --max-loss 0", lost == 0 || !promises_no_loss()},
+        {"no acknowledged row is lost with --max-loss 0", lost.count == 0 || !promises_no_loss()},
+        {"no row is lost that was acknowledged long after a promotion", lost.is_within_guarantee()},
         {"never two servers up for writes", overlaps == 0},
         {"no row on an old primary", stale == 0},
         {"no row on a server that primgr refused", misrouted == 0},
@@ -441,7 +444,7 @@ class Campaign {
     return "before the first fault";
   }
 
-  std::size_t count_lost(const std::vector<Row>& rows) const {
+  Lost_Rows find_lost(const std::vector<Row>& rows) const {
     std::set<long> there;
     if (const auto connection = watch_.connect(watch_.leader(), "postgres")) {
       const Result result = query(connection, "SELECT n FROM written");
@@ -449,8 +452,12 @@ class Campaign {
         there.insert(std::atol(PQgetvalue(result.get(), r, 0)));
       }
     }
-    return static_cast<std::size_t>(std::count_if(
-        rows.begin(), rows.end(), [&](const Row& row) { return !there.contains(row.number); }));
+    std::vector<Seen_Promotion> promotions;
+    for (std::size_t node = 0; node < watch_.size(); ++node) {
+      for (const double time : watch_.writable_times(node))
+        promotions.push_back({watch_.address(node), time});
+    }
+    return find_lost_rows(rows, there, promotions);
   }
 
   // Whether the server with that address was used although HAProxy must have had it down from

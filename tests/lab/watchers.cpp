@@ -3,6 +3,7 @@
 #include "tests/lab/cluster_repair.hpp"
 #include "tests/lab/cluster_watch.hpp"
 #include "tests/lab/haproxy_watch.hpp"
+#include "tests/lab/lost_commits.hpp"
 #include "tests/lab/row_writers.hpp"
 
 // The fault campaign is worth what its watchers find; these are the rules that they find it by.
@@ -39,6 +40,32 @@ TEST_CASE(
   CHECK(
       stale_rows({first, {3, 1.0, 1.1, "b", "00000001"}, {5, 1.2, 1.3, "a", "00000001"}}).size() ==
       1);
+}
+
+TEST_CASE("a lost row is judged by the promotion of the server that took the next surviving row") {
+  const auto row = [](long time, const char* server, const char* timeline) {
+    return Row{time, static_cast<double>(time) - 0.5, static_cast<double>(time), server, timeline};
+  };
+  const std::vector<Row> rows = {row(1, "a", "1"), row(2, "a", "1"), row(20, "a", "1"),
+                                 row(30, "b", "2")};
+  CHECK(find_lost_rows(rows, {1, 2, 20, 30}, {{"b", 3}}).count == 0);
+
+  const Lost_Rows by_lag = find_lost_rows(rows, {1, 30}, {{"b", 25}});
+  CHECK(by_lag.count == 2);
+  CHECK(by_lag.seconds_after_promotion == 0);
+  CHECK(find_lost_rows(rows, {1, 30}, {{"b", 19}}).is_within_guarantee());
+
+  const Lost_Rows by_old_promotion =
+      find_lost_rows(rows, {1, 30}, {{"b", 3}, {"c", 25}, {"b", 40}});
+  CHECK(by_old_promotion.seconds_after_promotion == 17);
+  CHECK_FALSE(by_old_promotion.is_within_guarantee());
+  // Its first promotion was undone by a rejoin.
+  CHECK(find_lost_rows(rows, {1, 30}, {{"b", 3}, {"b", 25}}).is_within_guarantee());
+
+  // The old primary has taken over again.
+  CHECK_FALSE(
+      find_lost_rows({row(1, "a", "1"), row(4, "b", "2"), row(5, "a", "1")}, {1, 5}, {{"b", 3}})
+          .is_within_guarantee());
 }
 
 TEST_CASE("two primaries are two nodes that answer 200 in turns within a lease") {
