@@ -2,7 +2,7 @@
 # need, through sudo if necessary.
 
 .PHONY: need-root lab-deps test-deps check check-alone $(CROSS:%=check-%) check-build check-httplib check-deploy check-ansible \
-        check-postgresql check-major-upgrade check-updates check-rehearsal check-health-check simulate prove faults robot repairs lifetime forecasts harm fuzz sanitize sanitize-lab demo bench outage developer-programs \
+        check-postgresql check-major-upgrade check-updates check-rehearsal check-health-check simulate prove faults robot repairs second-events lifetime forecasts harm fuzz sanitize sanitize-lab demo bench outage developer-programs \
         lint check-style tidy docs pictures format
 
 # ---- compiling the tests ------------------------------------------------------------------------
@@ -112,6 +112,11 @@ OTHER_POSTGRESQL = $(if $(POSTGRESQL),/var/tmp/primgr-postgresql/$(POSTGRESQL)/b
 repairs: primgr $(B)/tests lab-deps $(OTHER_POSTGRESQL:=/repmgrd) ## break drawn clusters under load, and follow primgr --status: SEED=1 ROUNDS=8 JOBS=3 POSTGRESQL=17
 	@seq $(or $(SEED),1) $$(($(or $(SEED),1) + $(or $(ROUNDS),8) - 1)) | $(OTHER_POSTGRESQL:%=LAB_PGBIN=%) xargs -P $(or $(JOBS),3) -I {} \
 	  sh -c 'log=$(B)/repairs-{}.log; ROUND={} $(B)/tests --test-case="repairs: *" >$$log 2>&1 && grep "^seed {}:" $$log || { cat $$log; exit 1; }'
+
+second-events: primgr $(B)/tests lab-deps ## play a second event inside a failover, and check that no commit is lost beyond the guarantee: SEED=1 ROUNDS=8 JOBS=3
+	@cache=$$(mktemp -d); trap 'rm -rf "$$cache"' EXIT; \
+	seq $(or $(SEED),1) $$(($(or $(SEED),1) + $(or $(ROUNDS),8) - 1)) | LAB_CACHE=$${LAB_CACHE:-$$cache} xargs -P $(or $(JOBS),3) -I {} \
+	  sh -c 'log=$(B)/second-events-{}.log; SECOND_EVENT={} $(B)/tests --test-case="second events: *" >$$log 2>&1; status=$$?; grep "^seed {}:" $$log || cat $$log; [ $$status = 0 ]'
 
 lifetime: primgr $(B)/tests test-deps ## one cluster lives through routine work and faults, and is audited: SEED=1 EVENTS=35
 	@log=$(B)/lifetime-$(or $(SEED),1).log; LIFETIME=$(or $(SEED),1) EVENTS=$(or $(EVENTS),35) $(B)/tests --test-case='lifetime: *' | tee $$log; \

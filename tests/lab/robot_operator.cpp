@@ -120,9 +120,17 @@ class Robot {
         if (outcome_.failure.empty()) return false;
       }
       if (advice.has_command && unchanged >= patience_for_alternative) return true;
+      if (asks_for_consent(advice) && unchanged >= reading_time) return true;
       if (unchanged >= patience) return false;
       std::this_thread::sleep_for(unchanged < 10 ? 1500ms : 4s);
     }
+  }
+
+  // The last command is offered again with --yes, so waiting would change nothing.
+  bool asks_for_consent(const Advice_Shown& advice) const {
+    if (!is_experienced_ || outcome_.commands.empty()) return false;
+    const std::string last = parse_typed_command(outcome_.commands.back()).value().text;
+    return advice.gist.find(last + " --yes") != std::string::npos;
   }
 
   // For a cluster that serves its clients. Empty: the scene may end here.

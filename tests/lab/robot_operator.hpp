@@ -24,9 +24,9 @@ struct Outcome {
 // Whether --status advises any step.
 bool has_advice(const Scene_Cluster& cluster);
 
-// `is_experienced`: the operator waits for a repair that the timer of --auto-rejoin has begun, and
-// follows the manual where the advice has no command. In a round of `make repairs`, it always does
-// the latter.
+// `is_experienced`: the operator waits for a repair that the timer of --auto-rejoin has begun,
+// gives consent without delay, and follows the manual where the advice has no command. In a round
+// of `make repairs`, it always follows the manual.
 Outcome follow_advice(Scene_Cluster& cluster, const Scene& scene, bool is_experienced = false);
 
 }  // namespace robot

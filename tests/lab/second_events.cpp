@@ -1,0 +1,355 @@
+// `make second-events`: a second event inside a failover, while a client writes without a pause.
+//
+// A round passes if all of this holds:
+// - With --setup, writes resume without an operator, unless a guarantee demands one.
+// - The steps of --status make the cluster HEALTHY.
+// - No commit is lost beyond the guarantee, and primgr has counted those that are lost.
+// - The next crash of the primary ends in a failover.
+
+#include <doctest/doctest.h>
+
+#include <algorithm>
+#include <csignal>
+#include <filesystem>
+#include <future>
+#include <iomanip>
+#include <iostream>
+#include <iterator>
+#include <map>
+#include <regex>
+#include <sstream>
+
+#include "base/text.hpp"
+#include "base/time.hpp"
+#include "tests/lab/lost_commits.hpp"
+#include "tests/lab/robot_operator.hpp"
+#include "tests/lab/second_events_draw.hpp"
+
+namespace second_events {
+
+namespace {
+
+// All in seconds. The longest wait for the drawn step: a lost host is given up well within it.
+constexpr double patience_for_step = 40;
+// After the events, writes must resume within this time, which exceeds repmgrd's longest timeout.
+constexpr double patience_for_writes = 75;
+// An old primary that has returned may still be replaced, so they must then go on for a while.
+constexpr double time_of_steady_writes = 4;
+// An operator who is needed, or who has not run --setup, arrives after this time.
+constexpr double time_until_operator = 20;
+
+std::string in_seconds(double seconds) {
+  std::ostringstream text;
+  text << std::fixed << std::setprecision(1) << seconds << " s";
+  return text.str();
+}
+
+void trace(const std::string& text) {
+  std::cout << "  " + primgr::print_time() + " " + text + "\n" << std::flush;
+}
+
+// Whether one server has acknowledged rows all the time from `since` until now. A busy machine
+// makes the client wait for a moment.
+bool has_served_since(const std::vector<Row>& rows, double since) {
+  constexpr double longest_pause = 2;
+  double later = seconds_now();
+  for (auto row = rows.rbegin(); row != rows.rend(); ++row) {
+    if (later - row->acknowledged > longest_pause || row->server != rows.back().server) break;
+    if (row->acknowledged <= since) return true;
+    later = row->acknowledged;
+  }
+  return false;
+}
+
+class Player {
+ public:
+  // `round` must outlive this object. Throws std::runtime_error, as does play().
+  explicit Player(const Round& round) : round_(round), cluster_(round.scene, "") {}
+
+  void play() {
+    prepare();
+    inject_events();
+    await_writes();
+    if (round_.fault.is_unreachable) bring_primary_back();
+    const robot::Outcome outcome = robot::follow_advice(cluster_, round_.scene, true);
+    story.push_back("steps of --status: " + std::to_string(outcome.commands.size()));
+    if (!outcome.failure.empty()) {
+      failures.push_back("the steps do not suffice: " + outcome.failure + ". " +
+                         outcome.last_advice);
+    }
+    const std::size_t lost = judge_losses(outcome.has_accepted_loss());
+    if (!outcome.failure.empty()) return;
+    judge_report(lost, outcome.has_accepted_loss());
+    crash_again(lost);
+  }
+
+  // Returns the directory.
+  std::string keep_logs() const {
+    const std::string directory =
+        "build/logs-second-events-" + primgr::split(round_.scene.name, ' ').back();
+    std::filesystem::remove_all(directory);
+    cluster_.save_logs(directory);
+    shell("cp " + lab_folder() + "/lab.log " + lab_folder() + "/*.journal " + directory);
+    return directory;
+  }
+
+  std::vector<std::string> story;     // what has happened
+  std::vector<std::string> failures;  // what does not hold
+
+ private:
+  void prepare() {
+    std::vector<std::future<void>> hosts;
+    for (const std::string& node : cluster_.remaining()) {
+      addresses_[node] = cluster_.lab().address(node);
+      hosts.push_back(std::async(std::launch::async, [this, node] { prepare_host(node); }));
+    }
+    for (std::future<void>& host : hosts) host.get();
+    cluster_.apply("write 'CREATE TABLE written (n bigint PRIMARY KEY)'");
+    writers_.emplace(cluster_.lab().hub());
+    cluster_.apply("healthy");
+    for (const std::string& node : cluster_.remaining())
+      repmgrd_pids_[node] = primgr::whole_number(cluster_.lab().conf(node, "repmgrd_pid"));
+    watch_.emplace(cluster_.remaining());
+  }
+
+  void prepare_host(const std::string& node) {
+    // A host that loses power loses its journal.
+    cluster_.apply("root@" + node + "# systemd-run -q -p StandardOutput=append:/run/lab/" + node +
+                   ".journal journalctl -f -o short-precise");
+    if (!round_.setup.empty()) cluster_.apply("root@" + node + "# primgr --setup " + round_.setup);
+  }
+
+  void apply(const Actions& actions) {
+    for (const std::string& action : actions) {
+      trace(action);
+      if (action == await_comeback) {
+        bring_primary_back();
+      } else {
+        cluster_.apply(action);
+      }
+    }
+  }
+
+  void bring_primary_back() {
+    fault_.get();
+    if (!std::exchange(is_primary_back_, true)) apply(round_.fault.comeback);
+  }
+
+  void inject_events() {
+    story.push_back(round_.fault.name);
+    fault_began_ = seconds_now();
+    fault_ = std::async(std::launch::async, [this] { apply(round_.fault.actions); });
+    const std::optional<std::string> node = await_step();
+    const std::future<void> stall = node ? stall_repmgrd(*node) : std::future<void>();
+    const std::string step = describe(round_.step);
+    const std::string moment = !node           ? "no repmgrd " + step + ", and then "
+                               : stall.valid() ? "when " + *node + " " + step + " and stalls, "
+                                               : "when " + *node + " " + step + ", ";
+    const Second_Event event = name_nodes(round_.event, node.value_or("n2"));
+    story.push_back(moment + event.name);
+    apply(event.actions);
+    fault_.get();
+  }
+
+  // The first node that takes the drawn step. None: the fault has passed without it.
+  std::optional<std::string> await_step() const {
+    double deadline = seconds_now() + patience_for_step;
+    for (; seconds_now() < deadline; std::this_thread::sleep_for(5ms)) {
+      for (const Seen_Step& seen : watch_->seen(round_.step)) {
+        if (seen.node != "n1") return seen.node;
+      }
+      if (round_.fault.comeback.empty() && fault_.wait_for(0s) == std::future_status::ready)
+        deadline = std::min(deadline, seconds_now() + 3);
+    }
+    return std::nullopt;
+  }
+
+  // The result's destructor waits until repmgrd runs again.
+  std::future<void> stall_repmgrd(const std::string& node) const {
+    const std::optional<int> pid = repmgrd_pids_.at(node);
+    if (round_.stall_seconds == 0 || !pid || ::kill(*pid, SIGSTOP) != 0) return {};
+    return std::async(std::launch::async, [pid, seconds = round_.stall_seconds] {
+      std::this_thread::sleep_for(std::chrono::seconds(seconds));
+      ::kill(*pid, SIGCONT);
+    });
+  }
+
+  // Replaces @C and @V. `node` has taken the step.
+  Second_Event name_nodes(Second_Event event, const std::string& node) const {
+    const std::vector<Seen_Step> promotions = watch_->seen(Failover_Step::promotes);
+    const std::string candidate = !promotions.empty() ? promotions.back().node
+                                  : node == "w"       ? "n2"
+                                                      : node;
+    const std::string voter = node != candidate   ? node
+                              : candidate == "n2" ? cluster_.remaining().back()
+                                                  : "n2";
+    const auto fill = [&](std::string& text) {
+      text = std::regex_replace(text, std::regex("@C"), candidate);
+      text = std::regex_replace(text, std::regex("@V"), voter);
+    };
+    fill(event.name);
+    std::ranges::for_each(event.actions, fill);
+    return event;
+  }
+
+  void await_writes() {
+    const double events_ended = seconds_now();
+    std::string reason;  // for which an operator is needed
+    double next_look = events_ended + time_until_operator;
+    for (; seconds_now() < events_ended + patience_for_writes; std::this_thread::sleep_for(200ms)) {
+      const std::vector<Row> rows = writers_->rows();
+      const double since = seconds_now() - time_of_steady_writes;
+      if (since >= events_ended && has_served_since(rows, since)) {
+        story.push_back(node_at(rows.back().server) + " serves by itself, after " +
+                        in_seconds(find_longest_outage(rows)) + " without writes");
+        return;
+      }
+      if (seconds_now() < next_look || has_served_since(rows, seconds_now())) continue;
+      next_look = seconds_now() + 5;
+      if (!(reason = find_need_for_operator(rows)).empty()) break;
+    }
+    std::cout << cluster_.status() << '\n' << std::flush;
+    if (reason.empty()) failures.emplace_back("writes do not resume without an operator");
+    story.push_back("NEEDS AN OPERATOR" + (reason.empty() ? "" : ", because " + reason));
+  }
+
+  double find_longest_outage(const std::vector<Row>& rows) const {
+    double last = fault_began_, longest = 0;
+    for (const Row& row : rows) {
+      longest = std::max(longest, row.acknowledged - last);
+      last = std::max(last, row.acknowledged);
+    }
+    return longest;
+  }
+
+  // For a cluster without writes: why it may stay so. Empty: nothing excuses that.
+  std::string find_need_for_operator(const std::vector<Row>& rows) const {
+    const primgr::Cluster_Status status = cluster_.read_status();
+    const std::vector<Seen_Step> promotions = watch_->seen(Failover_Step::promotes);
+    for (const primgr::Cluster_Node* node : status.nodes()) {
+      if (node->is_up() || rows.empty() || node->row.name != node_at(rows.back().server)) continue;
+      for (const Seen_Step& promotion : promotions) {
+        const double lead = rows.back().acknowledged - promotion.time;
+        if (promotion.node == node->row.name || lead <= 0) continue;
+        return node->row.name + " is down, and has served until " + in_seconds(lead) +
+               " after the promotion of " + promotion.node;
+      }
+    }
+    for (const primgr::Site_Status& site : status.sites) {
+      if (has_limit() && !site.failover.veto.empty())
+        return "of --max-loss (" + site.failover.veto + ")";
+    }
+    return round_.setup.empty() ? "--setup was not run" : "";
+  }
+
+  bool has_limit(const std::string& limit = "") const {
+    return round_.setup.find("--max-loss " + limit) != std::string::npos;
+  }
+
+  std::string node_at(const std::string& address) const {
+    const auto found =
+        std::ranges::find_if(addresses_, [&](const auto& each) { return each.second == address; });
+    return found == addresses_.end() ? address : found->first;
+  }
+
+  // None: no primary answers.
+  std::optional<Lost_Rows> read_lost_rows() const {
+    // The last lost row is judged by the row after it.
+    const double start = seconds_now();
+    std::vector<Row> rows;
+    eventually(5, [&] { return !(rows = writers_->rows()).empty() && rows.back().sent > start; });
+    const Ran ran = cluster_.lab().attempt("write 'TABLE written'");
+    if (ran.status != 0) return std::nullopt;
+    std::istringstream numbers(ran.output);
+    std::vector<Seen_Promotion> promotions;
+    for (const Seen_Step& seen : watch_->seen(Failover_Step::promotes))
+      promotions.push_back({addresses_.at(seen.node), seen.time});
+    return find_lost_rows(rows, {std::istream_iterator<long>(numbers), {}}, promotions);
+  }
+
+  // Returns how many commits are lost.
+  std::size_t judge_losses(bool has_accepted_loss) {
+    const std::optional<Lost_Rows> lost = read_lost_rows();
+    if (!lost) {
+      failures.emplace_back("the commits cannot be read");
+      return 0;
+    }
+    std::string text = std::to_string(lost->count) + " of " +
+                       std::to_string(writers_->rows().size()) + " commits are lost";
+    if (lost->seconds_after_promotion > 0)
+      text += ", until " + in_seconds(lost->seconds_after_promotion) + " after the promotion";
+    story.push_back(text + (has_accepted_loss ? ", with the operator's consent" : ""));
+    if (!has_accepted_loss && !lost->is_within_guarantee())
+      failures.emplace_back("commits are lost beyond the guarantee");
+    return lost->count;
+  }
+
+  // A daemon learns of a repair's count with its next refresh.
+  void judge_report(std::size_t lost, bool has_accepted_loss) {
+    std::string found;
+    eventually(10, [&] {
+      found = robot::Loss_Audit().audit_new(cluster_.read_status(), lost, has_accepted_loss);
+      return found.empty();
+    });
+    if (!found.empty()) failures.push_back(found);
+  }
+
+  void crash_again(std::size_t lost_before) {
+    trace("the next crash");
+    try {
+      cluster_.apply("failover kill");
+    } catch (const std::runtime_error& error) {
+      failures.push_back(std::string("after the next crash, ") + error.what());
+      return;
+    }
+    const std::optional<Lost_Rows> lost = read_lost_rows();
+    if (!lost) {
+      failures.emplace_back("the next failover is vetoed");
+    } else if (has_limit("0") && lost->count > lost_before) {
+      failures.emplace_back("the next failover loses commits despite --max-loss 0");
+    }
+    if (cluster_.had_two_write_servers())
+      failures.emplace_back("HAProxy had two servers for writes");
+  }
+
+  const Round& round_;
+  // It outlives the cluster, whose end releases a commit that hangs.
+  std::optional<Row_Writers> writers_;
+  robot::Scene_Cluster cluster_;
+  std::optional<Failover_Watch> watch_;
+  std::map<std::string, std::string> addresses_;
+  std::map<std::string, std::optional<int>> repmgrd_pids_;  // as this machine sees them
+  double fault_began_ = 0;
+  bool is_primary_back_ = false;
+  std::shared_future<void> fault_;  // the actions of the first fault
+};
+
+}  // namespace
+
+TEST_SUITE_BEGIN("lab");
+
+TEST_CASE("second events: a round" * doctest::skip(std::getenv("SECOND_EVENT") == nullptr)) {
+  REQUIRE(hosts_possible("a second event inside a failover"));
+  const double start = seconds_now();
+  const Round round = draw_round(static_cast<unsigned>(from_environment("SECOND_EVENT", 0)));
+  trace(round.scene.description);
+  Player player(round);
+  try {
+    player.play();
+  } catch (const std::runtime_error& error) {
+    player.failures.push_back(std::string("not played to its end: ") + error.what());
+  }
+  const std::string result =
+      player.failures.empty()
+          ? "passed in " + in_seconds(seconds_now() - start)
+          : "FAILED: " + primgr::joined(player.failures, "; ") + " (" + player.keep_logs() + ")";
+  std::cout << primgr::one_line(round.scene.name + ": " + round.scene.description + "; " +
+                                primgr::joined(player.story, "; ") + "; " + result)
+            << '\n'
+            << std::flush;
+  CHECK(player.failures.empty());
+}
+
+TEST_SUITE_END();
+
+}  // namespace second_events
