@@ -34,10 +34,9 @@ SELECT coalesce(to_jsonb(rule) ->> 'file_name', current_setting('hba_file')), li
   address, netmask, auth_method, options IS NOT NULL, 'all' = ANY (user_name), error,
   (SELECT string_agg(datname, chr(31)) FROM databases WHERE EXISTS (
     SELECT FROM unnest(rule.database) AS word WHERE CASE
-      WHEN word IN ('sameuser', 'samerole', 'samegroup')
-        THEN datname::text IN (SELECT name FROM candidate WHERE rolsuper)
+      WHEN word IN ('sameuser', 'samerole', 'samegroup', 'replication') THEN false
       WHEN word LIKE '/%' AND has_regex THEN datname ~ substr(word, 2)
-      ELSE word IN ('all', datname::text) AND word <> 'replication' END)),
+      ELSE word IN ('all', datname::text) END)),
   (SELECT string_agg(name, chr(31)) FROM (
     SELECT name FROM membership WHERE '+' || pg_get_userbyid(oid) = ANY (rule.user_name)
     UNION SELECT name FROM candidate, unnest(rule.user_name) AS word WHERE CASE
@@ -45,7 +44,12 @@ SELECT coalesce(to_jsonb(rule) ->> 'file_name', current_setting('hba_file')), li
       ELSE word IN ('all', name) END) AS matched),
   (SELECT string_agg(name, chr(31)) FROM candidate WHERE rolsuper),
   EXISTS (SELECT FROM pg_authid WHERE rolname = $1::name AND rolpassword IS NOT NULL),
-  $2::int > 0 AND $2::int IN ((SELECT count(*) FROM sampled), (SELECT count(*) FROM databases))
+  $2::int > 0 AND $2::int IN ((SELECT count(*) FROM sampled), (SELECT count(*) FROM databases)),
+  (SELECT string_agg(name || chr(30) || datname, chr(31)) FROM (
+    SELECT name, name AS datname FROM candidate
+    WHERE rule.database && '{sameuser,samerole,samegroup}'
+    UNION SELECT name, pg_get_userbyid(oid) FROM membership
+    WHERE rule.database && '{samerole,samegroup}') AS own JOIN databases USING (datname))
 FROM pg_hba_file_rules AS rule, server
 ORDER BY (to_jsonb(rule) ->> 'rule_number')::int, line_number)";
 
@@ -53,6 +57,15 @@ std::set<std::string> split_names(const std::string& list) {
   if (list.empty()) return {};
   const Strings names = split(list, '\x1f');
   return {names.begin(), names.end()};
+}
+
+std::map<std::string, std::set<std::string>> read_own_databases(const std::string& list) {
+  std::map<std::string, std::set<std::string>> by_role;
+  for (const std::string& pair : split_names(list)) {
+    const Strings names = split(pair, '\x1e');
+    by_role[names.front()].insert(names.back());
+  }
+  return by_role;
 }
 
 // The 4 or 16 bytes of an IP address; empty if the text is none.
@@ -70,8 +83,7 @@ bool is_shadowed(const Hba& hba, const Hba_Rule& rule, const std::string& addres
                  const std::string& database, const std::string& role) {
   std::set<std::string> types;
   for (const Hba_Rule* earlier = hba.rules.data(); earlier != &rule; ++earlier) {
-    if (earlier->databases.contains(database) && earlier->roles.contains(role) &&
-        matches_address(*earlier, address).value_or(false)) {
+    if (earlier->matches(database, role) && matches_address(*earlier, address).value_or(false)) {
       types.insert(earlier->type);
     }
   }
@@ -84,8 +96,8 @@ bool is_shadowed(const Hba& hba, const Hba_Rule& rule, const std::string& addres
 bool admits_client(const Hba& hba, const std::string& address, const std::string& database,
                    const std::string& role) {
   return std::ranges::any_of(hba.rules, [&](const Hba_Rule& rule) {
-    return rule.error.empty() && rule.method != "reject" && rule.databases.contains(database) &&
-           rule.roles.contains(role) && matches_address(rule, address) != false &&
+    return rule.error.empty() && rule.method != "reject" && rule.matches(database, role) &&
+           matches_address(rule, address) != false &&
            !is_shadowed(hba, rule, address, database, role);
   });
 }
@@ -107,12 +119,25 @@ std::string quote_hba_name(const std::string& name) {
 
 }  // namespace
 
+bool Hba_Rule::matches(const std::string& database, const std::string& role) const {
+  const auto own = own_databases.find(role);
+  const bool is_own = own != own_databases.end() && own->second.contains(database);
+  return roles.contains(role) && (is_own || databases.contains(database));
+}
+
+std::set<std::string> Hba_Rule::databases_of(const std::string& role) const {
+  std::set<std::string> all = databases;
+  if (const auto own = own_databases.find(role); own != own_databases.end())
+    all.insert(own->second.begin(), own->second.end());
+  return all;
+}
+
 Query hba_query(const Login& login, const std::string& role, bool takes_sample) {
   return {login, rules_sql, {role, std::to_string(takes_sample ? hba_sample_size : 0)}};
 }
 
 Hba read_hba(const Rows& rows, const std::string& role) {
-  constexpr std::size_t columns = 14;
+  constexpr std::size_t columns = 15;
   Hba hba{.role = role};
   for (const Strings& row : rows) {
     if (row.size() != columns) continue;  // the rows may come from another host
@@ -126,7 +151,8 @@ Hba read_hba(const Rows& rows, const std::string& role) {
                          .for_all_roles = row.at(7) == "t",
                          .databases = split_names(row.at(9)),
                          .roles = split_names(row.at(10)),
-                         .error = row.at(8)});
+                         .error = row.at(8),
+                         .own_databases = read_own_databases(row.at(14))});
     hba.superusers = split_names(row.at(11));
     hba.role_has_password = row.at(12) == "t";
     hba.is_sample = row.at(13) == "t";
@@ -136,8 +162,7 @@ Hba read_hba(const Rows& rows, const std::string& role) {
 
 const Hba_Rule* find_local_rule(const Hba& hba, const std::string& database) {
   const auto found = std::ranges::find_if(hba.rules, [&](const Hba_Rule& rule) {
-    return rule.type == "local" && rule.databases.contains(database) &&
-           rule.roles.contains(hba.role);
+    return rule.type == "local" && rule.matches(database, hba.role);
   });
   return found == hba.rules.end() ? nullptr : &*found;
 }
@@ -172,7 +197,8 @@ std::optional<Trusted_Superuser> find_trusted_superuser(const Hba& hba,
       const auto is_open = [&](const std::string& database) {
         return !is_shadowed(hba, rule, address, database, role);
       };
-      if (!hba.superusers.contains(role) || std::ranges::none_of(rule.databases, is_open)) continue;
+      if (!hba.superusers.contains(role) || std::ranges::none_of(rule.databases_of(role), is_open))
+        continue;
       if (matches) return Trusted_Superuser{&rule, role, true};
       if (!possible) possible = {&rule, role, false};
     }
@@ -186,7 +212,7 @@ std::optional<Refused_Client> find_refused_client(const Hba& admitting, const Hb
     if (rule.method == "reject" || matches_address(rule, address) == false) continue;
     for (const std::string& role : rule.roles) {
       if (role == admitting.role || admitting.superusers.contains(role)) continue;
-      for (const std::string& database : rule.databases) {
+      for (const std::string& database : rule.databases_of(role)) {
         if (!admits_client(other, address, database, role) &&
             admits_client(admitting, address, database, role)) {
           return Refused_Client{&rule, database, role};

@@ -4,6 +4,7 @@
 
 #pragma once
 
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -26,7 +27,12 @@ struct Hba_Rule {
   // Of the roles that may log in and of Hba::role, those that it matches.
   std::set<std::string> roles = {};
   std::string error = {};  // why the server cannot use the line
+  // By role: the further databases that the rule matches by `sameuser` or `samerole`.
+  std::map<std::string, std::set<std::string>> own_databases = {};
 
+  bool matches(const std::string& database, const std::string& role) const;
+  // All that it matches for one of its roles.
+  std::set<std::string> databases_of(const std::string& role) const;
   std::string place() const { return file + ":" + std::to_string(line); }
 };
 
