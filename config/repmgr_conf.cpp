@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cctype>
 #include <charconv>
+#include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
@@ -192,6 +193,13 @@ class Reader {
 
 }  // namespace
 
+std::optional<int> repmgr_number(const std::string& value) {
+  char* end = nullptr;
+  const long long number = std::strtoll(value.c_str(), &end, 10);
+  if (end == value.c_str() || !std::in_range<int>(number)) return std::nullopt;
+  return static_cast<int>(number);
+}
+
 std::string take_quoted(std::string_view& rest, bool escapes) {
   constexpr std::string_view letters = "bfnrt", controls = "\b\f\n\r\t";
   std::string value;
@@ -242,7 +250,7 @@ std::string Repmgr_Conf::value(const std::string& name) const {
 }
 
 int Repmgr_Conf::number(const std::string& name, int otherwise) const {
-  const int number = whole_number(value(name)).value_or(-1);
+  const int number = repmgr_number(value(name)).value_or(-1);
   return number < 0 ? otherwise : number;
 }
 

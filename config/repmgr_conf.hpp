@@ -37,6 +37,10 @@ struct Repmgr_Conf {
   std::string stale_pid_file() const;
 };
 
+// The number that repmgr takes from a value. It ignores whatever follows the digits, so "2min"
+// is 2. None: repmgr refuses the value.
+std::optional<int> repmgr_number(const std::string& value);
+
 // Removes the text in single quotes from the beginning of `rest`, and returns it. In it, '' is one
 // quote. `escapes`: \ escapes are replaced, too. Throws Input_Error if there is no closing quote.
 std::string take_quoted(std::string_view& rest, bool escapes = false);

@@ -279,7 +279,7 @@ void plan_remove_invalid_setting(const Repair_Context& context, Plan& plan) {
   const std::string& key = context.advice.value;
   const auto source = repmgr.conf.files.find(key);
   if (source == repmgr.conf.files.end() || !is_numeric_setting(key) ||
-      whole_number(repmgr.conf.value(key))) {
+      repmgr_number(repmgr.conf.value(key))) {
     throw Plan_Error(repmgr.conf_path + " has no such invalid setting.");
   }
   plan.add(Action{"Remove " + key + ", so that its default applies", repmgr.editor,
