@@ -48,6 +48,7 @@ enum class Repair {
   archive_wal,
   // Other commands.
   restart_primgr,
+  rehearse,
   set_up,
   set_outage,
   set_max_loss,
@@ -137,6 +138,7 @@ inline constexpr Repair_Definition repair_definitions[] = {
     // mistake in its configuration.
     {Repair::restart_primgr, "restart-primgr", Targets::none, "", "",
      "systemctl restart primgr || primgr --check-config"},
+    {Repair::rehearse, "rehearse", Targets::none, "", "", "primgr --rehearse"},
     {Repair::set_up, "setup", Targets::none, "", "", "primgr --setup"},
     {Repair::set_outage, "set-outage", Targets::none, "", "", "primgr --setup --outage 15s"},
     {Repair::set_max_loss, "set-max-loss", Targets::value, "", "", "primgr --setup --max-loss"},

@@ -590,6 +590,7 @@ Planner planner_of(Repair repair) {
     case Repair::wait:
     case Repair::by_hand:
     case Repair::restart_primgr:
+    case Repair::rehearse:
     case Repair::set_up:
     case Repair::set_outage:
     case Repair::set_max_loss:
