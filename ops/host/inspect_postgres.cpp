@@ -7,9 +7,11 @@
 #include "ops/host/edits.hpp"
 #include "ops/host/inspect.hpp"
 #include "ops/host/logins.hpp"
+#include "ops/host/rehearsal_marks.hpp"
 #include "ops/host/rewind_files.hpp"
 #include "ops/host/server.hpp"
 #include "ops/host/server_environment.hpp"
+#include "ops/host/unit_environment.hpp"
 
 namespace primgr::ops {
 
@@ -81,11 +83,18 @@ void complete_from_layout(Postgres& postgres) {
   }
 }
 
+// The server logs each refused login, so a rehearsal begins with the one that has worked before.
 Login find_superuser(const Host& host) {
+  const std::string mark = "superuser", known = read_mark(host, mark);
+  std::vector<Login> logins = socket_logins(host, host.postgres.socket);
+  if (!known.empty() && known == logins.back().conninfo["user"]) std::ranges::reverse(logins);
   std::string why;
-  for (const Login& login : socket_logins(host, host.postgres.socket)) {
+  for (Login& login : logins) {
     const Query_Result result = host.try_query({login, "SHOW is_superuser"});
-    if (result.rows == Rows{{"on"}}) return login;
+    if (result.rows == Rows{{"on"}}) {
+      write_mark(host, mark, login.conninfo["user"]);
+      return login;
+    }
     if (why.empty()) why = result.error.empty() ? "the role is not a superuser" : result.error;
   }
   throw std::runtime_error("the user " + host.postgres.owner.name +
@@ -151,6 +160,17 @@ bool starts_postgres(const Unit& unit) {
          !find_program(program, true).empty();
 }
 
+// Red Hat's units take the data directory from PGDATA, which the administrator may override.
+bool starts_this_server(const Unit& unit, const Postgres& postgres) {
+  if (!starts_postgres(unit) || unit.user != postgres.owner.name) return false;
+  const Strings words = split(unit.command, ' ');
+  const auto option = std::ranges::find(words, "-D");
+  const bool has_path = words.end() - option >= 2 && std::next(option)->starts_with('/');
+  const std::string data = has_path ? *std::next(option) : read_unit_environment(unit)["PGDATA"];
+  std::error_code is_missing;
+  return std::filesystem::equivalent(data, postgres.data_directory, is_missing);
+}
+
 Unit find_server_unit(const Postgres& postgres) {
   Unit running = postgres.pid != 0 ? unit_of_process(postgres.pid) : Unit();
   if (running.main_pid == postgres.pid && starts_postgres(running)) return running;
@@ -160,6 +180,10 @@ Unit find_server_unit(const Postgres& postgres) {
     name = "postgresql@" + joined(split(postgres.debian_cluster, '/'), "-");
   } else if (postgres.data_directory == "/var/lib/pgsql/" + version + "/data") {
     name = "postgresql-" + version;
+  } else {
+    for (const std::string& usual : Strings{"postgresql-" + version, "postgresql"}) {
+      if (Unit unit = inspect_unit(usual); starts_this_server(unit, postgres)) return unit;
+    }
   }
   const Unit packaged = running.name == name ? running : inspect_unit(name);
   return packaged.exists ? packaged : Unit();

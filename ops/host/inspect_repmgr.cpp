@@ -11,6 +11,7 @@
 #include "ops/host/inspect.hpp"
 #include "ops/host/server_environment.hpp"
 #include "ops/host/shell_words.hpp"
+#include "ops/host/unit_environment.hpp"
 
 namespace primgr::ops {
 
@@ -94,10 +95,20 @@ void read_repmgrd_process(Host& host) {
   repmgrd.pid = pid;
   repmgrd.age = process->age;
   repmgrd.environment = read_process_environment(host.postgres.owner, pid);
-  std::erase_if(repmgrd.environment, [](const auto& variable) {
-    const std::string& name = variable.first;
-    return name != "PATH" && name != "PGPASSFILE" && name != "PGPASSWORD";
-  });
+}
+
+// What a stopped repmgrd would get, without the values that only a shell could work out.
+// `defaults`: the text of /etc/default/repmgrd.
+Environment find_configured_environment(const Repmgrd& repmgrd, const std::string& defaults) {
+  Environment environment = read_unit_environment(repmgrd.unit);
+  if (repmgrd.origin != Repmgrd::Origin::debian) return environment;
+  constexpr std::string_view keyword = "export ";
+  for (const std::string& line : split(defaults, '\n')) {
+    if (!line.starts_with(keyword)) continue;
+    const std::string name(trimmed(line.substr(0, line.find('=')).substr(keyword.size())));
+    if (const auto value = shell_variable(defaults, name)) environment[name] = *value;
+  }
+  return environment;
 }
 
 // A unit of the administrator's that starts repmgrd, with this repmgr.conf unless it names none.
@@ -231,6 +242,7 @@ void inspect_repmgrd(Host& host) {
   }
   repmgrd.unit = running.name == name ? running : inspect_unit(name);
   if (repmgrd.origin == Origin::none && repmgrd.unit.exists) repmgrd.origin = Origin::administrator;
+  if (repmgrd.pid == 0) repmgrd.environment = find_configured_environment(repmgrd, defaults);
 
   // Debian's init script knows its process by a file.
   const bool is_in_pid_file =

@@ -7,8 +7,9 @@ namespace primgr::ops {
 
 Environment repmgr_environment(const Host& host) {
   Environment environment = host.passwords;
-  environment.insert(host.repmgrd.environment.begin(), host.repmgrd.environment.end());
-  environment.erase("PATH");
+  for (const auto& variable : host.repmgrd.environment) {
+    if (variable.first.starts_with("PG")) environment.insert(variable);
+  }
   return environment;
 }
 

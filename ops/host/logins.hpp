@@ -9,7 +9,7 @@
 
 namespace primgr::ops {
 
-// The environment in which repmgr finds the password that repmgrd or the operator has.
+// The variables of libpq that repmgrd has, and the operator's password.
 Environment repmgr_environment(const Host& host);
 
 // To repmgr's database over a Unix socket: as the role of the server's owner, then as repmgr's.

@@ -3,8 +3,8 @@
 #include <fstream>
 
 #include "base/text.hpp"
-#include "ops/host/edits.hpp"
 #include "ops/host/shell_words.hpp"
+#include "ops/host/unit_environment.hpp"
 
 namespace primgr::ops {
 
@@ -18,32 +18,16 @@ void add_assignments(const Strings& assignments, Environment& environment) {
   }
 }
 
-void add_variables_of_file(const std::string& path, Syntax syntax, Environment& environment) {
-  const std::string text = inspect_file(controller_of(path), path).text.value_or("");
-  for (const std::string& line : split(text, '\n')) {
-    const std::string name(trimmed(line.substr(0, line.find('='))));
-    const auto value =
-        syntax == Syntax::shell ? shell_variable(text, name) : find_unquoted_setting(text, name);
-    if (is_word(name, "_") && value) environment[name] = *value;
-  }
-}
-
-Environment read_unit_environment(const Unit& unit) {
-  const Program_Result shown = ask_system(
-      {"systemctl", "show", "--property=Environment,EnvironmentFiles", full_unit_name(unit.name)});
-  constexpr std::string_view variables = "Environment=", file = "EnvironmentFiles=";
-  Environment of_unit, of_files;
-  for (const std::string& line : split(shown.output, '\n')) {
-    if (line.starts_with(file) && line.size() > file.size()) {
-      const std::string path = line.substr(0, line.rfind(" (")).substr(file.size());
-      add_variables_of_file(path, Syntax::shell, of_files);
-    } else if (line.starts_with(variables)) {
-      const auto commands = split_commands(line.substr(variables.size()));
-      if (commands && commands->size() == 1) add_assignments(commands->front(), of_unit);
-    }
-  }
-  of_files.merge(of_unit);  // the files take precedence
-  return of_files;
+// pg_ctlcluster passes nothing else on, and reads the file with this function.
+Environment read_debian_environment(const Postgres& postgres) {
+  constexpr const char* script =
+      R"(%found = read_cluster_conf_file(split("/", shift), "environment");)"
+      R"(print "\0$_=$found{$_}\0" for keys %found)";
+  const Program_Result printed =
+      run_program(postgres.owner, {"perl", "-MPgCommon", "-e", script, postgres.debian_cluster});
+  Environment environment;
+  if (printed.succeeded()) add_assignments(split(printed.output, '\0'), environment);
+  return environment;
 }
 
 }  // namespace
@@ -58,23 +42,15 @@ Environment read_process_environment(const User& user, int pid) {
   };
   Environment environment;
   add_assignments(call_all({{user, read}}).front().values, environment);
+  // Only that process may report to systemd.
+  environment.erase("NOTIFY_SOCKET");
   return environment;
 }
 
 Environment find_server_environment(const Postgres& postgres) {
-  Environment environment;
-  if (postgres.pid != 0) {
-    environment = read_process_environment(postgres.owner, postgres.pid);
-    // Only the postmaster may report to systemd.
-    environment.erase("NOTIFY_SOCKET");
-  } else if (!postgres.debian_cluster.empty()) {
-    // pg_ctlcluster passes nothing else on.
-    add_variables_of_file("/etc/postgresql/" + postgres.debian_cluster + "/environment",
-                          Syntax::repmgr, environment);
-  } else if (postgres.unit.exists) {
-    environment = read_unit_environment(postgres.unit);
-  }
-  return environment;
+  if (postgres.pid != 0) return read_process_environment(postgres.owner, postgres.pid);
+  if (!postgres.debian_cluster.empty()) return read_debian_environment(postgres);
+  return read_unit_environment(postgres.unit);
 }
 
 Strings server_command(const Postgres& postgres, const std::string& command,

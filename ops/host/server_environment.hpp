@@ -13,7 +13,7 @@ namespace primgr::ops {
 Environment read_process_environment(const User& user, int pid);
 
 // That of the postmaster. For a stopped server, it is what Debian's file `environment` or else the
-// server's unit sets, without the values that only a shell could work out.
+// server's unit sets.
 Environment find_server_environment(const Postgres& postgres);
 
 // The arguments that run archive_command or restore_command for one file, as PostgreSQL does.
