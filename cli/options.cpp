@@ -191,9 +191,11 @@ void read_repair(Options& options, int argc, char** argv) {
   }
 }
 
-// Who starts the program without a file and without systemd has its state in ~/.primgr. Of several
-// on a host, each has a port of its own.
+// Outside the shipped unit, the state is in ~/.primgr. Of several daemons on a host, each has a
+// port of its own.
 void keep_state_at_home(Config& config) {
+  // A user may run several nodes from such files, at different addresses with the same port.
+  if (config.names_node && config.file != "/etc/primgr.conf") return;
   const passwd* user = geteuid() == 0 ? nullptr : getpwuid(geteuid());
   if (!user) return;
   const std::string port = config.listen.port == 5999 ? "" : std::to_string(config.listen.port);
@@ -282,9 +284,7 @@ Config load_config(const Options& options) {
       options.mode == Mode::daemon ? read_repmgr_conf : ops::read_repmgr_conf_as_owner;
   Config config = load_config(options.config_file, !asks, read);
   if (!options.listen.empty()) config.listen = parse_address(options.listen, true);
-  if (options.is({Mode::daemon, Mode::check_config}) && config.file.empty()) {
-    keep_state_at_home(config);
-  }
+  if (options.is({Mode::daemon, Mode::check_config})) keep_state_at_home(config);
   // A script needs only the answer. --log-level shows the reasons.
   if (options.mode == Mode::once) config.log_level = Log_Level::error;
   if (!options.log_level.empty()) config.log_level = parse_log_level(options.log_level);

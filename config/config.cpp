@@ -209,6 +209,7 @@ Config parse_config(std::string text, const std::string& file) {
     with_context(where, [&] { parse_setting(lines[i], where, config, places); });
   }
   check_combinations(config, places);
+  config.names_node = !place_of(places, {"conninfo", "node_name", "repmgr_conf"}).empty();
   return config;
 }
 

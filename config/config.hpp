@@ -26,6 +26,7 @@ struct Config {
   Node_Settings node;
   Address listen{"*", 5999};
   bool has_conninfo = false;  // node.conninfo is configured, if only with its default
+  bool names_node = false;    // the file sets conninfo, node_name or repmgr_conf
   std::string repmgr_conf;
   bool found_repmgr_conf = false;  // it is not configured, but was found
   int repmgr_id = 0;               // the node_id in repmgr_conf; 0: there is none

@@ -34,6 +34,12 @@ TEST_CASE(
   CHECK(config.find("repmgr_conf = '/etc/repmgr/15/repmgr.conf'\n") != config.npos);
   CHECK(config.find("logs in as primgr, else as postgres, else as repmgr.") != config.npos);
 
+  // The example file changes nothing, wherever it is. n1 runs with it from here on.
+  hosts.must("n1", "root", "primgr --example-config | tee /etc/other.conf >/etc/primgr.conf");
+  const std::string other =
+      hosts.run("n1", "postgres", "primgr --check-config --config /etc/other.conf").output;
+  CHECK(other.find("state_directory = '/var/lib/postgresql/.primgr'\n") != other.npos);
+
   const auto began = Steady::now();
   for (const std::string& node : lab.nodes()) {
     hosts.must(
