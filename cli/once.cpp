@@ -7,6 +7,7 @@
 
 #include "cli/client.hpp"
 #include "cli/output.hpp"
+#include "cluster/node_status.hpp"
 #include "daemon/api/endpoints.hpp"
 #include "daemon/run/daemon.hpp"
 #include "node/database/conninfo.hpp"
@@ -19,9 +20,8 @@ namespace {
 // The answer of the daemon of this host to --once. The daemon holds the votes, and may still know
 // the nodes that it read before the database went down. None if there is no daemon, or if it is the
 // daemon of another node.
-std::optional<Answer> ask_own_daemon(const Config& config, const Tls& tls, const Stderr_Log& log,
-                                     const std::string& subject) {
-  const Own_Daemon daemon = ask_own_node(config, tls);
+std::optional<Answer> ask_own_daemon(const Own_Daemon& daemon, const Config& config, const Tls& tls,
+                                     const Stderr_Log& log, const std::string& subject) {
   const std::optional<State> state = parse_state(text_at(daemon.node, "state"));
   log(Log_Level::info, state ? "the daemon of this host answers: " + text_at(daemon.node, "reason")
                              : "no daemon answers on this host: " + daemon.why);
@@ -46,16 +46,31 @@ Answer look(Repmgr_Node& node, const std::string& subject) {
   return subject == "primary" ? get_reported_primary(node, {}) : get_reported_real_primary(node);
 }
 
+// Prints on standard error why the answer is Unknown, since a script then skips its work. The usual
+// reason is that the daemons of the other nodes do not answer.
+void explain_unknown(const Answer& answer, const std::string& subject, const Report& report,
+                     bool is_witness) {
+  if (text_at(parse_json(answer.body, 3), "state") != to_string(State::unknown)) return;
+  if (subject == "state" && !is_witness)
+    report_error(describe_decision(report) + describe_checks(report.lists));
+  if (subject != "real-primary") return;
+  std::string reason = "no node reports the state Primary";
+  for (const auto& [name, why] : report.unanswered)
+    reason += "; primgr on " + name + " does not answer (" + why + ")";
+  report_error(reason);
+}
+
 // Prints on standard error why the server is up but did not return the information: a permission, a
-// role or a password is missing. Prints nothing if the server is down.
-void explain_refusal(const Repmgr_Node& node, const std::string& conninfo) {
+// role or a password is missing. Prints nothing if the server is down. Returns whether it printed.
+bool explain_refusal(const Repmgr_Node& node, const std::string& conninfo) {
   const Report report = node.get_report();
   const bool refused = report.decision.state == State::down && is_server_up(conninfo);
   const bool unreadable =
       report.decision.state == State::unknown && !node.get_real_primary().nodes_known;
-  if (!refused && !unreadable) return;
+  if (!refused && !unreadable) return false;
   report_error((refused ? "the server is up, but primgr cannot query it: " : "") +
                report.decision.reason);
+  return true;
 }
 
 // Prints an answer to --once as one word, or as JSON. Returns the exit status.
@@ -74,7 +89,10 @@ int print_once(const Answer& answer, const Options& options) {
 }  // namespace
 
 int run_once(Config config, const Tls& tls, const Options& options, const Stderr_Log& log) {
-  if (const auto answer = ask_own_daemon(config, tls, log, options.subject)) {
+  const Own_Daemon daemon = ask_own_node(config, tls);
+  if (const auto answer = ask_own_daemon(daemon, config, tls, log, options.subject)) {
+    explain_unknown(*answer, options.subject, read_node_status({}, daemon.node),
+                    text_at(daemon.node, "role") == "witness");
     return print_once(*answer, options);
   }
   with_context("no daemon answers on this host, and this process cannot query the database: ",
@@ -82,8 +100,12 @@ int run_once(Config config, const Tls& tls, const Options& options, const Stderr
   config.node.asks_for_votes = false;
   Connected_Node connected(config, tls, log);
   connected.node.run([&] { return connected.node.settled(options.subject == "real-primary"); });
-  explain_refusal(connected.node, config.node.conninfo);
-  const int status = print_once(look(connected.node, options.subject), options);
+  const Answer answer = look(connected.node, options.subject);
+  if (!explain_refusal(connected.node, config.node.conninfo)) {
+    const Report report = connected.node.get_report();
+    explain_unknown(answer, options.subject, report, report.self && report.self->type == "witness");
+  }
+  const int status = print_once(answer, options);
   flush_output();
   // The answer is final. A normal exit would wait for peers that have not answered.
   std::_Exit(status);

@@ -172,10 +172,15 @@ TEST_CASE("--once in a shell script, with and without a daemon; signals") {
   // Nobody votes, so it is not Primary; and no daemon answers that it is.
   lab.run("primgr n2 stop");
   lab.run("primgr n3 stop");
-  CHECK(once("n1", "") == "Unknown 2");
-  CHECK(once("n1", "state --json") == R"({"state":"Unknown"} 2)");
-  CHECK(once("n1", "real-primary") == "Unknown 2");
-  CHECK(once("n2", "real-primary --json") == R"({"realPrimary":null,"state":"Unknown"} 2)");
+  const std::string unknown = once("n1", "");
+  CHECK(unknown.starts_with("primgr: "));
+  CHECK(unknown.find("1 of 3 votes") != unknown.npos);
+  CHECK(unknown.ends_with("\nUnknown 2"));
+  CHECK(once("n1", "state --json").ends_with(R"({"state":"Unknown"} 2)"));
+  const std::string nobody = once("n1", "real-primary");
+  CHECK(nobody.starts_with("primgr: no node reports the state Primary"));
+  CHECK(nobody.ends_with("\nUnknown 2"));
+  CHECK(once("n2", "real-primary --json").ends_with(R"({"realPrimary":null,"state":"Unknown"} 2)"));
   lab.sql("n1", "UPDATE repmgr.nodes SET active = false WHERE node_name = 'n1'");
   CHECK(once("n1", "primary") == "Unknown 2");
   CHECK(once("n1", "primary --json") == R"({"state":"Unknown"} 2)");

@@ -327,7 +327,7 @@ TEST_CASE("--status and /cluster, also while the local database is down") {
   n2.shows("No primary (seen from n2");
   CHECK(n2.status().ends_with("\n2"));
   CHECK(n2.status("--json").find("\"realPrimary\":null") != std::string::npos);
-  CHECK(eventually(20, [&] { return n2.real_primary() == "Unknown\n2"; }));
+  CHECK(eventually(20, [&] { return n2.real_primary().ends_with("\nUnknown\n2"); }));
   lab.run("primgr n2 stop");
   CHECK(n2.real_primary() == "Down\n3");
   CHECK(n2.status().ends_with("systemctl restart primgr\n69"));
