@@ -2,8 +2,6 @@
 
 #include <algorithm>
 #include <cmath>
-#include <functional>
-#include <map>
 #include <utility>
 #include <vector>
 
@@ -300,8 +298,8 @@ std::string print_next_steps(const Cluster_Status& cluster, const Terminal& term
 
 // ---- --history
 
-// Rows with the columns of print_changes(), by how long ago they happened.
-using History_Rows = std::multimap<Time, Table::Row, std::greater<>>;
+// Rows with the columns of print_changes().
+using History_Rows = std::vector<Table::Row>;
 
 std::string describe_change(const Reported_Change& change) {
   std::vector<std::string> parts = {
@@ -316,14 +314,12 @@ std::string describe_change(const Reported_Change& change) {
 void add_node_history(History_Rows& rows, const Site_Status& site, const Cluster_Node& node) {
   const std::string& name = node.row.name;
   for (const Reported_Change& change : node.history) {
-    rows.emplace(change.ago,
-                 Table::Row{at_margin(change.time), site.name, name,
-                            change.to ? state_cell(std::string(to_string(*change.to))) : "(end)",
-                            describe_change(change)});
+    rows.push_back({at_margin(change.time), site.name, name,
+                    change.to ? state_cell(std::string(to_string(*change.to))) : "(end)",
+                    describe_change(change)});
     if (!change.lost) continue;
-    rows.emplace(change.ago,
-                 Table::Row{at_margin(change.time), site.name, name,
-                            Table::Cell("data loss", Colour::red), describe_loss(*change.lost)});
+    rows.push_back({at_margin(change.time), site.name, name, Table::Cell("data loss", Colour::red),
+                    describe_loss(*change.lost)});
   }
   for (const Discarded_Commits& discarded : node.repairs.discarded) {
     const std::string details =
@@ -333,8 +329,8 @@ void add_node_history(History_Rows& rows, const Site_Status& site, const Cluster
         (discarded.kept_in.empty()      ? ""
          : discarded.is_partly_recycled ? "; what was left of their WAL is in " + discarded.kept_in
                                         : "; their WAL is in " + discarded.kept_in);
-    rows.emplace(discarded.ago, Table::Row{at_margin(discarded.time), site.name, name,
-                                           Table::Cell("data loss", Colour::red), details});
+    rows.push_back({at_margin(discarded.time), site.name, name,
+                    Table::Cell("data loss", Colour::red), details});
   }
   // The last time that a load balancer stopped sending writes to the node.
   for (const Load_Balancer& balancer : node.balancers) {
@@ -344,8 +340,7 @@ void add_node_history(History_Rows& rows, const Site_Status& site, const Cluster
                                 balancer.state->server + ") stopped sending writes " +
                                 print_interval(*balancer.used_for) +
                                 " after the last successful health check";
-    rows.emplace(*balancer.stopped,
-                 Table::Row{print_time(*balancer.stopped), site.name, name, "", details});
+    rows.push_back({print_time(*balancer.stopped), site.name, name, "", details});
   }
 }
 
@@ -355,8 +350,8 @@ void add_outages(History_Rows& rows, const Site_Status& site) {
     const std::string details =
         "for " + describe_duration(outage.lasted) +
         (outage.next.empty() ? " so far" : ", until " + outage.next + " became the primary");
-    rows.emplace(outage.ago, Table::Row{at_margin(outage.at), site.name, "",
-                                        Table::Cell("no primary", Colour::red), details});
+    rows.push_back(
+        {at_margin(outage.at), site.name, "", Table::Cell("no primary", Colour::red), details});
   }
 }
 
@@ -402,7 +397,9 @@ std::string print_changes(const Cluster_Status& cluster, const Terminal& termina
     add_outages(rows, site);
   }
   Table table{{{"When"}, {"Site", 1}, {"Node"}, {"State"}, {"Details"}}};
-  for (const auto& [ago, row] : rows) table.rows.push_back(row);
+  // The ages of events cannot be compared, because each node has answered at another moment.
+  std::ranges::stable_sort(rows, {}, [](const Table::Row& row) { return row.front().text; });
+  table.rows = std::move(rows);
   if (terminal.width != 0) separate_dates(table);
   return join_sections({print_with_sites(std::move(table), cluster, terminal), missing});
 }

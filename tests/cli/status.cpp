@@ -178,6 +178,15 @@ The history of n1 is missing, because it is unreachable.
 )");
 }
 
+TEST_CASE(
+    "--history is in the order of its timestamps, although the nodes answer at different moments") {
+  Json cluster = cluster_after_failover();
+  cluster["sites"][0]["nodes"][2]["history"] = {
+      {{"at", "2026-01-31T11:59:47.900Z"}, {"agoSeconds", 11.5}, {"to", "Standby"}}};
+  const std::string text = print_changes(read_cluster_status(cluster), {});
+  CHECK_MESSAGE(text.find("11:59:47.900") < text.find("11:59:48.000"), text);
+}
+
 TEST_CASE("--status and --history fit 80 columns with long names in two sites") {
   Json cluster = cluster_after_failover();
   cluster["sites"].push_back(cluster["sites"][0]);
