@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <functional>
 #include <iostream>
 #include <nlohmann/json.hpp>
 #include <thread>
@@ -11,6 +12,7 @@
 #include "cli/client.hpp"
 #include "cli/cluster_checks.hpp"
 #include "cli/rehearse.hpp"
+#include "ops/setup/by_hand.hpp"
 
 namespace primgr::checks {
 
@@ -121,10 +123,18 @@ void add_findings(const ops::Requirement& requirement, const ops::Inputs& inputs
     findings.push_back({of_finding, requirement.name, where + ": " + text});
   };
   const ops::Plan plan = ops::compare_alone(requirement, inputs);
-  if (!plan.actions().empty()) add(level, self, ops::describe_unmet(requirement, inputs));
-  for (const ops::Task& task : plan.tasks())
+  if (!plan.actions().empty() && inputs.lacks_setup) {
+    add(level, self, requirement.why + std::string("."));
+    findings.back().changes = ops::print_changes_by_hand(plan);
+  } else if (!plan.actions().empty()) {
+    add(level, self, ops::describe_unmet(requirement, inputs));
+  }
+  for (ops::Task task : plan.tasks()) {
+    if (inputs.lacks_setup)
+      std::erase_if(task.commands, std::mem_fn(&ops::Typed_Command::is_setup));
     add(level, task.nodes.empty() ? self : joined(task.nodes),
         ops::describe_task(task.with_output()));
+  }
   for (const std::string& warning : plan.warnings) add(Level::warning, self, warning);
   for (const std::string& note : plan.notes()) add(Level::warning, self, note);
   for (const ops::Unchecked& unchecked : plan.unchecked()) {
@@ -141,7 +151,14 @@ void add_findings(const ops::Requirement& requirement, const ops::Inputs& inputs
 Findings check_requirements(const ops::Inputs& inputs) {
   Findings findings;
   for (const ops::Requirement& requirement : ops::requirements()) {
-    if (requirement.severity != ops::Severity::none) add_findings(requirement, inputs, findings);
+    if (requirement.severity != ops::Severity::none && requirement.concerns(inputs))
+      add_findings(requirement, inputs, findings);
+  }
+  if (inputs.lacks_setup) {
+    findings.push_back({Level::skipped, "setup",
+                        inputs.host.name() +
+                            ": only the health check is installed, so what primgr's rehearsal and "
+                            "repairs need is not checked. `primgr --setup` would add that."});
   }
   return findings;
 }

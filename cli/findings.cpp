@@ -53,8 +53,9 @@ std::size_t count_level(const Findings& findings, Level level) {
   return static_cast<std::size_t>(std::ranges::count(findings, level, &Finding::level));
 }
 
-std::string print_findings(const Findings& findings, const Terminal& terminal) {
+std::string print_findings(Findings findings, const Terminal& terminal) {
   constexpr std::size_t label_width = 9;
+  if (terminal.width != 0) std::ranges::stable_sort(findings, {}, &Finding::level);
   std::string text;
   for (const Finding& finding : findings) {
     const Level_Names& names = names_of(finding.level);
@@ -62,6 +63,7 @@ std::string print_findings(const Findings& findings, const Terminal& terminal) {
     const std::string padding(label_width - label.size(), ' ');
     text += terminal.paragraph(terminal.paint(label, names.colour) + padding,
                                printable(finding.text), label_width);
+    text += finding.changes;
   }
   return text + "Summary: " + summary_of(findings) + ".\n";
 }
@@ -76,8 +78,10 @@ Json findings_json(const Findings& findings) {
                {"unchecked", count_level(findings, Level::unchecked)},
                {"checks", Json::array()}};
   for (const Finding& finding : findings) {
-    json["checks"].push_back(
-        {{"name", finding.check}, {"level", names_of(finding.level).json}, {"text", finding.text}});
+    json["checks"].push_back({{"name", finding.check},
+                              {"level", names_of(finding.level).json},
+                              {"text", finding.text},
+                              {"changes", or_null(finding.changes)}});
   }
   return json;
 }

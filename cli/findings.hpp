@@ -23,13 +23,16 @@ struct Finding {
   Level level;
   std::string check;  // its name, for programs
   std::string text;   // what holds, or what is wrong and what to do
+  // The changes to make by hand, as indented lines that must not be wrapped.
+  std::string changes = {};
 };
 using Findings = std::vector<Finding>;
 
 std::size_t count_level(const Findings& findings, Level level);
 
-// A paragraph for each finding, and a summary.
-std::string print_findings(const Findings& findings, const Terminal& terminal);
+// A paragraph for each finding, and a summary. On a terminal the most severe findings come last,
+// where they stay on the screen.
+std::string print_findings(Findings findings, const Terminal& terminal);
 
 // The fields are described in doc/automation.md.
 Json findings_json(const Findings& findings);

@@ -33,7 +33,7 @@ std::string restart_step(Config config) {
   const std::string unit = ops::find_agent_unit(config.file);
   if (const ops::Unit found = ops::inspect_unit(unit);
       ops::has_systemd() && !found.exists && !found.is_unknown) {
-    return "\nNext step: This host is not set up. Run this program with --setup, as the README "
+    return "\nNext step: This host is not set up. Install primgr's service, as the README "
            "describes.\n";
   }
   return "\nNext step: Restart primgr on this host.\n    " +

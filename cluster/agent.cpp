@@ -49,6 +49,13 @@ Advices admit_primgr(const Cluster_View& view, const Node_Status& node) {
       "PostgreSQL on {other} is running, but refuses primgr. Do not promote another node.";
   constexpr std::string_view if_no_help = "If that does not help";
   const Reason& reason = node.decision.reason;
+  const Advice correct =
+      Advice(Repair::by_hand, node,
+             "PostgreSQL on {node} refuses primgr: {value}. Correct that, and do not promote "
+             "another node.")
+          .with_value(reason);
+  // Its operator has chosen the role, and admits it.
+  if (node.lacks_setup && node.lag.problem.cause() != Cause::right) return {correct};
   const Node_Status& writer = where_roles_are_made(view, node);
   // --setup manages the role primgr, and its rule in pg_hba.conf.
   const bool is_managed = node.role.empty() || node.role == "primgr";
@@ -83,10 +90,7 @@ Advices admit_primgr(const Cluster_View& view, const Node_Status& node) {
                      "running in its place. Stop that server, and mount the volume."}});
   }
   if (node.lag.problem.cause() == Cause::right) return grant;
-  return {Advice(Repair::by_hand, node,
-                 "PostgreSQL on {node} refuses primgr: {value}. Correct that, and do not promote "
-                 "another node.")
-              .with_value(reason)};
+  return {correct};
 }
 
 }  // namespace
@@ -127,6 +131,11 @@ Advices key_differs(const Cluster_View& view) {
   constexpr std::string_view if_in_file = "If the nodes use cluster_key_file";
   const Advices copy_file = {
       {Repair::by_hand, *odd, "Copy that file to {node}, and reload primgr there."}};
+  if (std::ranges::any_of(view.all, &Node_Status::lacks_setup)) {
+    return {{Repair::by_hand, *odd,
+             "{node} does not have the cluster key of the other nodes. Give it the same "
+             "cluster_key_file, and reload primgr there."}};
+  }
   if (odd->is_witness()) {
     return or_else({{Repair::set_up, *odd,
                      "The witness {node} does not have the cluster key of the other nodes. Copy "
@@ -159,10 +168,13 @@ Advices primgr_is_down(const Cluster_View& view) {
       return {Advice(Repair::by_hand, *node, "primgr on {node} gives no usable answer: {value}")
                   .with_value(with_advice(node->error, node->row.name))};
     }
+    const std::string_view install =
+        std::ranges::any_of(view.all, &Node_Status::lacks_setup)
+            ? "Install primgr on {node} as on the other nodes."
+            : "Install primgr on {node}, and run primgr --setup there with the options of the "
+              "other nodes.";
     const Advices restart = or_else({restart_primgr(view, *node)}, "If that host was never set up",
-                                    {{Repair::by_hand, *node,
-                                      "Install primgr on {node}, and run primgr --setup there with "
-                                      "the options of the other nodes."}});
+                                    {{Repair::by_hand, *node, install}});
     return or_else(restart, "If primgr is running there",
                    {{Repair::by_hand, *node, "Open primgr's port on {node} for the other nodes."}});
   }

@@ -9,10 +9,13 @@ namespace primgr {
 namespace {
 
 // The nodes that lack the newest key of that node, each with the reason and what to do.
-std::string describe_lacking(const Authentication& reported) {
+std::string describe_lacking(const Authentication& reported,
+                             const std::vector<Node_Status>& nodes) {
   std::vector<std::string> texts;
   for (const auto& [name, why] : reported.lacking) {
-    const std::string check(what_to_check(why.cause()));
+    const Node_Status* const node = find_status(nodes, name);
+    const std::string check(node && node->lacks_setup ? "give it the same cluster_key_file"
+                                                      : what_to_check(why.cause()));
     texts.push_back(name + " " + why + (check.empty() ? "" : " (" + check + ")"));
   }
   return joined(texts, "; ") + ".";
@@ -45,14 +48,14 @@ Cluster_Authentication summarize_authentication(const std::vector<Node_Status>& 
           enforced +
               " The change of the key is not finished, so the previous key is still accepted by " +
               listed(with_older_keys) +
-              (view->lacking.empty() ? "." : ": " + describe_lacking(*view))};
+              (view->lacking.empty() ? "." : ": " + describe_lacking(*view, nodes))};
     }
     // A node that is down is reported as that elsewhere.
     Authentication answering = *view;
     std::erase_if(answering.lacking,
                   [](const Missing_Vote& node) { return node.why.cause() == Cause::other; });
     if (answering.lacking.empty()) return {true, true, enforced};
-    return {true, false, enforced + " " + describe_lacking(answering)};
+    return {true, false, enforced + " " + describe_lacking(answering, nodes)};
   }
   const std::string open = "Authentication between the nodes is not enforced";
   if (older_nodes_allowed) {
@@ -60,11 +63,15 @@ Cluster_Authentication summarize_authentication(const std::vector<Node_Status>& 
                        ", because older nodes are allowed. When all nodes are upgraded, run " +
                        "primgr --setup on the primary and on each witness."};
   }
-  if (!view)
-    return {.summary = open + ": there is no cluster key. Run primgr --setup on each node."};
+  if (!view) {
+    const char* const remedy = std::ranges::any_of(nodes, &Node_Status::lacks_setup)
+                                   ? "Set cluster_key_file"
+                                   : "Run primgr --setup";
+    return {.summary = open + ": there is no cluster key. " + remedy + " on each node."};
+  }
   if (view->lacking.empty()) return {.summary = open + " on " + joined(not_enforcing) + " yet."};
   return {.summary = open + (view->enforced ? " on " + joined(not_enforcing) : "") + ": " +
-                     describe_lacking(*view)};
+                     describe_lacking(*view, nodes)};
 }
 
 }  // namespace primgr

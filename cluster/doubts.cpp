@@ -91,9 +91,12 @@ std::vector<Left_Out_Node> find_left_out(const std::vector<Node_Status>& nodes) 
 std::string Left_Out_Node::describe() const {
   const Node& row = node->row;
   const std::string host = row.host.empty() || !is_word(row.host) ? row.name : row.host;
-  return balancer + " checks other nodes, and not " + row.name +
-         ". Download its configuration again from http://" + host +
-         ":5999/haproxy.cfg, and reload HAProxy.";
+  const std::string remedy =
+      node->lacks_setup
+          ? "Add a server line for that node to its configuration"
+          : "Download its configuration again from http://" + host + ":5999/haproxy.cfg";
+  return balancer + " checks other nodes, and not " + row.name + ". " + remedy +
+         ", and reload HAProxy.";
 }
 
 // Any standby may be ahead at the moment of a failure, and any voter's vote may be needed then.
@@ -116,18 +119,23 @@ std::string find_failover_doubt(const std::vector<Node_Status>& nodes, const Nod
 }
 
 std::string describe_unrehearsed(const std::vector<Node_Status>& nodes) {
-  std::vector<std::string> names, sentences;
+  std::vector<std::string> names, without_setup, sentences;
   std::map<std::string, std::vector<std::string>> unchecked;  // the nodes, by the check
   for (const Node_Status& node : nodes) {
     if (!node.is_up()) continue;
     if (!node.rehearsal) {
-      names.push_back(node.row.name);
+      (node.lacks_setup ? without_setup : names).push_back(node.row.name);
     } else if (node.rehearsal->has_passed()) {
       for (const std::string& check : node.rehearsal->unchecked)
         unchecked[check].push_back(node.row.name);
     }
   }
   if (!names.empty()) sentences.push_back("A failover is not rehearsed on " + listed(names) + ".");
+  if (!without_setup.empty()) {
+    sentences.push_back("A failover is not rehearsed on " + listed(without_setup) +
+                        ", where only the health check is installed. `primgr --setup` would add "
+                        "the rehearsal, and can shorten the failover.");
+  }
   for (const auto& [check, on] : unchecked)
     sentences.push_back("On " + listed(on) + ", the rehearsal could not check " + check + ".");
   return joined(sentences, " ");
@@ -159,6 +167,21 @@ Advices situations::primary_is_unreachable(const Cluster_View& view) {
   return {{Repair::by_hand, *view.primary,
            "Check listen_addresses and the firewall on {node}: its PostgreSQL is running, but no "
            "standby can connect to it."}};
+}
+
+Advices situations::checks_are_too_slow(const Cluster_View& view) {
+  if (!view.primary) return {};
+  const std::vector<Load_Balancer>& balancers = view.primary->balancers;
+  const auto slow = std::ranges::find_if(balancers, [](const Load_Balancer& balancer) {
+    return balancer.is_too_slow && still_checks(balancer);
+  });
+  if (slow == balancers.end()) return {};
+  return {Advice(Repair::by_hand, *view.primary,
+                 "Shorten the health check interval of the load balancer {value}, because it could "
+                 "send writes to two nodes after a failover. In HAProxy, give the servers `inter "
+                 "150ms fastinter 100ms fall 3`. To keep slower checks, raise first vote_lease and "
+                 "then check_delay.")
+              .with_value(describe_balancer(*slow))};
 }
 
 Advices situations::limit_is_too_low(const Cluster_View& view) {

@@ -7,6 +7,8 @@
 #include <string>
 #include <vector>
 
+#include "cluster/advice.hpp"
+#include "cluster/cluster_view.hpp"
 #include "cluster/node_status.hpp"
 
 namespace primgr {
@@ -32,5 +34,9 @@ std::string find_failover_doubt(const std::vector<Node_Status>& nodes, const Nod
 
 // Sentences on what has not been tried. Empty: all was.
 std::string describe_unrehearsed(const std::vector<Node_Status>& nodes);
+
+namespace situations {
+Advices checks_are_too_slow(const Cluster_View& view);
+}
 
 }  // namespace primgr

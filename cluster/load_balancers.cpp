@@ -69,6 +69,18 @@ std::string describe_balancer(const Load_Balancer& balancer) {
   return name + " (" + balancer.state->server + ", " + balancer.address + ")";
 }
 
+bool checks_too_slowly(const Load_Balancer& balancer, Time check_delay) {
+  // Who does not report its state may want a 200 or a 202 of /state: it is told while this node is
+  // Primary.
+  const bool sends_writes = balancer.state
+                                ? balancer.for_writes && balancer.state->is_used()
+                                : balancer.purpose == Check_For::writes && balancer.status == 200 &&
+                                      balancer.interval <= often;
+  // It stops using the node after the interval in which the last 200 came, one in which a check may
+  // hang, and that of the check that fails: see the sum in deploy/haproxy.cfg.
+  return sends_writes && balancer.interval && 3 * *balancer.interval > check_delay;
+}
+
 std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>& balancers,
                                                 Time check_delay, Time now) {
   constexpr Time recent = 1h, time_to_end_sessions = 5s;
@@ -83,15 +95,7 @@ std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>
           name + " checks " + balancer.request +
           ", which returns 200 on standbys too: check /leader for writes, and /replica for reads");
     }
-    // Who does not report its state may want a 200 or a 202 of /state: it is told while this node
-    // is Primary.
-    const bool sends_writes = balancer.state
-                                  ? balancer.for_writes && balancer.state->is_used()
-                                  : balancer.purpose == Check_For::writes &&
-                                        balancer.status == 200 && balancer.interval <= often;
-    // It stops using the node after the interval in which the last 200 came, one in which a check
-    // may hang, and that of the check that fails: see the sum in deploy/haproxy.cfg.
-    if (sends_writes && balancer.interval && 3 * *balancer.interval > check_delay) {
+    if (checks_too_slowly(balancer, check_delay)) {
       problems.push_back(
           name + " checks this node every " + describe_duration(*balancer.interval) +
           ": after a failover it may send writes here for longer than check_delay (" +

@@ -63,7 +63,8 @@ struct Load_Balancer {
   std::optional<Time> down_since;  // since when it has not used the node; none: it does
   // When it was listed, or told: the time since `last_check` and `stopped_at`.
   std::optional<Time> age, stopped;
-  Time checked_for{};  // from `first_check` to `last_check`, likewise
+  Time checked_for{};        // from `first_check` to `last_check`, likewise
+  bool is_too_slow = false;  // checks_too_slowly(), with the check_delay of the node that tells it
 
   bool is_recent() const { return age && *age <= 5s; }
 };
@@ -71,6 +72,10 @@ struct Load_Balancer {
 // "lb1 (postgres_write/n1, 10.0.0.9)", or the address if it does not report its name. Anybody can
 // report any name, so the address is always there.
 std::string describe_balancer(const Load_Balancer& balancer);
+
+// Whether it sends writes to the node, and may go on doing so for longer than `check_delay` after
+// the last 200.
+bool checks_too_slowly(const Load_Balancer& balancer, Time check_delay);
 
 // What is wrong with these load balancers at `now`, one text for each problem.
 std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>& balancers,

@@ -81,6 +81,9 @@ struct Node_Status : Report {
   std::optional<Failed_Repair> failed_repair;
   Repair_Record repairs;
   std::optional<Rehearsal> rehearsal;  // none: that node is not rehearsed
+  // Its operator has installed only the health check. Nothing that only --setup's own additions
+  // need is asked of it, and whatever else it lacks is described as a change to make by hand.
+  bool lacks_setup = false;
 
   // A repair has found that this standby has WAL which its primary has lost.
   bool has_diverged() const { return failed_repair && failed_repair->wal_diverged; }

@@ -235,7 +235,8 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
   if (now->of == 2 || fails || candidates.empty()) return outlook;
   if (promotion.manual)
     outlook.summary += " An operator has to promote a standby (failover = manual).";
-  if (promotion.times) outlook.summary += " " + describe_downtime(*promotion.times);
+  const bool uses_setup = std::ranges::none_of(nodes, &Node_Status::lacks_setup);
+  if (promotion.times) outlook.summary += " " + describe_downtime(*promotion.times, uses_setup);
   return outlook;
 }
 

@@ -15,7 +15,15 @@ struct Prerequisite {
   Repair repair;
   std::string_view problem;
   bool only_for_repmgrd = true;  // a manual failover does not need it
+  // What takes the place of --setup on a node that has only the health check. Empty: such a node
+  // does not need what --setup would add.
+  std::string_view by_hand = {};
 };
+
+constexpr std::string_view add_time_limits =
+    "Add `keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=3000` to conninfo in "
+    "repmgr.conf there, and run `repmgr primary register --force` or `repmgr standby register "
+    "--force`. Then restart repmgrd on every node.";
 
 // A new cause belongs into the rehearsal, not here. These rows have a repair of their own, or judge
 // a node that is not rehearsed.
@@ -28,8 +36,8 @@ constexpr Prerequisite prerequisites[] = {
     {[](const Node_Status& n) {
        return !n.rehearsal && n.is_standby() && n.notes.started && !n.notes.repmgrd_runs;
      },
-     Repair::set_up,
-     "repmgrd cannot run, because shared_preload_libraries lacks repmgr on {node}."},
+     Repair::set_up, "repmgrd cannot run, because shared_preload_libraries lacks repmgr on {node}.",
+     true, "Add repmgr to that setting, and restart PostgreSQL."},
     {[](const Node_Status& n) { return n.notes.repmgrd_paused == true; }, Repair::unpause_repmgrd,
      "repmgrd is paused on {node}."},
     {[](const Node_Status& n) { return n.repmgrd_is_outdated() && n.repmgrd_runs() == true; },
@@ -39,17 +47,22 @@ constexpr Prerequisite prerequisites[] = {
      },
      Repair::set_outage,
      "repmgrd may promote no standby, because reconnect_interval is too short for "
-     "primary_visibility_consensus on {node}."},
+     "primary_visibility_consensus on {node}.",
+     true,
+     "In repmgr.conf there, make (reconnect_attempts - 1) * reconnect_interval at least twice "
+     "monitor_interval_secs, and restart repmgrd."},
     {[](const Node_Status& n) { return n.row.user_timeout == 0 && !n.is_witness(); },
      Repair::set_up,
      "repmgrd may wait 15 minutes for a lost host, because conninfo has no tcp_user_timeout on "
-     "{node}."},
+     "{node}.",
+     true, add_time_limits},
     {[](const Node_Status& n) {
        return n.row.user_timeout > 0 && n.row.keepalives_idle == 0 && !n.is_witness();
      },
      Repair::set_up,
      "repmgrd may wait two hours for a host that stalls and is then lost, because conninfo has no "
-     "keepalives_idle on {node}."},
+     "keepalives_idle on {node}.",
+     true, add_time_limits},
     {[](const Node_Status& n) {
        return !n.rehearsal && !n.notes.faults.quoted_setting.empty() && !n.is_witness();
      },
@@ -59,7 +72,7 @@ constexpr Prerequisite prerequisites[] = {
      false},
     {[](const Node_Status& n) { return n.notes.faults.lacks_dbname; }, Repair::set_up,
      "Failover slots are not synchronized, because primary_conninfo has no dbname on {node}.",
-     false},
+     false, "Add it there, and reload PostgreSQL."},
     {[](const Node_Status& n) { return n.conf.unit.starts_with("postgresql@") && !n.is_witness(); },
      Repair::set_up,
      "repmgr cannot start PostgreSQL, because there is no service_start_command on {node}.", false},
@@ -68,7 +81,9 @@ constexpr Prerequisite prerequisites[] = {
      "A crashed primary cannot be rewound, because repmgr finds no pg_rewind (pg_bindir) on "
      "{node}.",
      false},
-    {[](const Node_Status& n) { return n.notes.rewindable == false && !n.is_witness(); },
+    {[](const Node_Status& n) {
+       return n.notes.rewindable == false && !n.is_witness() && !n.lacks_setup;
+     },
      Repair::by_hand,
      "A crashed primary cannot be rewound, because wal_log_hints is off on {node}. Turn it on, and "
      "restart PostgreSQL.",
@@ -90,23 +105,35 @@ Node_Pointers find_nodes_lacking(const Prerequisite& prerequisite,
     // is inactive, but it must not register.
     const bool must_step_down = node.writes() && !(has_primary && node.is_primary());
     if (must_step_down && prerequisite.repair == Repair::register_node) continue;
+    const bool is_for_setup = prerequisite.repair == Repair::set_up && prerequisite.by_hand.empty();
+    if (is_for_setup && node.lacks_setup) continue;
     if (prerequisite.is_missing(node)) found.push_back(&node);
   }
   return found;
 }
 
-void describe_lack(const Prerequisite& prerequisite, const Node_Pointers& found,
-                   std::vector<std::string>& texts) {
-  if (found.empty()) return;
+bool is_left_to_operator(const Prerequisite& prerequisite, const Node_Pointers& found) {
+  return !prerequisite.by_hand.empty() && std::ranges::any_of(found, &Node_Status::lacks_setup);
+}
+
+// The problem of all these nodes, and its remedy.
+std::string describe_with_remedy(const Prerequisite& prerequisite, const Node_Pointers& found) {
   std::vector<std::string> names;
   for (const Node_Status* node : found) names.push_back(node->row.name);
   Node_Status all;
   all.row.name = listed(names);
   std::string text = Advice(prerequisite.repair, all, "").fill(prerequisite.problem);
+  if (is_left_to_operator(prerequisite, found))
+    return text.append(" ").append(prerequisite.by_hand);
   text.pop_back();  // the full stop
   const Step step = make_step({prerequisite.repair, *found.front(), prerequisite.problem});
   if (!step.command.empty()) text += ". Run there as " + step.user + ": " + step.command;
-  texts.push_back(text);
+  return text;
+}
+
+void describe_lack(const Prerequisite& prerequisite, const Node_Pointers& found,
+                   std::vector<std::string>& texts) {
+  if (!found.empty()) texts.push_back(describe_with_remedy(prerequisite, found));
 }
 
 }  // namespace
@@ -133,6 +160,10 @@ Advices situations::missing_prerequisite(const Cluster_View& view) {
     const Node_Pointers found = find_nodes_lacking(prerequisite, view.all, true);
     // What needs a restart of PostgreSQL is listed as a problem, but is never the next step.
     if (found.empty() || prerequisite.repair == Repair::by_hand) continue;
+    if (is_left_to_operator(prerequisite, found)) {
+      return {Advice(Repair::by_hand, *found.front(), "{value}")
+                  .with_value(describe_with_remedy(prerequisite, found))};
+    }
     Advices advices = repeat_on_each(prerequisite.repair, found, prerequisite.problem);
     if (prerequisite.repair == Repair::unpause_repmgrd) return {advices.front()};  // for all nodes
     return advices;

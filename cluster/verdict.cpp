@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/assessment.hpp"
+#include "cluster/doubts.hpp"
 #include "cluster/situations.hpp"
 
 namespace primgr {
@@ -70,9 +71,12 @@ std::string describe_missing_primary(const Cluster_View& view) {
 std::string find_danger_to_data(const Cluster_View& view) {
   if (view.lacks_wal == view.primary) return "it has lost WAL that a standby still has";
   const Subject writers = writers_without_quorum(view);
-  if (writers.empty()) return {};
-  return writers.with("also runs as a primary, without a quorum",
-                      "also run as primaries, without a quorum");
+  if (!writers.empty()) {
+    return writers.with("also runs as a primary, without a quorum",
+                        "also run as primaries, without a quorum");
+  }
+  if (situations::checks_are_too_slow(view).empty()) return {};
+  return "a load balancer checks it too slowly to prevent split brain";
 }
 
 std::string find_lack_of_redundancy(const Cluster_View& view, const Outlook& outlook) {
@@ -90,8 +94,13 @@ std::string find_node_in_trouble(const Cluster_View& view) {
   if (!unreachable.empty()) return unreachable.with("is unreachable", "are unreachable");
   const Subject down(view.all, [](const Node_Status& node) { return !node.is_up(); });
   if (!down.empty()) return down.with("is down", "are down");
-  const Subject others(view.all, [](const Node_Status& node) { return !node.problems.empty(); });
-  return others.empty() ? "" : others.with("reports a problem", "report problems");
+  // A drain is listed as one of the node's problems.
+  const Subject others(view.all, [](const Node_Status& node) {
+    return node.problems.size() > (node.drain ? 1U : 0U);
+  });
+  if (!others.empty()) return others.with("reports a problem", "report problems");
+  const Subject drained(view.all, [](const Node_Status& node) { return node.drain.has_value(); });
+  return drained.empty() ? "" : drained.with("is drained", "are drained");
 }
 
 std::string find_balancer_in_trouble(const std::vector<Balancer_Section>& balancers) {

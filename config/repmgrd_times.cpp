@@ -391,7 +391,7 @@ std::string describe_restart(const Repmgrd_Times& times) {
 
 }  // namespace
 
-std::string describe_downtime(const Repmgrd_Times& times) {
+std::string describe_downtime(const Repmgrd_Times& times, bool uses_setup) {
   const std::string crash = whole_seconds(times.after_crash());
   const auto lost = times.after_lost_host();
   const std::vector<std::string> unknowns = times.unknowns();
@@ -416,7 +416,7 @@ std::string describe_downtime(const Repmgrd_Times& times) {
            ", which --outage does not change.";
   }
   constexpr Time long_downtime = 20s;
-  if (lost && *lost <= long_downtime) return text;
+  if (!uses_setup || (lost && *lost <= long_downtime)) return text;
   return text + " `primgr --setup --outage " + print_duration(suggested_outage) +
          "` on each node reduces that to " + whole_seconds(suggested_outage) + ".";
 }

@@ -114,8 +114,8 @@ std::optional<Repmgrd_Times> times_for(Time outage);
 Repmgr_Settings settings_for_outage(Time outage, const Repmgr_Settings& present);
 
 // Sentences that give the write downtime after a crash and after the loss of the host, and how to
-// shorten it if it is long.
-std::string describe_downtime(const Repmgrd_Times& times);
+// shorten it if it is long and the nodes use --setup.
+std::string describe_downtime(const Repmgrd_Times& times, bool uses_setup = true);
 
 // The last paragraph of --setup: the write downtime with these settings, what is enough to trigger
 // a failover, and which network they need. One sentence or two on each line.

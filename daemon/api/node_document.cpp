@@ -15,6 +15,7 @@
 #include "config/repmgr_conf.hpp"
 #include "daemon/state/failed_repair.hpp"
 #include "node/rules/voting.hpp"
+#include "ops/host/saved_nodes.hpp"
 
 namespace primgr {
 
@@ -154,6 +155,8 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   for (auto& problem : find_balancer_problems(status.balancers, config.node.check_delay, now)) {
     status.problems.push_back(std::move(problem));
   }
+  for (Load_Balancer& balancer : status.balancers)
+    balancer.is_too_slow = checks_too_slowly(balancer, config.node.check_delay);
   constexpr std::size_t most_balancers = 16;
   if (status.balancers.size() > most_balancers) status.balancers.resize(most_balancers);
   // In words, for people.
@@ -194,6 +197,7 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   status.version = PRIMGR_VERSION;
   status.uptime = now - process.started;
   status.can_repair = true;
+  status.lacks_setup = !ops::has_been_set_up(config.file);
   if (config.file != "/etc/primgr.conf") status.config_file = absolute(config.file);
   status.failed_repair =
       read_failed_repair(failed_repair_path(status.row.name, config.listen.port));

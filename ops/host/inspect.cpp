@@ -9,6 +9,7 @@
 
 #include "base/error.hpp"
 #include "base/text.hpp"
+#include "ops/host/saved_nodes.hpp"
 
 namespace primgr::ops {
 
@@ -89,7 +90,11 @@ bool daemon_can_read(const Host& host) {
   for (const char* hidden : {"/home/", "/root/", "/tmp/", "/var/tmp/"}) {
     if (host.has_systemd && path.starts_with(hidden)) return false;
   }
-  const User reader = host.agent.daemon_user.value_or(user_with_id(nobody));
+  // The first --setup replaces the unit of the health check, and with it the daemon's user.
+  const Agent& agent = host.agent;
+  const bool keeps_user = !agent.unit.exists || has_been_set_up(agent.config_path);
+  const User reader =
+      (keeps_user ? agent.daemon_user : find_user(primgr_name)).value_or(user_with_id(nobody));
   return call_all({{reader, [&] { return Strings{read_repmgr_conf(path).node_name}; }}})
       .front()
       .error.empty();

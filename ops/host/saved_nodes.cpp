@@ -1,5 +1,6 @@
 #include "ops/host/saved_nodes.hpp"
 
+#include <filesystem>
 #include <nlohmann/json.hpp>
 
 #include "base/json.hpp"
@@ -7,8 +8,24 @@
 
 namespace primgr::ops {
 
+namespace {
+
+std::string path_for_instance(const std::string& instance) {
+  return "/var/lib/primgr-nodes" + (instance.empty() ? "" : "@" + instance);
+}
+
+}  // namespace
+
 std::string saved_nodes_path(const Agent& agent) {
-  return "/var/lib/primgr-nodes" + (agent.instance.empty() ? "" : "@" + agent.instance);
+  return path_for_instance(agent.instance);
+}
+
+bool has_been_set_up(const std::string& config_file) {
+  const auto may_exist = [](const std::string& instance) {
+    std::error_code is_hidden;
+    return std::filesystem::exists(path_for_instance(instance), is_hidden) || is_hidden;
+  };
+  return may_exist("") || may_exist(std::filesystem::path(config_file).stem());
 }
 
 std::string print_saved_nodes(const std::vector<Registered_Node>& rows) {

@@ -165,7 +165,7 @@ void compare_registration(const Inputs& inputs, Plan& plan) {
     if (conninfo_values(registered) == conninfo_values(wanted)) return;
   }
   // Any other change is left to repmgr, which tries the new conninfo before it registers it.
-  if (inputs.probes.registrations.contains(self.id) &&
+  if (!inputs.lacks_setup && inputs.probes.registrations.contains(self.id) &&
       without_limits(registered) == without_limits(planned)) {
     plan.add(set_limits_in_row(inputs, self, planned));
   } else {
@@ -181,7 +181,7 @@ void compare_registration(const Inputs& inputs, Plan& plan) {
       readers.push_back(node.name);
     }
   }
-  if (readers.empty()) return;
+  if (readers.empty() || inputs.lacks_setup) return;
   plan.add(Task{.description = "The conninfo of " + host.name() +
                                " changes, and repmgrd reads it only at startup. Run --setup again, "
                                "which restarts repmgrd.",

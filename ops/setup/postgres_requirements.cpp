@@ -289,16 +289,16 @@ Requirements postgres_requirements() {
        "the postgresql.conf for pg_rewind in the data directory is missing or outdated, so "
        "pg_rewind would fail after a crash, or a server started in a copy of the directory would "
        "use the original",
-       Severity::warning, compare_rewind_config},
+       Severity::warning, compare_rewind_config, Needed_By::managed_node},
       {"rewindable", "nothing prevents a rewind", "an old primary would have to be cloned",
-       Severity::warning, compare_rewindable},
+       Severity::warning, compare_rewindable, Needed_By::managed_node},
       {"kept-files", "no repair has left files that take up disk space",
        "kept WAL is still linked to files in pg_wal, which PostgreSQL will overwrite",
        Severity::warning, compare_kept_files},
       {"wal-keep-size", "wal_keep_size is set",
        "wal_keep_size is not set, so the WAL that pg_rewind needs may be removed at the next "
        "checkpoint",
-       Severity::warning, compare_wal_keep_size},
+       Severity::warning, compare_wal_keep_size, Needed_By::managed_node},
       {"auto-conf", "repmgr can rewrite postgresql.auto.conf",
        "this node could not follow a new primary, and would not start again", Severity::problem,
        compare_auto_conf},

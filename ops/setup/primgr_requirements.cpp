@@ -64,6 +64,49 @@ void check_names_for_systemd(const Host& host) {
   }
 }
 
+// The database to which the daemon logs in as primgr over the Unix socket. None: its configuration
+// has another login.
+std::optional<std::string> peer_database(const Host& host) {
+  if (!host.agent.config.has_conninfo) return host.repmgr.database;
+  Conninfo_Values login = conninfo_values(host.agent.config.node.conninfo);
+  const bool is_primgr = login["user"].empty() || login["user"] == primgr_name;
+  if (!is_primgr || is_tcp_host(login["host"]) || login.contains("hostaddr")) return std::nullopt;
+  return login["dbname"].empty() ? primgr_name : login["dbname"];
+}
+
+// Why the daemon would not work as the user primgr, and what to do. Empty: it would.
+std::string find_obstacle_to_own_user(const Inputs& inputs) {
+  const Host& host = inputs.host;
+  const Config& config = host.agent.config;
+  if (inputs.database().in_recovery && !inputs.probes.has_role)
+    return "the role primgr has not arrived from the primary. Set the primary up first.";
+  if (!peer_database(host)) {
+    return "conninfo in " + host.agent.config_path +
+           " has a login of its own. Remove that key, or its user and any TCP host.";
+  }
+  const User reader = find_user(primgr_name).value_or(user_with_id(nobody));
+  for (const std::string& path : {config.file, config.cluster_key_file, config.tls.key}) {
+    if (path.empty() || host.file(reader, path).text) continue;
+    return "the user primgr cannot read " + path + ". Let the group primgr read that file.";
+  }
+  return {};
+}
+
+// The health check runs as the server's owner, and votes. It must not be replaced by a daemon that
+// cannot. Returns whether the unit has to stay as it is for now.
+bool postpone_change_of_user(const Inputs& inputs, const std::string& present_unit, Plan& plan) {
+  const std::string& owner = inputs.host.postgres.owner.name;
+  if (!inputs.host.agent.unit.active ||
+      present_unit.find("\nUser=" + owner + "\n") == present_unit.npos)
+    return false;
+  const std::string obstacle = find_obstacle_to_own_user(inputs);
+  if (obstacle.empty()) return false;
+  plan.add(Task{.description = "primgr keeps running as " + owner + ", because " + obstacle +
+                               " Then run --setup here again.",
+                .commands = {setup_command(inputs)}});
+  return true;
+}
+
 void compare_unit(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const Agent& agent = host.agent;
@@ -71,6 +114,7 @@ void compare_unit(const Inputs& inputs, Plan& plan) {
   const Follow_Ups restart = {Follow_Up::reload_systemd, Follow_Up::restart_primgr};
   const std::string path = unit_path(agent), drop_ins = drop_in_directory(agent);
   const std::string present = host.file({}, path).text.value_or("");
+  if (postpone_change_of_user(inputs, present, plan)) return;
   if (!agent.is_packaged) {
     plan.add(Action{"Install the systemd unit of this version",
                     {},
@@ -102,16 +146,6 @@ void compare_unit(const Inputs& inputs, Plan& plan) {
                     restart});
   }
   plan.reload_systemd();
-}
-
-// The database to which the daemon logs in as primgr over the Unix socket. None: its configuration
-// has another login.
-std::optional<std::string> peer_database(const Host& host) {
-  if (!host.agent.config.has_conninfo) return host.repmgr.database;
-  Conninfo_Values login = conninfo_values(host.agent.config.node.conninfo);
-  const bool is_primgr = login["user"].empty() || login["user"] == primgr_name;
-  if (!is_primgr || is_tcp_host(login["host"]) || login.contains("hostaddr")) return std::nullopt;
-  return login["dbname"].empty() ? primgr_name : login["dbname"];
 }
 
 // Whether the rules on disk let the daemon in. They may not be the ones in force yet.
@@ -277,16 +311,19 @@ Requirements primgr_requirements() {
       {"database-role", "the database role primgr has the privileges that it needs",
        "the database role primgr is missing, or its privileges or its schema are not those of this "
        "version",
-       Severity::warning, compare_database_role},
+       Severity::warning, compare_database_role, Needed_By::managed_node},
       {"cluster-key", "this node's database has the cluster key",
        "the cluster key is missing or outdated, so the nodes cannot authenticate each other",
-       Severity::warning, compare_cluster_key},
+       Severity::warning, compare_cluster_key, Needed_By::managed_node},
       {"key-encryption", "the cluster key crosses the network encrypted",
-       "an eavesdropper could vote as any node", Severity::warning, compare_key_encryption},
+       "an eavesdropper could vote as any node", Severity::warning, compare_key_encryption,
+       Needed_By::managed_node},
       {"publications", "no publication includes primgr's table",
-       "a subscription could not be created or refreshed", Severity::warning, compare_publications},
+       "a subscription could not be created or refreshed", Severity::warning, compare_publications,
+       Needed_By::managed_node},
       {"peer-rule", "pg_hba.conf admits the role primgr",
-       "pg_hba.conf has no rule that admits the role primgr", Severity::warning, compare_peer_rule},
+       "pg_hba.conf has no rule that admits the role primgr", Severity::warning, compare_peer_rule,
+       Needed_By::managed_node},
       {"configuration", "primgr's configuration identifies this node and its server",
        "the daemon would not find its node or its server", Severity::none, compare_configuration},
       {"service", "primgr is running, and starts at boot", "nothing would answer the health checks",
@@ -296,7 +333,7 @@ Requirements primgr_requirements() {
       {"older-nodes", "the role primgr has no privileges left from older versions",
        "the role primgr still has the privileges of older versions, so it can read repmgr's "
        "passwords and control repmgrd",
-       Severity::warning, compare_older_privileges},
+       Severity::warning, compare_older_privileges, Needed_By::managed_node},
       {"event-command", "repmgr notifies primgr of each event",
        "primgr would notice a promotion up to refresh_interval later", Severity::none,
        compare_event_command},
@@ -311,7 +348,7 @@ Requirements primgr_requirements() {
       {"rehearsal", "a timer rehearses a failover once a minute",
        "the timer for the rehearsal is missing or stopped, so --status would not notice most "
        "changes of this host",
-       Severity::warning, compare_rehearsal_timer},
+       Severity::warning, compare_rehearsal_timer, Needed_By::managed_node},
   };
 }
 

@@ -100,7 +100,7 @@ void remove_results(const Host& host, Plan& plan) {
 Rehearsal judge_rehearsal(const Inputs& inputs, bool with_output) {
   Rehearsal rehearsal;
   for (const Requirement& requirement : requirements()) {
-    if (requirement.severity == Severity::problem)
+    if (requirement.severity == Severity::problem && requirement.concerns(inputs))
       add_failures(requirement, inputs, with_output, rehearsal);
   }
   if (!inputs.running_nodes) {

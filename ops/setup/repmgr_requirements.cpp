@@ -263,6 +263,7 @@ Task describe_failed_commands(const Inputs& inputs, const Strings& keys,
   const Host& host = inputs.host;
   const std::string failure = "The user " + host.postgres.owner.name + " cannot run " +
                               joined(keys) + " of " + host.repmgr.conf_path + ": " + reason + ".";
+  if (inputs.lacks_setup) return {failure + " Correct that."};
   if (std::ranges::any_of(keys, [&](const std::string& key) { return is_outdated(inputs, key); }))
     return {.description = failure, .commands = {setup_command(inputs)}};
   return {failure + " Correct that, or remove the " + (keys.size() == 1 ? "setting" : "settings") +
@@ -283,7 +284,8 @@ void compare_commands(const Inputs& inputs, Plan& plan) {
         "The user " + owner + " cannot open the log_file " + host.repmgr.conf.value("log_file") +
         ", so repmgrd cannot start: " + probes.log_error +
         ". Create that file and its directory for " + owner +
-        ", and let logrotate keep that owner. Then run `" + setup_command(inputs).text + "`."});
+        ", and let logrotate keep that owner. Then " +
+        (inputs.lacks_setup ? "restart repmgrd." : "run `" + setup_command(inputs).text + "`.")});
   }
   if (has_action(plan, "sudo-rule")) return;        // the commands were tried without that rule
   std::map<std::string, Strings> failed, harmless;  // by reason
@@ -313,17 +315,17 @@ Requirements repmgr_requirements() {
       {"service-commands", "repmgr knows how to start and stop the server",
        "repmgr.conf lacks a service_*_command, so repmgr would bypass systemd or fail to start the "
        "server",
-       Severity::warning, compare_service_commands},
+       Severity::warning, compare_service_commands, Needed_By::managed_node},
       {"failover-settings", "repmgr.conf has the settings for a failover",
        "repmgr.conf lacks failover, promote_command, follow_command or pg_bindir", Severity::none,
        compare_failover_settings},
       {"follow-fallback", "a standby follows even if the primary failed in the middle of a record",
        "after a failure during a bulk load, the new primary could lack its quorum until an "
        "operator steps in",
-       Severity::warning, compare_follow_fallback},
+       Severity::warning, compare_follow_fallback, Needed_By::managed_node},
       {"promote-command", "repmgr notices the end of a promotion without delay",
        "service_promote_command is missing, or does not wait for promote_check_timeout",
-       Severity::warning, compare_promote_command},
+       Severity::warning, compare_promote_command, Needed_By::managed_node},
       {"ssh-and-log", "ssh has timeouts, and repmgrd has a log file",
        "a switchover could hang, and a failover would not be logged", Severity::none,
        compare_ssh_and_log},
@@ -331,10 +333,10 @@ Requirements repmgr_requirements() {
        Severity::none, compare_outage},
       {"synchronous-replication", "commits wait for enough standbys, with --max-loss 0",
        "a failover could lose acknowledged commits", Severity::problem,
-       compare_synchronous_replication},
+       compare_synchronous_replication, Needed_By::managed_node},
       {"max-loss", "repmgrd asks primgr before it promotes, with --max-loss",
        "a failover could lose more than requested, or would always be vetoed", Severity::problem,
-       compare_validation_command},
+       compare_validation_command, Needed_By::managed_node},
       {"time-limits", "the conninfo in repmgr.conf has timeouts",
        "repmgrd could wait 15 minutes for this host after it is lost", Severity::none,
        compare_time_limits},

@@ -31,6 +31,7 @@ struct Inputs {
   std::optional<std::set<std::string>> running_nodes = {};  // since before the probes began
   std::set<std::string> balancer_addresses = {};
   std::set<std::string> socket_logins = {};  // the nodes that log in as primgr over the Unix socket
+  bool lacks_setup = false;                  // this host has only the health check
 
   const Database_Facts& database() const { return *host.postgres.database; }
   // The conninfo in a node's row on the primary; if that does not answer, in the local copy.
@@ -51,6 +52,12 @@ enum class Severity {
   problem,  // the next restart or failover would end in an outage; these rows are rehearsed
 };
 
+// Which installations a requirement is reported for.
+enum class Needed_By {
+  any_node,
+  managed_node,  // not a host with only the health check: it serves what --setup adds, or a repair
+};
+
 struct Requirement {
   const char* name;  // for programs, and in the manual; it must not change
   const char* what;  // what must hold, as a statement
@@ -59,6 +66,11 @@ struct Requirement {
   // Adds nothing to the plan if the requirement holds. It does no I/O, except through Host::file
   // and Host::query. Throws Input_Error if the configuration rules the set-up out.
   void (*compare)(const Inputs& inputs, Plan& plan);
+  Needed_By needed_by = Needed_By::any_node;
+
+  bool concerns(const Inputs& inputs) const {
+    return needed_by == Needed_By::any_node || !inputs.lacks_setup;
+  }
 };
 
 using Requirements = std::vector<Requirement>;

@@ -90,6 +90,11 @@ TEST_CASE("verdict: degraded if anything needs attention") {
     nodes.at(3)["problems"] = {"replay is paused"};
     reason = "n3 reports a problem.";
   }
+  SUBCASE("a node is drained") {
+    nodes.at(3)["drain"] = {{"since", "noon"}, {"reason", "backup"}};
+    nodes.at(3)["problems"] = {"drained since noon: backup"};
+    reason = "n3 is drained.";
+  }
   SUBCASE("the nodes differ") {
     nodes.at(2)["consensus"] = "site";
     nodes.at(3)["consensus"] = "cluster";

@@ -1,0 +1,22 @@
+#include "ops/setup/by_hand.hpp"
+
+#include "ops/host/plan_output.hpp"
+
+namespace primgr::ops {
+
+std::string print_changes_by_hand(Plan plan) {
+  const Host& host = plan.host();
+  plan.reload_systemd();
+  plan.reload_postgres();
+  if (host.repmgrd.pid && plan.is_due(Follow_Up::restart_repmgrd))
+    plan.restart_repmgrd(host.repmgrd.unit.exists);
+  std::string text;
+  std::size_t number = 0;
+  for (const Action& action : plan.actions()) {
+    if (std::holds_alternative<Wait_For_Repmgrd>(action.operation)) continue;
+    text += "  " + print_action(action, ++number, host.name());
+  }
+  return text;
+}
+
+}  // namespace primgr::ops

@@ -1,0 +1,78 @@
+// --check-cluster and --setup on a host that has only the health check.
+
+#include <doctest/doctest.h>
+
+#include "cli/check_cluster.hpp"
+#include "tests/ops/example_host.hpp"
+#include "tests/support.hpp"
+
+using namespace primgr;
+
+TEST_SUITE_BEGIN("health-check");
+
+namespace {
+
+void install_health_check(Example_Host& example) {
+  example.inputs.lacks_setup = true;
+  example.host.agent.unit = {"primgr", true, true, true};
+  example.files["/etc/systemd/system/primgr.service"] = {.exists = true,
+                                                         .text = "[Service]\nUser=postgres\n"};
+  example.probes.daemon_login = {true, "postgres"};
+}
+
+}  // namespace
+
+TEST_CASE("--check-cluster gives the lines to add by hand, and mentions --setup once") {
+  Example_Host example(2);
+  install_health_check(example);
+  example.probes.commands = {{"follow_command", ops::Command_Probe::Verdict::fails}};
+  example.set_repmgr_key("follow_command", "follow");
+  example.set_repmgr_key("conninfo", limited_conninfo(2));
+  example.files["/etc/chrony.conf"] = {.exists = true, .text = ""};
+  const std::string text = checks::print_findings(checks::check_requirements(example.inputs), {});
+  INFO(text);
+  CHECK(count(text, "--setup") == 1);
+  CHECK(count(text, "PROBLEM  n2: The user postgres cannot run follow_command") == 1);
+  CHECK(count(text, "    /etc/chrony.conf:\n      maxslewrate 4000\n") == 1);
+  CHECK(count(text, "--force standby register") == 1);
+  for (const char* only_for_setup : {"pg_rewind", "role primgr", "cluster key", "service_"})
+    CHECK_MESSAGE(count(text, only_for_setup) == 0, only_for_setup);
+}
+
+TEST_CASE("on a terminal, --check-cluster prints what needs attention last") {
+  const checks::Findings findings = {{checks::Level::problem, "a", "first"},
+                                     {checks::Level::warning, "b", "second"},
+                                     {checks::Level::ok, "c", "third"}};
+  CHECK(checks::print_findings(findings, {80, false})
+            .starts_with("ok       third\nWARNING  second\nPROBLEM  first\n"));
+  CHECK(checks::print_findings(findings, {}).starts_with("PROBLEM  first\n"));
+}
+
+TEST_CASE("--setup changes the user of the health check only if the node would keep its vote") {
+  Example_Host example(2);
+  install_health_check(example);
+  example.probes.has_role = true;
+  REQUIRE(count(example.print_row("unit").actions, "primgr.service") == 1);
+
+  Config& config = example.host.agent.config;
+  std::string obstacle;
+  SUBCASE("the primary is not set up yet") {
+    example.probes.has_role = false;
+    obstacle = "Set the primary up first";
+  }
+  SUBCASE("the login is the operator's") {
+    config.has_conninfo = true;
+    config.node.conninfo = "user=postgres";
+    obstacle = "has a login of its own";
+  }
+  SUBCASE("the key is only for postgres") {
+    config.cluster_key_file = "/etc/primgr/cluster.key";
+    example.files[config.cluster_key_file] = {.exists = true};
+    obstacle = "cannot read /etc/primgr/cluster.key";
+  }
+  const Printed_Plan plan = example.print_row("unit");
+  CHECK(plan.actions.empty());
+  CHECK_MESSAGE(count(plan.tasks, obstacle) == 1, plan.tasks);
+}
+
+TEST_SUITE_END();
