@@ -1,6 +1,7 @@
 #include "tests/lab/robot_audit.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/text.hpp"
 
@@ -81,6 +82,11 @@ void Loss_Audit::collect(const primgr::Cluster_Status& cluster) {
   }
 }
 
+void Loss_Audit::write_off(const std::string& node) {
+  std::erase_if(records_, [&](const auto& record) { return record.first.first == node; });
+  has_written_off_ = true;
+}
+
 std::string Loss_Audit::audit_new(const primgr::Cluster_Status& cluster, std::size_t lost_commits,
                                   bool has_accepted) {
   collect(cluster);
@@ -101,7 +107,7 @@ std::string Loss_Audit::audit_new(const primgr::Cluster_Status& cluster, std::si
     if (audited_.insert(place).second)
       counted += discarded.count.value_or(lost) + discarded.prepared;
   }
-  if (lost <= counted) return {};
+  if (std::exchange(has_written_off_, false) || lost <= counted) return {};
   return std::to_string(lost) + " commits are lost, and " + std::to_string(counted) +
          " were counted";
 }

@@ -21,6 +21,8 @@ constexpr const char *archive_directory = "/run/lab/archive", *backup_directory 
 class Loss_Audit {
  public:
   void collect(const primgr::Cluster_Status& cluster);
+  // That node's disk is gone, with what its repairs have kept. Nobody can count its last commits.
+  void write_off(const std::string& node);
 
   // Since the last call, every commit that was lost was counted by a repair, and no failover has
   // lost more than the limit, unless the operator `has_accepted` that. `lost_commits` is the total.
@@ -37,10 +39,11 @@ class Loss_Audit {
   std::set<Place> audited_;
   std::set<primgr::Lsn> accepted_sizes_;  // of the losses in the nodes' histories
   std::size_t lost_commits_ = 0;
+  bool has_written_off_ = false;  // since the last audit_new()
 };
 
-// The first backup restores to the present, from pgBackRest if the lab has it. REQUIRES: --status
-// reports no gap in the archive.
+// The latest backup restores to the present, from pgBackRest if the lab has it. That is the first
+// one, unless primgr has asked for another. REQUIRES: --status reports no gap in the archive.
 std::string audit_backup(const Lab& lab, const Hosts& hosts, const std::string& primary);
 
 // Slots, sessions, and the daemon's descriptors and memory are within fixed bounds.

@@ -127,6 +127,11 @@ Ran Scene_Cluster::act(const std::string& action) {
     workload_.emplace(lab_, hosts_);
     return {"", 0};
   }
+  if (std::string node; verb == "write-off") {
+    words >> node;
+    losses_.write_off(node);
+    return {"", 0};
+  }
   if (std::string how, successor; verb == "failover") {
     words >> how >> successor;
     return fail_over(how, successor);

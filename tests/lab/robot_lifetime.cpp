@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.hpp"
+#include "tests/lab/robot_audit.hpp"
 
 namespace robot {
 
@@ -37,7 +38,17 @@ Life_Lines new_password() {
           "postgres@@P$ repmgr service unpause"};
 }
 
-Life_Lines installation(const std::string& setup) {
+// Like the `test ! -f` of PostgreSQL's manual, it fails for a file that the archive has already. A
+// host may repeat its own attempt, because a power cut makes PostgreSQL forget its last successes.
+Life_Lines archive_without_overwriting() {
+  const std::string directory = archive_directory, sender = directory + "/%f";
+  return {"root@@P# install -d -o postgres " + directory,
+          "postgres@@*$ psql -Xc \"ALTER SYSTEM SET archive_command = '! grep -sv \\$(hostname) " +
+              sender + " && pgbackrest --stanza=main archive-push %p && hostname >" + sender +
+              "'\" -c 'SELECT pg_reload_conf()'"};
+}
+
+Life_Lines installation(const std::string& setup, bool refuses_to_overwrite) {
   const std::string settings = "$(echo /etc/postgresql/*/main)";
   return in_order(
       {{"postgres@@+$ printf \"ssl = on\\nssl_key_file = '$HOME/db.key'\\nssl_cert_file = "
@@ -46,8 +57,9 @@ Life_Lines installation(const std::string& setup) {
         "postgres@@+$ psql -Xc 'ALTER SYSTEM RESET wal_keep_size'"},
        new_certificate(),
        new_password(),
-       {"pgbackrest",
-        "postgres@@+$ sed -i -E '/^host.*repmgr/{s/^host /hostssl /;s/trust/scram-sha-256/}' " +
+       {"pgbackrest"},
+       refuses_to_overwrite ? archive_without_overwriting() : Life_Lines(),
+       {"postgres@@+$ sed -i -E '/^host.*repmgr/{s/^host /hostssl /;s/trust/scram-sha-256/}' " +
             settings + "/pg_hba.conf && psql -Xc 'SELECT pg_reload_conf()'",
         "root@@+# " + setup, "workload", "root@@+# sync -f /etc/passwd", "healthy"}});
 }
@@ -108,6 +120,38 @@ Life_Event addition_of_spare(const std::string& setup) {
        "postgres@n4$ repmgr node service --action=start", "postgres@n4$ repmgr standby register",
        "root@n4# " + setup + " && systemctl restart repmgrd primgr", "root@n4# sync -f /etc/passwd",
        "haproxy-file"}};
+}
+
+// As in nodes.md. The lab has no further host, so the lost one boots without its services, and is
+// emptied. If the failover is vetoed, it returns with its data instead.
+Life_Event replacement_of_primary(const std::string& setup) {
+  const std::string units = "/etc/systemd/system/{primgr,repmgrd,postgresql@}.service.d";
+  const std::string successor = "/run/lab/successor";
+  return {
+      "the primary's host is lost for good, and replaced",
+      {"root@@P# for unit in " + units +
+           "; do mkdir -p $unit && printf '[Unit]\\nConditionPathExists=/missing\\n' "
+           ">$unit/lost.conf; done; sync -f /etc/passwd",
+       "failover poweroff",
+       "then root@@-# [ $(primgr --once real-primary) = $(hostname) ] || exit 0; hostname | "
+       "install -m 644 /dev/stdin " +
+           successor +
+           "; for i in $(seq 60); do said=$(primgr --repair unregister @P) && break; sleep 1; "
+           "done; "
+           "grep 'Take a new base backup' <<<$said && "
+           "runuser -u postgres -- pgbackrest --stanza=main backup",
+       "then write-off @P", "boot @P",
+       "root@@P# rm " + units +
+           "/lost.conf && for i in $(seq 60); do systemctl daemon-reload && break; sleep 1; done",
+       ("then root@@P# rm -rf $files/data/* /var/lib/primgr/* /var/lib/primgr-repair "
+        "~postgres/primgr-* ~postgres/*/*primgr-*"),
+       "then postgres@@P$ repmgr -h $(cat " + successor +
+           ") -U repmgr -d repmgr standby clone --fast-checkpoint",
+       "then postgres@@P$ repmgr node service --action=start",
+       "then postgres@@P$ repmgr standby register",
+       "then root@@P# " + setup + " && systemctl restart repmgrd primgr",
+       "root@@P# systemctl start primgr && sync -f /etc/passwd"},
+      true};
 }
 
 std::vector<Life_Event> life_faults() {
@@ -174,9 +218,11 @@ Lifetime::Lifetime(unsigned seed) : random_(seed), data_nodes_{"n1", "n2", "n3"}
   if (limit == 0 && data_nodes_.size() > 2) setup_ += " --max-loss 0";
   if (limit == 1) setup_ += " --max-loss 8MB";
   if (random_() % 2 == 0) setup_ += " --auto-rejoin";
+  const bool refuses_to_overwrite = random_() % 2 == 0;
 
   scene.name = "lifetime " + std::to_string(seed);
-  scene.description = primgr::joined(members()) + "; " + setup_;
+  scene.description = primgr::joined(members()) + "; " + setup_ +
+                      (refuses_to_overwrite ? "; the archive refuses to overwrite" : "");
   // Checkpoints recycle WAL between two events. With a low min_wal_size, they would remove it.
   scene.up = "--hosts debian --ssh --ext4 --wal-segsize 4 --names " +
              primgr::joined(members(), ",") + " --nodes " + std::to_string(data_nodes_.size()) +
@@ -185,7 +231,7 @@ Lifetime::Lifetime(unsigned seed) : random_(seed), data_nodes_{"n1", "n2", "n3"}
        {"max_prepared_transactions = 50", "shared_buffers = 16MB", "checkpoint_timeout = 30s",
         "max_wal_size = 96MB", "min_wal_size = 48MB"})
     scene.up += " --postgres-set '" + setting + "'";
-  scene.fault = expand(installation(setup_), "n1", "n2");
+  scene.fault = expand(installation(setup_, refuses_to_overwrite), "n1", "n2");
 }
 
 std::vector<std::string> Lifetime::members() const {
@@ -199,6 +245,7 @@ Life_Event Lifetime::draw_event(const std::string& primary) {
   if (deck_.empty()) {
     deck_ = routine_work();
     for (const Life_Event& fault : life_faults()) deck_.push_back(fault);
+    deck_.push_back(replacement_of_primary(setup_));
     if (has_spare_) deck_.insert(deck_.end(), 2, Life_Event());
     std::shuffle(deck_.begin(), deck_.end(), random_);
   }

@@ -31,6 +31,7 @@
 //   votes                waits until the primary has all votes
 //   haproxy-file         installs haproxy.cfg again, as README.md does
 //   blackout             all hosts lose power at once
+//   write-off NODE       the audits no longer expect its kept WAL, or a count of its last commits
 //   then ACTION          is left out if the last failover was vetoed, or `ready` has waited in vain
 //   VERB                 any other verb of lab/lab
 
