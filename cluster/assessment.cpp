@@ -129,10 +129,9 @@ Assessment::Assessment(const std::vector<Node_Status>& nodes)
   // More urgent advice must not hide this.
   for (const Advice& advice : situations::loss_limit_is_not_kept(view))
     outlooks[view.primary->row.site].problems.push_back(advice.fill(advice.why));
-  if (const auto lost = view.primary ? find_unresolved_loss(nodes, *view.primary) : std::nullopt) {
-    outlooks[view.primary->row.site].problems.push_back(
-        describe_loss(*lost) + ". Its rejoin counts the commits in that WAL, and keeps it");
-  }
+  if (!view.primary) return;
+  for (const std::string& loss : describe_unresolved_losses(nodes, *view.primary))
+    outlooks[view.primary->row.site].problems.push_back(loss);
 }
 
 Advices Assessment::next_steps() const {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cluster/failover_loss.hpp"
 #include "cluster/situations.hpp"
 
 namespace primgr::situations {
@@ -18,6 +19,26 @@ const Node_Status* find_returning_standby(const Cluster_View& view) {
     if (is_soon && is_waited_for(primary, node.row.name)) return &node;
   }
   return nullptr;
+}
+
+// Makes a running synchronous standby stream again, if that needs no change of its data.
+Advices redirect_standby(const Cluster_View& view) {
+  for (const Node_Status* standby : view.standbys) {
+    if (!is_waited_for(*view.primary, standby->row.name)) continue;
+    Advices advices = reattach(view, *standby);
+    if (!advices.empty() && advices.front().repair == Repair::follow) return advices;
+  }
+  return {};
+}
+
+// The steps that end the wait and keep the replication synchronous. Empty: none is worth it.
+Advices restore_synchronous_standby(const Cluster_View& view) {
+  if (Advices advices = redirect_standby(view); !advices.empty()) return advices;
+  if (find_returning_standby(view)) return detached_node(view);
+  // A slower repair prolongs the write downtime, which only --max-loss 0 prefers to a risk of loss.
+  if (strictest_loss_limit(view.all) != 0U) return {};
+  const Advices advices = detached_node(view);
+  return advices.empty() ? node_is_gone(view) : advices;
 }
 
 Advices unreachable_for_load_balancer(const Cluster_View& view) {
@@ -52,8 +73,8 @@ Advices synchronous_standby_is_missing(const Cluster_View& view) {
              .with_value(next != standbys.end() ? next->name : returning->row.name)},
         if_clients_cannot_wait, alone);
   }
-  // A slower repair has to come afterwards, because it would prolong the write downtime.
-  return returning ? or_else(detached_node(view), if_clients_cannot_wait, alone) : alone;
+  const Advices restore = restore_synchronous_standby(view);
+  return restore.empty() ? alone : or_else(restore, if_clients_cannot_wait, alone);
 }
 
 // A restart does not help a disk that hangs, so the primary has to move.

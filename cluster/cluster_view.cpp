@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "cluster/failover_loss.hpp"
+#include "cluster/succession.hpp"
 #include "node/rules/voting.hpp"
 
 namespace primgr {
@@ -23,6 +24,10 @@ Cluster_View::Cluster_View(const std::vector<Node_Status>& nodes)
   }
   std::stable_partition(up_first.begin(), up_first.end(), std::mem_fn(&Node_Status::is_up));
   if (primaries.size() == 1) last = primary = primaries.front();
+  // The database on the newest timeline may name a node that has never been the primary.
+  if (last && former_primary && !former_primary->is_standby() && is_overtaken(*this, *last)) {
+    last = former_primary;
+  }
   for (const Node_Status& node : all) {
     const Node_Status* lost =
         find(node.has_diverged() ? node.failed_repair->target : node.lost_wal);
@@ -92,6 +97,12 @@ bool names_as_primary(const Node_Status& node, const Node_Status& primary) {
   return names_equal(node.primary, primary.row.name);
 }
 
+bool is_vote_needed(const Node_Status& voter, const Node_Status& primary) {
+  return primary.votes.spare() == 0 && std::ranges::any_of(primary.voters, [&](const Voter& vote) {
+           return vote.counts && names_equal(vote.name, voter.row.name);
+         });
+}
+
 bool receives_from(const Node_Status& standby, const Node_Status& sender) {
   return !sender.row.host.empty() && sender.row.host == standby.replication.from;
 }
@@ -104,6 +115,11 @@ bool is_attached(const Node_Status& standby, const Node_Status& sender) {
 
 bool is_delayed(const Node_Status& node) {
   return node.replication.apply_delay > max_late_vote;
+}
+
+bool is_held_back(const Node_Status& standby) {
+  const Replication& replication = standby.replication;
+  return replication.paused || replication.apply_delay > 0s || standby.notes.replay_blocked;
 }
 
 bool is_safe_to_start(const Node_Status& node) {
@@ -120,11 +136,8 @@ bool has_received_past_promotion(const Node_Status& standby, const Node_Status& 
 }  // namespace
 
 bool ends_in_partial_record(const Node_Status& standby, const Node_Status& writer) {
-  const Replication& replication = standby.replication;
-  const bool is_held_back =
-      replication.paused || replication.apply_delay > 0s || standby.notes.replay_blocked;
-  return has_received_past_promotion(standby, writer) && !is_held_back &&
-         replication.position == writer.notes.promoted_at;
+  return has_received_past_promotion(standby, writer) && !is_held_back(standby) &&
+         standby.replication.position == writer.notes.promoted_at;
 }
 
 bool has_wal_past_promotion(const Node_Status& standby, const Node_Status& writer) {

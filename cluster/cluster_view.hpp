@@ -49,12 +49,16 @@ struct Cluster_View {
 int timeline_of(const Node_Status& node);
 // Whether repmgr.nodes on `node` names `primary` as the primary.
 bool names_as_primary(const Node_Status& node, const Node_Status& primary);
+// Whether the primary would lose its quorum without that vote.
+bool is_vote_needed(const Node_Status& voter, const Node_Status& primary);
 // Whether the standby's WAL receiver is connected to the host of `sender`.
 bool receives_from(const Node_Status& standby, const Node_Status& sender);
 // Whether pg_stat_replication on `sender` lists the standby.
 bool is_attached(const Node_Status& standby, const Node_Status& sender);
 // Whether recovery_min_apply_delay makes the node vote for a new primary too late.
 bool is_delayed(const Node_Status& node);
+// Whether replay on the standby is paused or delayed, or waits for a query.
+bool is_held_back(const Node_Status& standby);
 // Whether the node's server is stopped, and would start as a standby.
 bool is_safe_to_start(const Node_Status& node);
 // Whether the standby has replayed all WAL up to the promotion of `writer`, and beyond that has

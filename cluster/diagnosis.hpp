@@ -6,7 +6,7 @@
 // 2. No repair interrupts running writes, except for the duration of its own work.
 // 3. No commit is given up that another order of steps would keep. The last primary has all
 //    acknowledged commits. Another node takes its place only if it cannot continue, or has nothing
-//    that the other node lacks.
+//    that the other node lacks, or a standby has taken up the new timeline; see succession.hpp.
 // 4. The advice terminates: after each step, the next answer is a different one.
 // 5. What is unknown is said to be unknown.
 

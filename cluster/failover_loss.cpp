@@ -4,6 +4,7 @@
 
 #include "base/text.hpp"
 #include "cluster/outlook.hpp"
+#include "cluster/succession.hpp"
 
 namespace primgr {
 
@@ -133,6 +134,21 @@ std::string describe_possible_veto(const Wal_Account& account) {
          " more WAL than the other standbys, primgr vetoes it, and an operator has to promote.";
 }
 
+// From the report of the old primary itself. The new one stops asking for its position when it is
+// promoted, or cannot reach it. Empty: that report shows no loss.
+std::string describe_late_loss(const Node_Status& old, const Node_Status& primary) {
+  if (old.is_standby() || !old.reigned()) return {};
+  if (const std::optional<Time> time = time_past_promotion(old, primary)) {
+    return "the failover lost the WAL that " + old.row.name + " wrote as the primary until " +
+           describe_duration(*time) + " after the promotion of " + primary.row.name;
+  }
+  const std::optional<Lsn>& fork = primary.notes.promoted_at;
+  if (!fork || old.last_position <= fork) return {};
+  return "the failover may have lost commits: " + old.row.name + " has " +
+         describe_size(static_cast<double>(*old.last_position - *fork)) + " of WAL that " +
+         primary.row.name + " lacks";
+}
+
 }  // namespace
 
 Wal_Account reported_account(const std::vector<Node_Status>& nodes, const Node_Status& judge) {
@@ -204,6 +220,22 @@ std::optional<Lost_Wal> find_unresolved_loss(const std::vector<Node_Status>& nod
   if (change == history.rend() || !change->lost) return std::nullopt;
   const Node_Status* former = find_status(nodes, change->lost->primary);
   return former && former->row.type == "primary" ? change->lost : std::nullopt;
+}
+
+std::vector<std::string> describe_unresolved_losses(const std::vector<Node_Status>& nodes,
+                                                    const Node_Status& primary) {
+  const std::optional<Lost_Wal> counted = find_unresolved_loss(nodes, primary);
+  std::vector<std::string> problems;
+  for (const Node_Status& node : nodes) {
+    if (node.is_primary()) continue;
+    const bool is_counted = counted && names_equal(counted->primary, node.row.name) &&
+                            !time_past_promotion(node, primary);
+    const std::string loss =
+        is_counted ? describe_loss(*counted) : describe_late_loss(node, primary);
+    if (loss.empty()) continue;
+    problems.push_back(loss + ". Its rejoin counts the commits in that WAL, and keeps it");
+  }
+  return problems;
 }
 
 }  // namespace primgr

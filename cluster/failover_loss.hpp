@@ -39,4 +39,9 @@ Loss_Forecast foresee_loss(const std::vector<Node_Status>& nodes, const Node_Sta
 std::optional<Lost_Wal> find_unresolved_loss(const std::vector<Node_Status>& nodes,
                                              const Node_Status& primary);
 
+// That loss, and what each old primary that has not rejoined is known to have beyond the promotion
+// of this primary. One problem for each of these nodes.
+std::vector<std::string> describe_unresolved_losses(const std::vector<Node_Status>& nodes,
+                                                    const Node_Status& primary);
+
 }  // namespace primgr

@@ -13,12 +13,6 @@ Verdict refuse(std::string why) {
   return {std::nullopt, std::move(why)};
 }
 
-bool is_vote_needed(const Node_Status& voter, const Node_Status& primary) {
-  return primary.votes.spare() == 0 && std::ranges::any_of(primary.voters, [&](const Voter& vote) {
-           return vote.counts && names_equal(vote.name, voter.row.name);
-         });
-}
-
 // Why `self` may not be made a standby of `target` unless the diagnosis says so; empty: it may.
 std::string why_not_attach(const Cluster_View& view, const Node_Status& self,
                            const Node_Status& target, Repair repair) {

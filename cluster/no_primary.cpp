@@ -4,6 +4,7 @@
 
 #include "base/time.hpp"
 #include "cluster/situations.hpp"
+#include "cluster/succession.hpp"
 #include "node/rules/voting.hpp"
 
 namespace primgr::situations {
@@ -13,12 +14,29 @@ namespace {
 constexpr std::string_view promote_instead =
     "Promote {node}. {other} must then not be started before it has rejoined.";
 
+// A node that may have been promoted after the last primary. Null: all others have stayed standbys.
+const Node_Status* find_possible_successor(const Cluster_View& view) {
+  const auto found = std::ranges::find_if(view.all, [&](const Node_Status& node) {
+    return &node != view.last && !node.is_witness() && !node.is_standby() &&
+           (!node.answered || node.wrote() || node.history.empty());
+  });
+  return found == view.all.end() ? nullptr : &*found;
+}
+
 Advice start_last_primary(const Cluster_View& view) {
   for (const Node_Status* standby : view.standbys) {
     if (standby->notes.promotion_pending.has_value()) continue;
     return {Repair::start, *view.last, *standby,
             "Start PostgreSQL on {node}, the last primary. {other} does not report whether it is "
             "being promoted, so the repair checks that first."};
+  }
+  if (const Node_Status* other = find_possible_successor(view)) {
+    return {Repair::start, *view.last, *other,
+            is_overtaken(view, *other)
+                ? "Start PostgreSQL on {node}, the last primary, which has overtaken the promotion "
+                  "of {other}."
+                : "Start PostgreSQL on {node}, the last primary. It is not known whether {other} "
+                  "has commits that {node} lacks."};
   }
   return {Repair::start, *view.last,
           "Start PostgreSQL on {node}, the last primary. No commits are lost."};
@@ -27,7 +45,7 @@ Advice start_last_primary(const Cluster_View& view) {
 Advice end_shutdown(const Node_Status& node) {
   return {Repair::restart, node,
           "Restart PostgreSQL on {node}, the last primary: its shutdown has not finished, as when "
-          "archive_command hangs. No commits are lost."};
+          "archive_command hangs. Its commits are kept."};
 }
 
 // Starts the last primary if it is stopped, or else a server that may have more WAL than the rest.
@@ -112,7 +130,9 @@ Advices start_or_promote(const Cluster_View& view, const Advices& start, const N
   const Node_Status& last = *view.last;
   // After this time, a start has been tried already or nobody is in a hurry.
   constexpr Time long_stopped = 30s;
-  const bool has_all = !start.empty() && start.front().on == &last && has_all_wal_of(best, last);
+  // Positions do not compare if the standby has followed another promotion.
+  const bool has_all = !start.empty() && start.front().on == &last && has_all_wal_of(best, last) &&
+                       std::ranges::none_of(view.all, is_promoted_without_quorum);
   const bool would_have_quorum = !best.failover || best.failover->enough();
   if (has_all && would_have_quorum && last.server != Server::stopping &&
       (last.conf.no_space || last.time_in_state > long_stopped)) {
@@ -151,12 +171,20 @@ Advices start_or_promote(const Cluster_View& view, const Advices& start, const N
   return promote;
 }
 
+Advices replace_or_start(const Cluster_View& view, const Advices& start) {
+  const Node_Status* best = view.best_standby();
+  if (!best) return no_standby_runs(view, start);
+  if (Advices vetoed = failover_is_vetoed(view, start, *best); !vetoed.empty()) return vetoed;
+  if (Advices wait = await_repmgrd(view, *best); !wait.empty()) return wait;
+  return start_or_promote(view, start, *best);
+}
+
 }  // namespace
 
 Advice mount_last_primary(const Node_Status& node) {
   return {Repair::by_hand, node,
           "The data directory of {node}, the last primary, is empty. If its disk is not mounted, "
-          "mount it and start the server; no commits are lost then."};
+          "mount it and start the server, to keep its commits."};
 }
 
 // A request to promote cannot be withdrawn, but a restart forgets it.
@@ -219,11 +247,11 @@ Advices no_writer(const Cluster_View& view) {
                    "and make the other nodes its standbys.")
                 .with_value(last.notes.recovery_target)};
   }
-  const Node_Status* best = view.best_standby();
-  if (!best) return no_standby_runs(view, start);
-  if (Advices vetoed = failover_is_vetoed(view, start, *best); !vetoed.empty()) return vetoed;
-  if (Advices wait = await_repmgrd(view, *best); !wait.empty()) return wait;
-  return start_or_promote(view, start, *best);
+  const Advices advices = replace_or_start(view, start);
+  const auto promoted = std::ranges::find_if(view.all, [&](const Node_Status& node) {
+    return &node != &last && is_promoted_without_quorum(node) && !is_overtaken(view, node);
+  });
+  return promoted == view.all.end() ? advices : after_replay(view, *promoted, advices);
 }
 
 }  // namespace primgr::situations

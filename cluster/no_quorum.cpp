@@ -3,10 +3,13 @@
 #include <algorithm>
 
 #include "cluster/situations.hpp"
+#include "cluster/succession.hpp"
 
 namespace primgr::situations {
 
 namespace {
+
+constexpr std::string_view if_commits_are_gone = "Only if those commits cannot be recovered";
 
 // Null: the voter's vote counts.
 const Voter* find_missing_vote(const Node_Status& writer, const std::string& name) {
@@ -102,6 +105,58 @@ Advices win_quorum(const Cluster_View& view, const Node_Status& writer) {
               .with_value(writer.decision.reason)};
 }
 
+// The standby is on a newer timeline than the writer, and names another node as the primary.
+Advices yield_to_newer_timeline(const Cluster_View& view, const Node_Status& writer,
+                                const Node_Status& standby) {
+  const bool is_newer = timeline_of(writer) != 0 && timeline_of(standby) > timeline_of(writer);
+  if (!is_newer || names_as_primary(standby, writer)) return {};
+  const Node_Status* promoted = view.find(standby.primary);
+  if (promoted && is_overtaken(view, *promoted)) return {};
+  const bool has_seen_no_successor =
+      standby.primary_position && names_equal(standby.primary_position->name, writer.row.name);
+  if (promoted && !promoted->answered && has_seen_no_successor) {
+    return or_else({{Repair::by_hand, *promoted, writer,
+                     "Start the host of {node}, or repair the network to it. It was promoted, but "
+                     "is not known to have had a quorum, and may lack commits that {other} has."}},
+                   if_gone_for_good, win_vote(view, standby, writer));
+  }
+  return {stop_in_favour_of(
+      writer, standby,
+      "Stop {node}, an old primary: {other} follows a node that was promoted after it.")};
+}
+
+// The writer has just been promoted, and a vote that it lacks is on its way.
+Advices await_voters(const Cluster_View& view, const Node_Status& writer) {
+  if (writer.reigned() || !names_as_primary(writer, writer)) return {};
+  for (const Node_Status& voter : view.all) {
+    if (!find_missing_vote(writer, voter.row.name)) continue;
+    const Advices wait = await_voter(voter, writer);
+    if (wait.empty()) continue;
+    Advices repairs = win_vote(view, voter, writer);
+    std::erase_if(repairs, [](const Advice& advice) { return advice.repair == Repair::wait; });
+    return or_else(wait, if_it_stands_still, repairs);
+  }
+  return {};
+}
+
+Advice step_back(const Cluster_View& view, const Node_Status& writer, const Node_Status& better) {
+  return better.conf.no_data ? mount_last_primary(better) : stop_promoted(view, writer, better);
+}
+
+Advices undo_overtaken_promotion(const Cluster_View& view, const Node_Status& writer) {
+  const Node_Status* better = find_better_primary(view, writer);
+  const Advice undo =
+      better ? step_back(view, writer, *better)
+             : Advice(Repair::by_hand, writer,
+                      "Bring the last primary back, or repair the network to it. It has overtaken "
+                      "the promotion of {node}, and has acknowledged commits that {node} lacks.");
+  Advices keep = win_quorum(view, writer);
+  for (Advice& advice : keep) {
+    advice.warning = "All commits that were acknowledged after the promotion of {other} are lost.";
+  }
+  return or_else({undo}, if_commits_are_gone, keep);
+}
+
 }  // namespace
 
 Advice register_as_primary(const Node_Status& node) {
@@ -118,22 +173,17 @@ Advices no_quorum(const Cluster_View& view) {
                               "Stop {node}, an old primary: {other} was the primary after it.")};
   }
   for (const Node_Status* standby : view.standbys) {
-    const bool is_newer = timeline_of(writer) != 0 && timeline_of(*standby) > timeline_of(writer);
-    if (!is_newer || names_as_primary(*standby, writer)) continue;
-    return {stop_in_favour_of(
-        writer, *standby,
-        "Stop {node}, an old primary: {other} follows a node that was promoted after it.")};
+    if (Advices advices = yield_to_newer_timeline(view, writer, *standby); !advices.empty()) {
+      return advices;
+    }
   }
+  if (is_overtaken(view, writer)) return undo_overtaken_promotion(view, writer);
+  if (Advices wait = await_voters(view, writer); !wait.empty()) return wait;
   const Node_Status* better = find_better_primary(view, writer);
   if (!better) return win_quorum(view, writer);
-  const Advice step_back =
-      better->conf.no_data
-          ? mount_last_primary(*better)
-          : Advice(Repair::stop, writer, *better,
-                   "Stop {node}: it was promoted but never had a quorum, and it may lack commits "
-                   "that {other} has.");
-  return or_else({step_back}, "Only if those commits cannot be recovered",
-                 win_quorum(view, writer));
+  const Advices back =
+      or_else({step_back(view, writer, *better)}, if_commits_are_gone, win_quorum(view, writer));
+  return better->is_standby() ? back : after_replay(view, writer, back);
 }
 
 }  // namespace primgr::situations

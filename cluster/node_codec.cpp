@@ -232,6 +232,9 @@ void fields(Fields& f, Node_Status& status) {
     r("replayBlocked", notes.replay_blocked)("recoveryTarget", notes.recovery_target);
     r("promotionPending", notes.promotion_pending)("promotionWaitsFor", notes.promotion_waits_for);
     r("applyDelaySeconds", replication.apply_delay)("replayOnSchedule", notes.replay_on_schedule);
+    // An older version does not report it, and its standby may have one.
+    if (!r.writes()) notes.has_restore_command = true;
+    r("hasRestoreCommand", notes.has_restore_command);
     r.reason("problem", "cause", lag.problem);
   });
   f.known("standbys", replication.known, replication.standbys);

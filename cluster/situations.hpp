@@ -13,14 +13,17 @@ namespace primgr::situations {
 constexpr std::string_view if_gone_for_good = "Only if that host is gone for good, and stays off";
 constexpr std::string_view if_on_purpose = "Only if that was intended";
 constexpr std::string_view if_clients_cannot_wait = "If clients cannot wait";
+constexpr std::string_view if_it_stands_still = "If it does not advance";
 
 // ---- split_brain.cpp: which of several servers continues as the primary
 
 Advices two_primaries(const Cluster_View& view);
 Advices primary_lost_wal(const Cluster_View& view);
 Advices two_writers(const Cluster_View& view);
-// Stops `node`, because `other` is to be the primary.
+// Stops `node`, because `other` is to be the primary, and warns of the commits that `other` lacks.
 Advice stop_in_favour_of(const Node_Status& node, const Node_Status& other, std::string_view why);
+// Stops a promoted node that has never had a quorum, because `other` has commits that it lacks.
+Advice stop_promoted(const Cluster_View& view, const Node_Status& node, const Node_Status& other);
 // A node that has commits which `writer` lacks, and can replace it; null: there is none.
 const Node_Status* find_better_primary(const Cluster_View& view, const Node_Status& writer);
 
@@ -54,6 +57,11 @@ Advices unexpected_standby(const Cluster_View& view);
 Advices reattach(const Cluster_View& view, const Node_Status& node);
 // What a voter needs in order to name `writer` as the primary.
 Advices win_vote(const Cluster_View& view, const Node_Status& voter, const Node_Status& writer);
+// Waits while a voter replays its way to the promotion of `writer`, or its repmgrd is following.
+Advices await_voter(const Node_Status& voter, const Node_Status& writer);
+// `back` returns to the primary before `promoted`. Whether a standby takes up the new timeline
+// shows only when it runs and has replayed its WAL, so the steps that lead there come first.
+Advices after_replay(const Cluster_View& view, const Node_Status& promoted, const Advices& back);
 // Waits for view.starting, which may need WAL that only `writer` has.
 Advices await_start(const Cluster_View& view, const Node_Status& writer);
 

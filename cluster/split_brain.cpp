@@ -5,6 +5,7 @@
 
 #include "cluster/failover_loss.hpp"
 #include "cluster/situations.hpp"
+#include "cluster/succession.hpp"
 
 namespace primgr::situations {
 
@@ -46,9 +47,11 @@ bool can_resume(const Cluster_View& view, const Node_Status& former, const Node_
 // Whether the standby received WAL of the old primary beyond the writer's promotion.
 bool is_ahead_of_promotion(const Cluster_View& view, const Node_Status& standby,
                            const Node_Status& writer) {
+  if (view.is_delayed_on_purpose(standby)) return false;
+  if (is_overtaken(view, writer)) return timeline_of(standby) < timeline_of(writer);
   // A standby that is not meant to be promoted must have WAL that is worth it.
   const bool is_candidate = standby.row.priority > 0 && standby.row.site == writer.row.site;
-  return has_wal_past_promotion(standby, writer) && !view.is_delayed_on_purpose(standby) &&
+  return has_wal_past_promotion(standby, writer) &&
          (is_candidate ||
           is_protected(tolerated_lead(view.all), synchronous_of(writer), standby.row.name,
                        standby.position.value_or(0), writer.notes.promoted_at.value_or(0)));
@@ -73,18 +76,36 @@ Advices histories_have_forked(const Cluster_View& view, const Node_Status& prima
 }  // namespace
 
 Advice stop_in_favour_of(const Node_Status& node, const Node_Status& other, std::string_view why) {
+  if (const std::optional<Time> time = time_past_promotion(node, other)) {
+    return Advice(Repair::stop, node, other, why)
+        .with_value(describe_duration(*time))
+        .with_warning(
+            "{node} was the primary until {value} after the promotion of {other}, so {other} lacks "
+            "the commits that {node} acknowledged in that time. They are lost for the cluster. A "
+            "rejoin counts them, and keeps their WAL.");
+  }
   return Advice(Repair::stop, node, other, why)
       .with_warning(
-          "Commits that exist only on {node} are no longer part of the cluster. A rejoin counts "
-          "them, and keeps their WAL.");
+          "{node} may have acknowledged commits that {other} lacks. They are then lost for the "
+          "cluster. A rejoin counts them, and keeps their WAL.");
+}
+
+Advice stop_promoted(const Cluster_View& view, const Node_Status& node, const Node_Status& other) {
+  return {Repair::stop, node, other,
+          is_overtaken(view, node)
+              ? "Stop {node}: its promotion was overtaken, so it lacks the commits that the "
+                "primary has acknowledged since."
+              : "Stop {node}: it was promoted but never had a quorum, and it may lack commits that "
+                "{other} has."};
 }
 
 const Node_Status* find_better_primary(const Cluster_View& view, const Node_Status& writer) {
   // A writer that never had a quorum has no acknowledged commits of its own.
   if (writer.reigned()) return nullptr;
   const Node_Status* former = view.former_primary;
-  if (former && can_resume(view, *former, writer) && !has_all_wal_of(writer, *former)) {
-    return former;
+  if (former && can_resume(view, *former, writer)) {
+    if (time_past_promotion(*former, writer)) return former;
+    if (!has_all_wal_of(writer, *former) && !is_timeline_taken_up(view, writer)) return former;
   }
   const auto ahead = std::ranges::find_if(view.standbys, [&](const Node_Status* standby) {
     return is_ahead_of_promotion(view, *standby, writer);
@@ -138,15 +159,19 @@ Advices two_writers(const Cluster_View& view) {
   if (view.primary || view.writers.size() < 2) return {};
   const Node_Status& keep = *writer_to_keep(view.writers);
   const Node_Status& other = *view.writers[view.writers[0] == &keep ? 1 : 0];
+  if (timeline_of(other) > timeline_of(keep) && is_promoted_without_quorum(other) &&
+      !is_overtaken(view, other) && is_timeline_taken_up(view, other)) {
+    return {stop_in_favour_of(keep, other,
+                              "Stop {node}, an old primary: {other} was promoted after it, and a "
+                              "standby has that timeline or can fetch it.")};
+  }
   if (timeline_of(other) != timeline_of(keep) || find_better_primary(view, keep)) {
     if (other.reigned()) {
       return {stop_in_favour_of(other, keep,
                                 "Both {node} and {other} were promoted, and neither has a quorum. "
                                 "Stop {node}, because {other} was the primary last.")};
     }
-    return {{Repair::stop, other, keep,
-             "Stop {node}: it was promoted but never had a quorum, and it may lack commits that "
-             "{other} has."}};
+    return {stop_promoted(view, other, keep)};
   }
   if (!names_as_primary(keep, keep)) return {register_as_primary(keep)};
   return {{Repair::clone, other, keep,

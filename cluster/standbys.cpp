@@ -4,6 +4,7 @@
 
 #include "cluster/doubts.hpp"
 #include "cluster/situations.hpp"
+#include "cluster/succession.hpp"
 
 namespace primgr::situations {
 
@@ -21,6 +22,10 @@ Advice clear_apply_delay(const Node_Status& standby) {
 
 Advice cancel_queries(const Node_Status& standby) {
   return {Repair::cancel_queries, standby, "Long transactions on {node} block WAL replay."};
+}
+
+Advice await_replay(const Node_Status& standby) {
+  return {Repair::wait, standby, "Wait: {node} is still replaying WAL."};
 }
 
 // Makes a standby continue to replay WAL.
@@ -81,14 +86,17 @@ Advices restore_streaming(const Cluster_View& view, const Node_Status& standby,
                            "{other} no longer has the WAL that {node} needs. If {node} has a "
                            "restore_command, wait while its position advances."}};
     const Advices rejoin = rejoin_for_vote(view, writer);
-    return or_else(or_else(wait, "If it does not advance", rejoin),
-                   rejoin.empty() ? "If it does not advance" : "If that rejoin is not possible",
+    return or_else(or_else(wait, if_it_stands_still, rejoin),
+                   rejoin.empty() ? if_it_stands_still : "If that rejoin is not possible",
                    {{Repair::clone, standby, writer, "Clone {node} from {other}."}});
   }
   if (has_wal_past_promotion(standby, writer)) {
-    return {{Repair::rejoin, standby, writer,
-             "Rewind {node}: it has WAL of the old primary that {other} did not have when it was "
-             "promoted."}};
+    Advices rewind = {{Repair::rejoin, standby, writer,
+                       "Rewind {node}: it has WAL of the old primary that {other} did not have "
+                       "when it was promoted."}};
+    // Replay may still show that this WAL is only a part of a record.
+    if (!is_replaying_towards(standby, writer)) return rewind;
+    return or_else({await_replay(standby)}, if_it_stands_still, rewind);
   }
   if (timeline_of(writer) != 0 && timeline_of(standby) > timeline_of(writer)) {
     return {{Repair::rejoin, standby, writer,
@@ -174,9 +182,11 @@ Advices demote(const Node_Status& writer, const Node_Status& primary) {
              "Clone {node} from {other}, the primary: {node} was started without standby.signal, "
              "and accepts writes."}};
   }
-  return {{Repair::stop, writer, primary,
-           "Stop {node}: it accepts writes, but {other} is the primary. The next step makes {node} "
-           "a standby."}};
+  constexpr std::string_view why =
+      "Stop {node}: it accepts writes, but {other} is the primary. The next step makes {node} a "
+      "standby.";
+  if (writer.was_primary()) return {stop_in_favour_of(writer, primary, why)};
+  return {{Repair::stop, writer, primary, why}};
 }
 
 // One repair does all of it, so that the node votes again as soon as possible.
@@ -230,9 +240,9 @@ Advices win_vote(const Cluster_View& view, const Node_Status& voter, const Node_
   if (voter.is_standby()) return attach_standby(view, voter, writer);
   if (voter.hangs()) {
     if (voter.row.type == "primary" || voter.wrote()) {
-      return {{Repair::stop, voter, writer,
-               "Stop PostgreSQL on {node}: it hangs, and as an old primary it must not accept "
-               "writes again."}};
+      return {stop_in_favour_of(voter, writer,
+                                "Stop PostgreSQL on {node}: it hangs, and as an old primary it "
+                                "must not accept writes again.")};
     }
     return {{Repair::restart, voter, writer, "Restart PostgreSQL on {node}: it hangs."}};
   }
@@ -244,6 +254,40 @@ Advices win_vote(const Cluster_View& view, const Node_Status& voter, const Node_
   return or_else({{Repair::wait, voter, writer,
                    "Wait: a base backup of {other} is running, perhaps to clone {node}."}},
                  "If that backup is not for {node}", back);
+}
+
+Advices await_voter(const Node_Status& voter, const Node_Status& writer) {
+  if (!voter.is_up() || names_as_primary(voter, writer)) return {};
+  if (is_replaying_towards(voter, writer)) return {await_replay(voter)};
+  const bool can_follow =
+      voter.is_witness() || (voter.is_standby() && voter.promotes_itself() &&
+                             !is_held_back(voter) && !has_wal_past_promotion(voter, writer));
+  const bool has_repmgrd = voter.repmgrd_runs() == true && voter.notes.repmgrd_paused != true;
+  constexpr Time longest_follow = 20s;
+  if (!can_follow || !has_repmgrd || writer.time_in_state >= longest_follow) return {};
+  return {{Repair::wait, voter, writer, "Wait: repmgrd on {node} is about to follow {other}."}};
+}
+
+Advices after_replay(const Cluster_View& view, const Node_Status& promoted, const Advices& back) {
+  // A server archives its last WAL as it stops, and a standby looks there every 5 s by default.
+  const bool is_just_archived = promoted.time_in_state < 10s;
+  for (const Node_Status& node : view.all) {
+    if (node.row.type != "standby" || &node == &promoted) continue;
+    if (view.is_delayed_on_purpose(node) || has_wal_past_promotion(node, promoted)) continue;
+    if (is_safe_to_start(node) && !node.failed_repair) {
+      return {{Repair::start, node, promoted,
+               "Start the standby {node}, to see whether it follows the promotion of {other}."}};
+    }
+    if (Advices advices = resume_replay(view, node); !advices.empty()) return advices;
+    if (node.server == Server::starting || is_replaying(node) ||
+        (node.notes.has_restore_command && is_just_archived)) {
+      return or_else({{Repair::wait, node, promoted,
+                       "Wait: {node} is still replaying WAL, and may then follow the promotion of "
+                       "{other}."}},
+                     if_it_stands_still, back);
+    }
+  }
+  return back;
 }
 
 Advices await_start(const Cluster_View& view, const Node_Status& writer) {
@@ -275,11 +319,19 @@ Advices reattach(const Cluster_View& view, const Node_Status& node) {
 
 Advices detached_node(const Cluster_View& view) {
   if (!view.primary) return {};
+  // A rewind stops the server, so writes go on only if another node has got its vote back first.
+  Advices postponed;
   for (const Node_Pointers* nodes : {&view.writers, &view.up_first}) {
     for (const Node_Status* node : *nodes) {
-      if (Advices advices = reattach(view, *node); !advices.empty()) return advices;
+      Advices advices = reattach(view, *node);
+      if (advices.empty()) continue;
+      const bool stops_writes =
+          advices.front().repair == Repair::rejoin && is_vote_needed(*node, *view.primary);
+      if (!stops_writes) return advices;
+      if (postponed.empty()) postponed = std::move(advices);
     }
   }
+  if (!postponed.empty()) return postponed;
   for (const Node_Status* writer : view.writers) {
     if (writer != view.primary) return demote_needed_writer(view, *writer);
   }

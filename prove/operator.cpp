@@ -30,16 +30,62 @@ std::string obey(Cluster& cluster, const Advice& advice, const Known& known) {
 }
 
 // The most acknowledged rows that one node has whose host is there. Another one may be gone for
-// good, and so may the data of a standby without any.
+// good, and so may the data of a standby without any. What a failover has left behind is lost.
 unsigned most_rows(const Cluster& cluster) {
   unsigned most = 0;
   for (const Host& host : cluster.hosts) {
-    if (host.on && (host.has_data || host.took_over) &&
-        std::popcount(host.rows) > std::popcount(most)) {
-      most = host.rows;
+    const unsigned rows = host.rows & ~cluster.left_behind;
+    if (host.on && (host.has_data || host.took_over) && std::popcount(rows) > std::popcount(most)) {
+      most = rows;
     }
   }
   return most;
+}
+
+unsigned existing_batches(const Cluster& cluster) {
+  unsigned batches = 0;
+  for (const Host& host : cluster.hosts) batches |= host.rows;
+  return batches;
+}
+
+// Whether that node was promoted, and has neither had a quorum nor been overtaken.
+bool awaits_quorum(const Cluster& cluster, int i) {
+  const Host& host = cluster.hosts[i];
+  return host.promoted != 0 && host.took_over == 0 && !cluster.is_overtaken(i);
+}
+
+// Whether it is settled which history goes on. What that lacks was lost by the failover.
+bool is_decided(const Cluster& cluster) {
+  for (int i = 0; i < model::size; ++i) {
+    const Host& host = cluster.hosts[i];
+    if (host.promoting || awaits_quorum(cluster, host.witness ? host.named : host.follows))
+      return true;
+    for (int other = 0; other < model::size; ++other) {
+      if (awaits_quorum(cluster, other) && cluster.takes_up(i, other)) return true;
+    }
+  }
+  return cluster.primary() >= 0;
+}
+
+// What is wrong with the first step of --status, before it is typed. Empty: nothing.
+std::string judge_step(const Cluster& cluster, const Advice& advice, const Step& words) {
+  const int on = advice.on->row.id - 1;
+  const Host& host = cluster.hosts[on];
+  if (words.why.ends_with("No commits are lost.") && existing_batches(cluster) & ~host.rows) {
+    return "it promises that no commits are lost";
+  }
+  if (advice.repair != Repair::stop) return "";
+  const Host& kept = cluster.hosts[advice.other->row.id - 1];
+  if (host.took_over != 0 && host.rows & ~kept.rows && words.risk.empty()) {
+    return "it does not say that the node has acknowledged commits";
+  }
+  if (!awaits_quorum(cluster, on) || kept.took_over == 0 || kept.timeline >= host.timeline)
+    return "";
+  for (int i = 0; i < model::size; ++i) {
+    const bool reports = cluster.is_up(i) && cluster.hosts[i].primgr;
+    if (reports && cluster.takes_up(i, on)) return "it goes back to the old primary";
+  }
+  return "";
 }
 
 // Runs what a bare --repair offers on each host whose daemon is off. Returns as the next one does.
@@ -84,14 +130,15 @@ std::string run_out_of_order(const Cluster& cluster, const Known& known) {
 
 // Types the first line until all is well. Returns what is wrong; empty: nothing.
 std::string operate(Cluster cluster, const Known& known, std::string& story) {
-  // What a Primary lacks was lost when it took over, or was told to.
-  const bool is_decided =
-      cluster.primary() >= 0 || std::ranges::any_of(cluster.hosts, &Host::promoting);
-  const unsigned had = is_decided ? 0 : most_rows(cluster);
+  const unsigned had = is_decided(cluster) ? 0 : most_rows(cluster);
+  const std::size_t first_new_batch = cluster.batches.size();
   std::set<Cluster> seen;
   for (int step = 0; step < most_steps; ++step) {
     if (cluster.is_healthy()) {
       const Host& primary = cluster.hosts[static_cast<std::size_t>(cluster.primary())];
+      for (std::size_t b = first_new_batch; b < cluster.batches.size(); ++b) {
+        if (!(primary.rows >> b & 1)) return "commits are lost that were made between the steps";
+      }
       return had & ~primary.rows ? "rows are lost that another order keeps" : "";
     }
     if (!seen.insert(cluster).second) return "it does not come to an end";
@@ -107,7 +154,12 @@ std::string operate(Cluster cluster, const Known& known, std::string& story) {
              .approved) {
       return "the host refuses the repair that was advised";
     }
-    const bool wrote = cluster.primary() >= 0;
+    if (const std::string wrong = judge_step(cluster, advice, words); !wrong.empty()) {
+      return wrong + ": " + words.why;
+    }
+    // No step can keep a standby that is still replaying from the timeline in the archive.
+    const bool wrote =
+        cluster.primary() >= 0 && std::ranges::none_of(cluster.hosts, &Host::has_backlog);
     const Cluster before = cluster;
     if (const std::string why = obey(cluster, advice, known); !why.empty()) {
       return "the host refuses " + words.command + " on " + words.node + ": " + why;
@@ -129,12 +181,6 @@ std::string operate(Cluster cluster, const Known& known, std::string& story) {
 }
 
 // ---- whether commits disappear without consent --------------------------------------------------
-
-unsigned existing_batches(const Cluster& cluster) {
-  unsigned batches = 0;
-  for (const Host& host : cluster.hosts) batches |= host.rows;
-  return batches;
-}
 
 // The batches whose loss the operator has accepted, in terms that no guard computes.
 unsigned accepted_loss(const Cluster& cluster, const Advice& advice, const Invocation& invocation) {

@@ -24,6 +24,9 @@ struct Known {
   bool older_histories = true;  // a rejoin towards an older history needs --yes
   bool intent = true;           // the timer leaves a server alone that was stopped on purpose
   bool held_replay = true;      // for repmgrd, no standby follows while its replay is held back
+  bool archives = true;         // a standby reports its restore_command
+  bool backlogs = true;         // it reports how much WAL it has not replayed
+  bool promotion_times = true;  // the histories show who was the primary after a promotion
   Time since = std::chrono::seconds(100);  // how long each state has lasted
 };
 
@@ -33,8 +36,9 @@ struct Operator_Result {
 };
 
 // Of three nodes, n1 is the primary and n2 its standby. n3 is another standby, a witness, or a
-// standby in a site of its own.
-enum class Layout { standbys, witness, two_sites };
+// standby in a site of its own. `archive`: it is another standby, and all nodes archive and
+// restore.
+enum class Layout { standbys, witness, two_sites, archive };
 
 // Breaks the cluster in every way that so many faults make. An operator then types the first line
 // of --status until all is well. At most `most_stories` are told.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <utility>
 
 #include "cluster/evidence.hpp"
 #include "cluster/guards.hpp"
@@ -29,8 +30,41 @@ bool wins_vote(const Cluster& cluster, int i) {
   return votes >= voters / 2 + 1;
 }
 
+void archive_wal(Cluster& cluster, int i) {
+  const Host& host = cluster.hosts[i];
+  if (!cluster.archive || !cluster.takes_writes(i) || host.timeline == 1) return;
+  Archive& archive = *cluster.archive;
+  if (host.timeline > archive.timeline) {
+    for (Host& each : cluster.hosts) each.has_passed_archive = false;
+  } else if (host.lineage != archive.lineage) {
+    return;
+  }
+  archive = {host.timeline, host.named, host.lineage, host.rows, host.primaries};
+}
+
+// A standby looks for a newer timeline when it starts, and whenever it has run out of WAL.
+void restore_wal(Cluster& cluster, int i) {
+  Host& host = cluster.hosts[i];
+  if (!cluster.archive || !cluster.is_up(i) || !host.standby) return;
+  if (host.paused || host.is_stuck || host.has_backlog || host.has_passed_archive) return;
+  const Archive& archive = *cluster.archive;
+  if (archive.timeline == 1 || host.rows & ~archive.rows || host.lineage & ~archive.lineage) return;
+  host.rows = archive.rows;
+  host.timeline = archive.timeline;
+  host.lineage = archive.lineage;
+  host.named = archive.named;
+  host.primaries = archive.primaries;
+}
+
+void end_backlog(Cluster& cluster, int i) {
+  if (std::exchange(cluster.hosts[i].has_backlog, false)) restore_wal(cluster, i);
+}
+
 void replicate(Cluster& cluster, int i) {
   Host& host = cluster.hosts[i];
+  archive_wal(cluster, i);
+  if (!cluster.streams(i)) restore_wal(cluster, i);
+  if (host.on && host.primgr && cluster.hosts[host.named].has_quorum) host.saw_primary = host.named;
   if (host.witness && cluster.is_up(i) && host.repmgrd && cluster.takes_writes(host.named)) {
     host.primaries = cluster.hosts[host.named].primaries;
     host.named = cluster.hosts[host.named].named;
@@ -40,6 +74,7 @@ void replicate(Cluster& cluster, int i) {
   const Host& upstream = cluster.hosts[host.follows];
   host.rows = upstream.rows;
   if (host.paused) return;
+  host.has_passed_archive = cluster.archive && cluster.archive->lineage != upstream.lineage;
   host.timeline = upstream.timeline;
   host.lineage = upstream.lineage;
   host.named = upstream.named;
@@ -79,8 +114,23 @@ bool Cluster::fits(int i, int upstream) const {
 
 bool Cluster::streams(int i) const {
   const Host& host = hosts[i];
-  return is_up(i) && host.standby && !host.is_stuck &&
+  return is_up(i) && host.standby && !host.is_stuck && !host.has_backlog &&
          (hosts[host.follows].lets_in || host.attached) && fits(i, host.follows);
+}
+
+bool Cluster::is_overtaken(int i) const {
+  const Host& host = hosts[i];
+  return host.promoted != 0 && host.took_over == 0 &&
+         std::ranges::any_of(hosts, [&](const Host& other) {
+           return other.has_quorum || other.lost_quorum > host.promoted;
+         });
+}
+
+bool Cluster::takes_up(int i, int promoted) const {
+  const Host &host = hosts[i], &other = hosts[promoted];
+  if (!host.standby || host.rows & ~other.rows || host.lineage & ~other.lineage) return false;
+  const bool is_archived = archive && archive->lineage == other.lineage;
+  return host.lineage == other.lineage || is_archived || (host.follows == promoted && streams(i));
 }
 
 int Cluster::primary() const {
@@ -112,7 +162,8 @@ void Cluster::commit(int i) {
 
 void Cluster::promote(int i) {
   Host& host = hosts[i];
-  host.standby = host.paused = host.settled = host.is_stuck = false;
+  host.standby = host.paused = host.settled = host.is_stuck = host.has_backlog = false;
+  host.promoted = ++clock;
   host.promoted_with = static_cast<int>(host.rows);
   host.took_over = host.lost_quorum = 0;
   forks.push_back(host.rows);
@@ -136,7 +187,7 @@ void Cluster::settle() {
     Host& host = hosts[i];
     host.was_told_to_stop &= !is_up(i);
     if (is_up(i)) continue;
-    host.is_alone = host.is_stuck = false;
+    host.is_alone = host.is_stuck = host.has_backlog = false;
     if (host.standby) host.promoting = Host::no;
   }
   for (int round = 0; round < size + 1; ++round) {
@@ -171,6 +222,7 @@ Cluster healthy_cluster(Layout layout) {
     third.rows = 0;
   }
   if (layout == Layout::two_sites) third.site = 1;
+  if (layout == Layout::archive) well.archive.emplace();
   well.hosts[0].standby = false;
   well.hosts[0].has_quorum = true;
   well.hosts[0].took_over = well.clock;
@@ -188,6 +240,7 @@ std::string describe(const Cluster& cluster) {
              : host.server == Host::hangs   ? "hangs"
              : host.has_quorum              ? "Primary"
              : is_promoting(host)           ? "promoting"
+             : host.has_backlog             ? "replaying"
              : host.standby                 ? (cluster.streams(i) ? "standby" : "cut off")
                                             : "writes alone");
   }
@@ -238,6 +291,9 @@ std::vector<Reported_Change> history_of(const Cluster& cluster, int i, const Kno
   const bool has_reigned = host.wrote && host.took_over != 0 && known.reigns;
   if (has_reigned && host.promoted_with != 0) {
     add(State::standby, State::primary, known.order ? host.took_over : cluster.clock + 1);
+  }
+  if (host.promoted != 0 && host.took_over == 0 && known.promotion_times) {
+    add(State::standby, State::unknown, host.promoted);
   }
   if (has_reigned && !host.has_quorum) {
     add(State::primary, State::down, host.lost_quorum);
@@ -293,6 +349,12 @@ std::vector<Node_Status> tell(const Cluster& cluster, const Known& known) {
     told.replication.timeline = host.timeline;
     told.position = position_of(host.rows);
     if (!standby && host.promoted_with) told.notes.promoted_at = position_of(host.promoted_with);
+    told.primary_position = {name_of(host.saw_primary)};
+    if (standby) {
+      told.replication.received = told.position;
+      told.replication.position = *told.position - (host.has_backlog && known.backlogs ? 0x100 : 0);
+      told.notes.has_restore_command = cluster.archive && known.archives;
+    }
     told.replication.paused = standby && host.paused;
     told.lag.streaming = cluster.streams(i);
     told.streamed = told.lag.streaming ? 0s : 1000s;
@@ -423,7 +485,10 @@ void type(Cluster& cluster, Repair repair, int on, int other, const Known& known
     host.failed_towards = 0;
     return;
   }
-  if (is(Repair::wait)) return finish_promotions(cluster);
+  if (is(Repair::wait)) {
+    end_backlog(cluster, on);
+    return finish_promotions(cluster);
+  }
   if (!host.on) return;  // nobody can log in there
   if (is(Repair::restart_primgr)) host.primgr = true;
   if (is(Repair::restart_repmgrd)) host.repmgrd = host.server == Host::running;
@@ -444,6 +509,8 @@ void type(Cluster& cluster, Repair repair, int on, int other, const Known& known
   }
   if (is(Repair::forget_timeline)) host.voted = 1;
   if (is(Repair::start)) start(host), host.settled = false;
+  // The repair hides an abandoned timeline only from the standby of a primary with a quorum.
+  if (is(Repair::start) && cluster.primary() < 0) restore_wal(cluster, on);
   for (Host& each : cluster.hosts) {
     if (is(Repair::start) && cluster.takes_writes(on) && is_promoting(each)) {
       each.promoting = Host::overtaken;
@@ -459,6 +526,7 @@ void type(Cluster& cluster, Repair repair, int on, int other, const Known& known
     cluster.promote(on);
     host.name(on);
   }
+  if (is(Repair::follow)) end_backlog(cluster, on);  // the repair waits for that
   if (is(Repair::follow) && peer.lets_in && cluster.fits(on, other)) host.follows = other;
   if (replaces_data(repair)) {
     if (!cluster.is_up(other)) return;  // its login is a precondition
@@ -471,7 +539,8 @@ void type(Cluster& cluster, Repair repair, int on, int other, const Known& known
     host.follows = other;
     host.standby = host.has_data = host.active = true;
     if (is(Repair::clone)) host.lacks_wal = false;
-    host.wrote = host.paused = false;
+    host.wrote = host.paused = host.has_backlog = false;
+    host.promoted = 0;
     host.server = Host::running;
     host.promoting = Host::no;
   }
@@ -559,6 +628,13 @@ std::string check_follow_for_repmgrd(const Cluster& cluster, int on, const Known
 
 namespace {
 
+// Whether repmgrd may promote that node.
+bool is_orphan(const Cluster& cluster, int i) {
+  const Host& host = cluster.hosts[i];
+  return cluster.is_up(i) && host.standby && !cluster.takes_writes(host.follows) &&
+         std::ranges::none_of(cluster.hosts, is_promoting);
+}
+
 // The faults that both searches have.
 void add_common_faults(int i, std::vector<Fault>& faults) {
   const std::string name = name_of(i);
@@ -566,11 +642,6 @@ void add_common_faults(int i, std::vector<Fault>& faults) {
                        const std::function<void(Cluster&, Host&)>& change) {
     faults.push_back(
         {name + ": " + what, [i, change](Cluster& c) { change(c, c.hosts[i]); }, line});
-  };
-  const auto is_orphan = [i](const Cluster& c) {
-    const Host& host = c.hosts[i];
-    return c.is_up(i) && host.standby && !c.takes_writes(host.follows) &&
-           std::ranges::none_of(c.hosts, is_promoting);
   };
   add("its server is killed", "kill " + name, [](Cluster&, Host& h) { h.server = Host::stopped; });
   // systemd starts what it has.
@@ -584,11 +655,11 @@ void add_common_faults(int i, std::vector<Fault>& faults) {
       [i](Cluster& c, Host& h) {
         if (c.is_up(i) && h.standby) c.promote(i);
       });
-  add("it takes over", "", [i, is_orphan](Cluster& c, Host&) {
-    if (is_orphan(c)) c.take_over(i);
+  add("it takes over", "", [i](Cluster& c, Host&) {
+    if (is_orphan(c, i)) c.take_over(i);
   });
-  add("it is told to promote, and restore_command hangs", "", [is_orphan](Cluster& c, Host& h) {
-    if (!is_orphan(c)) return;
+  add("it is told to promote, and restore_command hangs", "", [i](Cluster& c, Host& h) {
+    if (!is_orphan(c, i)) return;
     h.promoting = Host::requested;
     for (Host& each : c.hosts) each.is_stuck = each.standby;
   });
@@ -649,6 +720,17 @@ std::vector<Fault> curable_faults() {
       faults.push_back({name + ": " + what, [i, change](Cluster& c) { change(c.hosts[i]); }, line});
     };
     add_common_faults(i, faults);
+    faults.push_back({name + ": it is killed with commits that it has not sent", [i](Cluster& c) {
+                        if (c.primary() != i) return;
+                        c.commit(i);
+                        c.hosts[i].server = Host::stopped;
+                      }});
+    faults.push_back(
+        {name + ": it takes over, while the other standby has a backlog", [i](Cluster& c) {
+           if (!is_orphan(c, i)) return;
+           for (int o = 0; o < size; ++o) c.hosts[o].has_backlog = is_orphan(c, o);
+           c.take_over(i);
+         }});
     add("its server hangs", "", [](Host& h) {
       if (h.has_data) h.server = Host::hangs;
     });

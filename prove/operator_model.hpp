@@ -5,6 +5,7 @@
 
 #include <array>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -30,6 +31,7 @@ struct Host {
   bool lacks_wal = false;                 // the others have removed WAL that it needs
   bool read_only = false, active = true;  // default_transaction_read_only; in repmgr.nodes
   bool slow = false;                      // it has not received the last rows yet
+  bool has_backlog = false;               // it replays slowly, and asks for no WAL meanwhile
   bool settled = true;                    // some time has passed since its server changed
   bool remembers = true;                  // its primgr knows where the WAL of its server ended
   int timeline = 1, promoted_with = 0;    // the rows that it had then
@@ -42,8 +44,11 @@ struct Host {
   // By the cluster's clock: when it first had a quorum after its promotion, and when it last lost
   // one. 0: never.
   int took_over = 0, lost_quorum = 0;
-  bool is_alone = false;  // it has declared the others lost, although they are running
-  bool is_stuck = false;  // its restore_command hangs, so it receives no WAL
+  int promoted = 0;                 // by the same clock; 0: it is a standby, or the first primary
+  int saw_primary = 0;              // the last node that had a quorum while this one named it
+  bool has_passed_archive = false;  // it has replayed other WAL beyond the archived promotion
+  bool is_alone = false;            // it has declared the others lost, although they are running
+  bool is_stuck = false;            // its restore_command hangs, so it receives no WAL
   // Its promotion is pending. `overtaken`: since then, a repair has started another primary.
   enum { no, requested, overtaken } promoting = no;
   bool was_told_to_stop = false;  // by a repair, and it has not been started since
@@ -69,6 +74,14 @@ struct Origin {
   auto operator<=>(const Origin&) const = default;
 };
 
+// What the archive has of the newest timeline.
+struct Archive {
+  int timeline = 1, named = 0;
+  unsigned lineage = 1, rows = 1, primaries = 1;
+
+  auto operator<=>(const Archive&) const = default;
+};
+
 struct Cluster {
   std::array<Host, size> hosts;
   std::vector<Origin> batches = {{}};  // all were acknowledged
@@ -76,7 +89,8 @@ struct Cluster {
   // its first quorum, on a timeline that continues theirs. --auto-rejoin agrees to their loss.
   unsigned left_behind = 0;
   std::vector<unsigned> forks;  // for each promotion, the batches that its node had
-  int clock = 1;                // advances when a quorum is gained or lost
+  int clock = 1;                // advances with each promotion, and when a quorum is gained or lost
+  std::optional<Archive> archive;
 
   auto operator<=>(const Cluster&) const = default;
 
@@ -85,6 +99,10 @@ struct Cluster {
   // Whether that server can follow the other one with its data as they are.
   bool fits(int i, int upstream) const;
   bool streams(int i) const;
+  // Whether that node was promoted, has never had a quorum, and another node has had one since.
+  bool is_overtaken(int i) const;
+  // Whether that standby has the timeline of a promoted node, or is bound to fetch it.
+  bool takes_up(int i, int promoted) const;
   // The only node with a quorum; -1: there is none, or there are several.
   int primary() const;
   bool is_healthy() const;

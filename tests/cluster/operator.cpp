@@ -28,10 +28,20 @@ TEST_CASE("whatever three faults make, the first line heals it, and keeps the ro
   }
 }
 
+// A standby that is still replaying votes for the old primary, and then fetches the new timeline.
+TEST_CASE("with an archive, the advice does not go back and forth between two histories") {
+  const Operator_Result found =
+      search_cures(2, Layout::archive, {.since = std::chrono::seconds(25)});
+  for (const std::string& story : found.stories) FAIL_CHECK(story);
+  CHECK(found.states > 100);
+}
+
 TEST_CASE("each rule for advice is found missing when it is left out") {
   CHECK_FALSE(search_cures(3, Layout::standbys, {.reigns = false}).stories.empty());
   CHECK_FALSE(search_cures(3, Layout::standbys, {.names = false}).stories.empty());
   CHECK_FALSE(search_cures(3, Layout::standbys, {.logs_in_first = false}).stories.empty());
+  CHECK_FALSE(search_cures(2, Layout::archive, {.archives = false}, 1).stories.empty());
+  CHECK_FALSE(search_cures(2, Layout::standbys, {.backlogs = false}, 1).stories.empty());
 }
 
 // LOSS_EVENTS=9 searches longer sequences.

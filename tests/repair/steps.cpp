@@ -78,6 +78,7 @@ TEST_CASE("a promoted standby is not stopped in favour of a primary that does no
   nodes.at(1)["history"] = {{{"from", "Primary"}, {"to", "Down"}, {"agoSeconds", 200}}};
   nodes.promoted(2);
   nodes.writes(2, "Unknown", 0);
+  nodes.at(3)["replication"]["hasRestoreCommand"] = false;
   REQUIRE(nodes.next() == "root@n2 primgr --repair stop");
   nodes.at(1)["repair"]["failed"] = {{"name", "start"}, {"cause", "No disk."}, {"agoSeconds", 150}};
   CHECK(nodes.next() == "root@n3 primgr --repair follow n2");

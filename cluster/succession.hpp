@@ -1,0 +1,38 @@
+// A node has been promoted, and another one was the primary before it: whose history goes on.
+//
+// The promoted node's history goes on once a standby has its timeline, or can fetch it. Such a
+// standby may vote for the old primary as long as it replays older WAL, but it turns to the
+// promoted node afterwards, and the old primary's new commits would then stand against the
+// promotion.
+//
+// The exception is a promotion that has been overtaken: another node has had a quorum since, and
+// has acknowledged commits without any bound. That node's history goes on.
+
+#pragma once
+
+#include <optional>
+
+#include "cluster/cluster_view.hpp"
+
+namespace primgr {
+
+// Whether the node was promoted, according to its history, and has never had a quorum since.
+bool is_promoted_without_quorum(const Node_Status& node);
+
+// For how long `node` was still the primary after the promotion of `promoted`. None: it was not, or
+// their histories do not show it. Each node measures its own times, so no two clocks are compared.
+std::optional<Time> time_past_promotion(const Node_Status& node, const Node_Status& promoted);
+
+// Whether the node has never had a quorum, and another node has had one after its promotion.
+bool is_overtaken(const Cluster_View& view, const Node_Status& node);
+
+// Whether a standby has the timeline of this running server, or can fetch it from an archive.
+bool is_timeline_taken_up(const Cluster_View& view, const Node_Status& writer);
+
+// Whether the standby is working through WAL that it has, and nothing holds it back. It looks for a
+// newer timeline only afterwards. It seems to do so for ever if its WAL ends within a record.
+bool is_replaying(const Node_Status& standby);
+// The same, unless it has come as far as the promotion of `writer` on the old timeline.
+bool is_replaying_towards(const Node_Status& standby, const Node_Status& writer);
+
+}  // namespace primgr

@@ -1,0 +1,204 @@
+// Inside a failover: whether the advice goes on with the promoted node, or back to the old primary.
+
+#include <doctest/doctest.h>
+
+#include "cluster/failover_loss.hpp"
+#include "tests/nodes.hpp"
+
+TEST_SUITE_BEGIN("succession");
+
+namespace {
+
+Json state_change(const char* from, const char* to, int seconds_ago) {
+  return {{"from", from}, {"to", to}, {"agoSeconds", seconds_ago}};
+}
+
+// n1 has crashed with WAL that it had not sent. n2 was promoted 100 s ago, and n3 has not followed.
+Nodes half_a_failover() {
+  Nodes nodes;
+  nodes.down(1, "stopped");
+  nodes.at(1)["history"] = Json::array({state_change("Primary", "Down", 110)});
+  nodes.at(1)["lastPosition"] = "0/3001000";
+  nodes.promoted(2);
+  nodes.writes(2, "Unknown", 0);
+  nodes.at(2)["history"] = Json::array({state_change("Standby", "Unknown", 100)});
+  nodes.at(2)["promotedAt"] = "0/3000000";
+  nodes.at(3)["replication"].update({{"receivedPosition", "0/3000000"},
+                                     {"replayedPosition", "0/3000000"},
+                                     {"hasRestoreCommand", false}});
+  return nodes;
+}
+
+// n1 was the primary for 60 s after that promotion, and n3 has followed n2 since.
+Nodes overtaken_promotion() {
+  Nodes nodes = half_a_failover();
+  nodes.at(1)["history"] = Json::array({state_change("Primary", "Down", 40)});
+  nodes.follows(3, "n2");
+  nodes.at(3)["timeline"] = 2;
+  nodes.at(3)["nodes"] = nodes.at(2)["nodes"];
+  return nodes;
+}
+
+void stop_promoted_node(Nodes& nodes) {
+  nodes.down(2, "stopped");
+  nodes.at(2)["history"].push_back(state_change("Unknown", "Down", 20));
+  nodes.at(3)["replication"]["streaming"] = false;
+}
+
+void start_old_primary(Nodes& nodes, const char* state, int votes) {
+  nodes.writes(1, state, votes);
+  nodes.at(1).update({{"database", "up"}, {"primary", "n1"}, {"timeline", 1}});
+}
+
+Step step_number(const Nodes& nodes, std::size_t number) {
+  const std::vector<Node_Status> told = nodes.told();
+  return make_steps(diagnose(Cluster_View(told))).at(number - 1);
+}
+
+bool says(const std::string& text, const char* part) {
+  return text.find(part) != std::string::npos;
+}
+
+}  // namespace
+
+TEST_CASE("the old primary continues only while no standby can take up the new timeline") {
+  Nodes nodes = half_a_failover();
+  CHECK(nodes.next() == "root@n2 primgr --repair stop");
+  SUBCASE("it has a restore_command") {
+    nodes.at(3)["replication"]["hasRestoreCommand"] = true;
+  }
+  SUBCASE("its version does not report whether it has one") {
+    nodes.at(3)["replication"].erase("hasRestoreCommand");
+  }
+  SUBCASE("it has the timeline") {
+    nodes.at(3)["timeline"] = 2;
+  }
+  CHECK(nodes.steps() == std::vector<std::string>{"root@n3 primgr --repair follow n2"});
+}
+
+TEST_CASE(
+    "of two servers without a quorum, the old one stops if a standby can fetch the timeline") {
+  Nodes nodes = half_a_failover();
+  start_old_primary(nodes, "Unknown", 1);
+  CHECK(nodes.next() == "root@n2 primgr --repair stop");
+  nodes.at(3)["replication"]["hasRestoreCommand"] = true;
+  CHECK(nodes.next() == "root@n1 primgr --repair stop");
+  CHECK(says(step_number(nodes, 1).risk, "n1 may have acknowledged commits that n2 lacks"));
+}
+
+TEST_CASE("while a voter is replaying or following, the step is to wait, and none goes back") {
+  Nodes nodes = half_a_failover();
+  std::string wait = "Wait: n3 is still replaying WAL.";
+  SUBCASE("it has a backlog") {
+    nodes.at(3)["replication"]["replayedPosition"] = "0/2000000";
+  }
+  SUBCASE("it replays the WAL that it had when it started") {
+    nodes.at(3)["position"] = nodes.at(3)["replication"]["replayedPosition"] = "0/2000000";
+    nodes.at(3)["replication"].erase("receivedPosition");
+  }
+  SUBCASE("its repmgrd has had little time") {
+    nodes.at(2)["stateSeconds"] = 10;
+    wait = "Wait: repmgrd on n3 is about to follow n2.";
+  }
+  CHECK(nodes.steps() == std::vector<std::string>{wait, "root@n3 primgr --repair follow n2"});
+}
+
+TEST_CASE("a standby that may have only a part of a record more is given time to replay") {
+  Nodes nodes = half_a_failover();
+  nodes.at(3)["position"] = nodes.at(3)["replication"]["receivedPosition"] = "0/3000800";
+  nodes.at(3)["replication"]["replayedPosition"] = "0/2000000";
+  CHECK(nodes.next().starts_with("Wait: n3 is still replaying WAL."));
+  nodes.at(3)["replication"]["replayedPosition"] = "0/3000400";
+  CHECK(nodes.next() == "root@n2 primgr --repair stop");
+}
+
+TEST_CASE("the old primary starts only when each standby has shown which timeline it follows") {
+  Nodes nodes = half_a_failover();
+  stop_promoted_node(nodes);
+  Json& replication = nodes.at(3)["replication"];
+  CHECK(nodes.next() == "root@n1 primgr --repair start");
+  CHECK(says(step_number(nodes, 1).why, "not known whether n2 has commits"));
+  SUBCASE("it has a backlog") {
+    replication["replayedPosition"] = "0/2000000";
+    CHECK(nodes.next().starts_with("Wait: n3 is still replaying WAL"));
+  }
+  SUBCASE("the timeline has just been archived") {
+    replication["hasRestoreCommand"] = true;
+    nodes.at(2)["stateSeconds"] = 3;
+    CHECK(nodes.next().starts_with("Wait: n3 is still replaying WAL"));
+  }
+  SUBCASE("it is paused") {
+    replication["replayPaused"] = true;
+    CHECK(nodes.next() == "root@n3 primgr --repair resume-replay");
+  }
+  SUBCASE("it is stopped") {
+    nodes.down(3, "stopped");
+    CHECK(nodes.next() == "root@n3 primgr --repair start");
+  }
+}
+
+TEST_CASE("no commits are said to be lost only if every other node has stayed a standby") {
+  Nodes nodes;
+  nodes.no_repmgrd();
+  nodes.down(1, "stopped");
+  for (const int id : {2, 3}) nodes.at(id)["replication"]["promotionPending"] = false;
+  CHECK(says(step_number(nodes, 1).why, "No commits are lost"));
+  nodes.gone(2);
+  CHECK(says(step_number(nodes, 1).why, "not known whether n2 has commits that n1 lacks"));
+}
+
+TEST_CASE(
+    "the primary that has overtaken a promotion continues, whichever node a standby follows") {
+  Nodes nodes = overtaken_promotion();
+  CHECK(nodes.next() == "root@n2 primgr --repair stop");
+  CHECK(says(step_number(nodes, 2).risk, "acknowledged after the promotion of n2 are lost"));
+  stop_promoted_node(nodes);
+  nodes.at(3)["position"] = "0/4000000";
+  CHECK(nodes.next() == "root@n1 primgr --repair start");
+  start_old_primary(nodes, "Unknown", 1);
+  CHECK(nodes.next() == "root@n3 primgr --repair rejoin n1");
+}
+
+TEST_CASE("the commits that the primary lacks are reported, and named before their node stops") {
+  Nodes nodes = overtaken_promotion();
+  start_old_primary(nodes, "Unknown", 1);
+  nodes.writes(2, "Primary", 2);
+  nodes.at(2)["history"].push_back(state_change("Unknown", "Primary", 30));
+  const auto losses = [&] {
+    const std::vector<Node_Status> told = nodes.told();
+    return joined(describe_unresolved_losses(told, told[1]));
+  };
+  CHECK(nodes.next() == "root@n1 primgr --repair stop");
+  CHECK(says(step_number(nodes, 1).risk, "n2 lacks the commits that n1 acknowledged in that time"));
+  CHECK(says(losses(), "the failover lost the WAL that n1 wrote as the primary until"));
+
+  // As after a network partition, which has hidden the last commits from n2.
+  nodes.at(1)["history"] = Json::array({state_change("Primary", "Unknown", 110)});
+  CHECK(says(step_number(nodes, 1).risk, "n1 may have acknowledged commits that n2 lacks"));
+  CHECK(says(losses(), "the failover may have lost commits: n1 has 4"));
+  nodes.at(1)["lastPosition"] = "0/3000000";
+  CHECK(losses().empty());
+}
+
+TEST_CASE("when commits hang, the first step keeps the replication synchronous") {
+  Nodes nodes;
+  const std::string alone = "root@n1 primgr --repair commit-without-standby";
+  nodes.at(1)["synchronousStandbyNames"] = "ANY 1 (n1, n2, n3)";
+  nodes.at(1)["standbys"] = Json::array();
+  nodes.writes(2, "Unknown", 0);
+  nodes.at(2)["timeline"] = 2;
+  nodes.at(3)["replication"]["streaming"] = false;
+  CHECK(nodes.steps() == std::vector<std::string>{"root@n3 primgr --repair follow n1", alone});
+
+  // Only --max-loss 0 is worth a slow repair.
+  nodes.gone(3);
+  nodes.at(2)["primary"] = "n2";
+  CHECK(nodes.next() == alone);
+  nodes.at(1)["repmgr"]["maxLossBytes"] = 0;
+  CHECK(nodes.steps() == std::vector<std::string>{"root@n2 primgr --repair stop", alone});
+  nodes.gone(2);
+  CHECK(nodes.steps().front().starts_with("Start the host of n"));
+  CHECK(nodes.steps().back() == alone);
+}
+
+TEST_SUITE_END();
