@@ -167,7 +167,7 @@ void fields(Fields& f, Conf_Notes& conf) {
   f("promoteSleep", conf.times.promote_sleep);
   f("notificationTimeout", conf.times.notification_timeout);
   f("disconnectTimeout", conf.times.disconnect_timeout)("commands", conf.times.commands);
-  f("childNodes", conf.child_nodes);
+  f("childNodes", conf.child_nodes)("asksPrimgr", conf.times.asks_primgr);
   f("findsRewind", conf.finds_rewind)("changedSeconds", conf.changed);
   f("refused", conf.refused)("noData", conf.no_data)("noSpace", conf.no_space);
   f("stalePidFile", conf.stale_pid_file)("maxLossBytes", conf.max_loss);
@@ -186,6 +186,7 @@ void fields(Fields& f, Node_Status& status) {
   f.reason("reason", "cause", status.decision.reason);
   problem_fields(f, status.problems);
   f("drain", status.drain)("database", server)("startedSeconds", notes.started);
+  f("shutDown", notes.end.was_shut_down)("earlierCrashSeconds", notes.end.earlier_crashes);
   f("configuredSeconds", notes.configured)("rewindable", notes.rewindable);
   f("readOnly", notes.read_only)("synchronousStandbyNames", notes.synchronous);
   f("synchronousCommit", notes.synchronous_commit)("synchronousOptOut", notes.opted_out);
@@ -195,7 +196,7 @@ void fields(Fields& f, Node_Status& status) {
   f.object("repmgr", [&](Fields& r) {  // what commands need, and how repmgrd would fail over
     r("conf", status.conf_path)("running", notes.repmgrd_runs)("paused", notes.repmgrd_paused);
     r("primarySeenSeconds", notes.upstream_seen)("connectedSeconds", notes.repmgrd_connected);
-    r("registered", notes.repmgrd_registered);
+    r("registered", notes.repmgrd_registered)("hasNotice", notes.repmgrd_has_notice);
     if (!r.writes() || !status.conf.user.empty()) fields(r, status.conf);
   });
   f("nodes", status.nodes)("claimants", status.claimants)("primary", status.primary);
