@@ -162,7 +162,7 @@ void write_database(Metrics& m, const Report& report, const Process& process) {
   m.family("clients_blocked", "gauge",
            "1 for the cause for which new clients cannot work, although PostgreSQL is up.");
   for (const Cause cause :
-       {Cause::silent, Cause::connections, Cause::stopping, Cause::wal_stalled}) {
+       {Cause::silent, Cause::connections, Cause::stopping, Cause::wal_stalled, Cause::refused}) {
     m.sample(report.clients_blocked.cause() == cause, {{"cause", std::string(to_string(cause))}});
   }
   m.gauge("archiver_failing", "1 if WAL archiving fails, or has made no progress for a minute.",

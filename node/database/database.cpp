@@ -66,14 +66,6 @@ Reason problem_of(const PGresult* answer) {
 // SQLSTATE is that of pg_hba.conf.
 constexpr const char* knows_no_role = "InitializeSessionUserId";
 
-// Whether the login failed because the server asks for a password, and there is none, or none may
-// be sent (require_auth).
-bool wants_password(const PGconn* connection) {
-  return PQconnectionNeedsPassword(connection) ||
-         std::string_view(PQerrorMessage(connection)).find("authentication method requirement") !=
-             std::string_view::npos;
-}
-
 // The error of a connection whose other end is not the backend that answers.
 constexpr const char* pooled =
     "conninfo points to a connection pooler, such as PgBouncer, which shares a session between "

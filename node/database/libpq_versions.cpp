@@ -19,6 +19,12 @@ bool libpq_has_keyword(const char* keyword) {
   return false;
 }
 
+bool wants_password(const PGconn* connection) {
+  return PQconnectionNeedsPassword(connection) ||
+         std::string_view(PQerrorMessage(connection)).find("authentication method requirement") !=
+             std::string_view::npos;
+}
+
 #ifdef LIBPQ_HAS_ASYNC_CANCEL
 
 Cancel_Request::Cancel_Request(PGconn* connection) {

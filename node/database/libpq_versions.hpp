@@ -14,6 +14,10 @@ namespace primgr {
 // Whether libpq accepts this keyword in a connection string. Thread-safe. Throws std::bad_alloc.
 bool libpq_has_keyword(const char* keyword);
 
+// Whether the login failed because the server asks for a password, and there is none, or none may
+// be sent (require_auth, from libpq 16 on).
+bool wants_password(const PGconn* connection);
+
 // A request to cancel the statement that a connection is running. No function blocks or throws. A
 // failure is not reported, because statement_timeout ends the statement anyway.
 //

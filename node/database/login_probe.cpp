@@ -1,5 +1,6 @@
 // Finds out whether the server still accepts new clients.
 
+#include <algorithm>
 #include <utility>
 
 #include "node/database/database.hpp"
@@ -10,6 +11,13 @@ namespace {
 
 constexpr Time login_interval = 10s;
 constexpr Time look_up_limit = 100ms;  // of the host name, which blocks the refresher
+
+// The errors of resources, of the system, of its files and of PostgreSQL itself, which every client
+// meets. The others may concern only primgr's role or database, and so may a limit on connections.
+bool is_error_of_server(const std::string& sqlstate) {
+  constexpr std::string_view classes[] = {"53", "58", "F0", "XX"};
+  return sqlstate != "53300" && std::ranges::count(classes, sqlstate.substr(0, 2)) > 0;
+}
 
 }  // namespace
 
@@ -26,7 +34,6 @@ void Database::begin_login_probe(Time now) {
   if (!login_.connection) pool_.discard(nullptr);
 }
 
-// A refusal of primgr's role says nothing about other clients.
 void Database::advance_login_probe(Time now) {
   while (login_.connection && PQstatus(login_.connection) != CONNECTION_BAD) {
     pollfd ready{PQsocket(login_.connection), login_.events, 0};
@@ -38,12 +45,25 @@ void Database::advance_login_probe(Time now) {
     const auto next = PQconnectPoll(login_.connection);
     if (next == PGRES_POLLING_OK) return end_login_probe({});
     login_.events = next == PGRES_POLLING_READING ? POLLIN : POLLOUT;
+    if (next == PGRES_POLLING_READING) login_.contacted = true;
   }
   if (!login_.connection) return;
   std::string message = PQerrorMessage(login_.connection);
-  if (!take_sqlstates(message).contains("57P03")) return end_login_probe({});
+  const std::set<std::string> sqlstates = take_sqlstates(message);
+  if (sqlstates.contains("57P03")) {
+    return end_login_probe(
+        {"new clients are refused, because PostgreSQL is shutting down", Cause::stopping});
+  }
+  // A postmaster that cannot fork sends no SQLSTATE, and neither does a backend that dies. Over
+  // TCP, the same may mean that primgr does not trust the server's certificate.
+  const bool has_no_backend = sqlstates.empty() && login_.contacted &&
+                              *PQhost(login_.connection) == '/' &&
+                              !wants_password(login_.connection);
+  if (!has_no_backend && std::ranges::none_of(sqlstates, is_error_of_server))
+    return end_login_probe({});
   end_login_probe(
-      {"new clients are refused, because PostgreSQL is shutting down", Cause::stopping});
+      {"new clients are refused, because the server cannot start a session (its log says why)",
+       Cause::refused});
 }
 
 void Database::end_login_probe(Reason problem) {
