@@ -10,6 +10,7 @@
 #include "base/json.hpp"
 #include "base/text.hpp"
 #include "config/loss_limit.hpp"
+#include "config/repmgr_conf.hpp"
 #include "node/database/conninfo.hpp"
 
 namespace primgr {
@@ -176,7 +177,7 @@ std::string setting_text(const Repmgr_Settings& settings, const char* name) {
 
 int setting_number(const Repmgr_Settings& settings, const char* name, int otherwise,
                    int least = 0) {
-  const int number = whole_number(setting_text(settings, name)).value_or(-1);
+  const int number = repmgr_number(setting_text(settings, name)).value_or(-1);
   return number < least ? otherwise : number;
 }
 

@@ -37,7 +37,7 @@ Conf_Notes read_notes(const std::string& path, const Repmgr_Conf& conf) {
                              "priority", "promote_check_timeout", "promote_check_interval",
                              "log_status_interval", "degraded_monitoring_timeout"}) {
     const std::string value = conf.value(number);
-    if (!value.empty() && !whole_number(value)) notes.refused = number;
+    if (!value.empty() && !repmgr_number(value)) notes.refused = number;
   }
   std::error_code error;
   notes.finds_rewind = std::ranges::any_of(conf.rewind_programs(), [&](const std::string& program) {
