@@ -89,7 +89,7 @@ Advices report_failure(const Advice& advice) {
 
 Advices diagnose(const Cluster_View& view) {
   Advices advices;
-  for (const Advice& advice : most_urgent(view)) {
+  for (const Advice& advice : with_cause_first(most_urgent(view))) {
     const Advices shown = has_just_failed(advice) ? report_failure(advice) : Advices{advice};
     advices.insert(advices.end(), shown.begin(), shown.end());
   }

@@ -31,6 +31,17 @@ bool has_failed_rehearsal(const Node_Status& node) {
   return node.is_up() && node.rehearsal && !node.rehearsal->has_passed();
 }
 
+bool needs_setup(const Rehearsal& rehearsal) {
+  return rehearsal.is_too_old() ||
+         std::ranges::any_of(rehearsal.failures, &Rehearsal_Failure::needs_setup);
+}
+
+Advices show_rehearsed_error(const Node_Status& node) {
+  return {{Repair::rehearse, node,
+           "Correct the error that the rehearsal has met on {node}. This command shows the "
+           "details, and tries again."}};
+}
+
 // A standby that would stop replaying after the promotion of `candidate`, whose vote is needed.
 struct Low_Limit {
   const Node_Status *standby, *candidate;
@@ -197,19 +208,28 @@ Advices situations::rehearsal_has_failed(const Cluster_View& view) {
   Node_Pointers to_set_up, to_correct;
   for (const Node_Status& node : view.all) {
     if (!has_failed_rehearsal(node)) continue;
-    const bool needs_setup =
-        node.rehearsal->is_too_old() ||
-        std::ranges::any_of(node.rehearsal->failures, &Rehearsal_Failure::needs_setup);
-    (needs_setup ? to_set_up : to_correct).push_back(&node);
+    (needs_setup(*node.rehearsal) ? to_set_up : to_correct).push_back(&node);
   }
   if (!to_set_up.empty()) {
     return repeat_on_each(Repair::set_up, to_set_up,
                           "Set {node} up again: its rehearsal has not passed.");
   }
   if (to_correct.empty()) return {};
-  return {{Repair::by_hand, *to_correct.front(),
-           "Correct the error that the rehearsal has met on {node}. primgr --rehearse there shows "
-           "the details, and tries again."}};
+  return show_rehearsed_error(*to_correct.front());
+}
+
+// An error that stops a failover also ends repmgrd, or makes it mark its node as inactive. A
+// witness is different: its logins fail because of its old rows, which these repairs replace.
+Advices with_cause_first(const Advices& advices) {
+  if (advices.empty()) return advices;
+  const Node_Status& node = *advices.front().on;
+  const Repair repair = advices.front().repair;
+  const bool is_consequence =
+      (repair == Repair::register_node || repair == Repair::restart_repmgrd) && !node.is_witness();
+  const bool has_cause = has_failed_rehearsal(node) && node.rehearsal->stops_failover() &&
+                         !needs_setup(*node.rehearsal);
+  if (!is_consequence || !has_cause) return advices;
+  return or_else(show_rehearsed_error(node), "When that is corrected", advices);
 }
 
 }  // namespace primgr

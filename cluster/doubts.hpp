@@ -39,4 +39,7 @@ namespace situations {
 Advices checks_are_too_slow(const Cluster_View& view);
 }
 
+// Puts the step that shows the error of a rehearsal before a repair of what that error has caused.
+Advices with_cause_first(const Advices& advices);
+
 }  // namespace primgr

@@ -32,7 +32,9 @@ Advice_Shown read_advice(const Scene_Cluster& cluster) {
   const primgr::Json status = primgr::parse_json(cluster.status("--json"), 9);
   Advice_Shown advice;
   for (const primgr::Json& step : primgr::list_at(status, "steps")) {
-    const std::string command = primgr::text_at(step, "command");
+    // That command only shows an error, which the operator has to correct by hand.
+    const bool only_shows = primgr::text_at(step, "repair") == "rehearse";
+    const std::string command = only_shows ? "" : primgr::text_at(step, "command");
     const std::string why = primgr::text_at(step, "why");
     if (advice.text.empty()) advice.starts_with_command = !command.empty();
     advice.has_command = advice.has_command || !command.empty();
