@@ -2,6 +2,7 @@
 
 #include <fnmatch.h>
 #include <regex.h>
+#include <strings.h>
 
 #include <algorithm>
 
@@ -50,15 +51,21 @@ bool matches_beginning(const std::string& pattern, const std::string& text) {
   return matches;
 }
 
+// The lines that a program of apt prints. Its warnings are among them.
+Strings ask_apt(const Host& host, const Strings& command, Plan& plan) {
+  const Program_Result shown = host.run(host.postgres.owner, command, {}, inspection_limit);
+  if (!shown.succeeded()) plan.add(Unchecked{command.front() + " fails: " + shown.error});
+  return shown.succeeded() ? split(shown.output, '\n') : Strings();
+}
+
 void check_unattended_upgrades(const Host& host, Plan& plan) {
   if (!host.file({}, "/usr/bin/unattended-upgrade").exists) return;
   const auto read_values = [&](const char* key) {
-    const Program_Result shown =
-        host.run(host.postgres.owner, {"apt-config", "dump", "--no-empty", "--format", "%v%n", key},
-                 {}, inspection_limit);
-    if (!shown.succeeded()) plan.add(Unchecked{"apt-config fails: " + shown.error});
-    Strings values = shown.succeeded() ? split(shown.output, '\n') : Strings();
-    std::erase(values, "");
+    Strings values;
+    for (const std::string& line :
+         ask_apt(host, {"apt-config", "dump", "--no-empty", "--format", "=%v%n", key}, plan)) {
+      if (line.starts_with('=')) values.push_back(line.substr(1));
+    }
     return values;
   };
   const Strings interval = read_values("APT::Periodic::Unattended-Upgrade");
@@ -71,6 +78,7 @@ void check_unattended_upgrades(const Host& host, Plan& plan) {
     return matches_beginning(pattern, package);
   };
   if (std::ranges::any_of(read_values("Unattended-Upgrade::Package-Blacklist"), holds_back)) return;
+  if (std::ranges::count(ask_apt(host, {"apt-mark", "showhold"}, plan), package) > 0) return;
   plan.note("unattended-upgrades" + std::string(consequence) +
             "`Unattended-Upgrade::Package-Blacklist { \"postgresql-\"; };` to "
             "/etc/apt/apt.conf.d/51postgresql.");
@@ -85,7 +93,8 @@ Strings read_dnf_values(const Host& host, const std::string& path, const std::st
     const std::size_t equals = line.find('=');
     if (equals == line.npos || trimmed(std::string_view(line).substr(0, equals)) != key) continue;
     std::ranges::replace(line, ',', ' ');
-    for (const std::string& word : split(line.substr(equals + 1), ' ')) words.push_back(word);
+    for (const std::string& word : split(one_line(line.substr(equals + 1)), ' '))
+      words.push_back(word);
   }
   return words;
 }
@@ -96,7 +105,8 @@ void check_dnf_automatic(const Host& host, Plan& plan) {
     return host.file({}, "/etc/systemd/system/timers.target.wants/" + timer + ".timer").exists;
   };
   const auto is_on = [](const std::string& word) {
-    return word == "yes" || word == "true" || word == "True" || word == "1" || word == "on";
+    const auto is_spelled = [&](const char* name) { return strcasecmp(word.c_str(), name) == 0; };
+    return std::ranges::any_of(std::initializer_list{"yes", "true", "1", "on"}, is_spelled);
   };
   const bool installs = is_enabled("dnf-automatic-install") ||
                         (is_enabled("dnf-automatic") &&
