@@ -15,6 +15,7 @@
 #include "cli/client.hpp"
 #include "cli/terminal.hpp"
 #include "daemon/api/node_document.hpp"
+#include "ops/host/rehearsal_marks.hpp"
 #include "ops/setup/rehearsal.hpp"
 
 namespace primgr {
@@ -174,6 +175,7 @@ void refresh_rehearsal(const std::string& config_file, const ops::Inputs* probed
   const ops::Host host = ops::inspect_configuration(config_file);
   const fs::path directory = fs::path(result_path(host)).parent_path();
   if (access(directory.c_str(), W_OK) != 0) return;
+  ops::forget_marks(host);
   if (!probed || !record_if_passed(*probed)) rehearse(host, config_file);
 } catch (const std::exception& error) {
   std::cerr << "primgr: the rehearsal could not be repeated: " << printable(error.what()) << '\n';
@@ -184,6 +186,7 @@ int run_rehearse(const Options& options) {
   const ops::User& owner = host.postgres.owner;
   if (!host.is_root && geteuid() != owner.uid)
     throw std::runtime_error("--rehearse: run this command as root or as " + owner.name);
+  if (host.is_root) ops::forget_marks(host);  // the timer never runs as root
   const std::optional<Attempt> attempt = rehearse(host, options.config_file);
   const Terminal terminal = find_terminal(STDOUT_FILENO);
   const auto print = [&](const std::string& text) {

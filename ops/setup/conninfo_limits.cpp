@@ -198,6 +198,10 @@ void compare_repmgrd_conninfo(const Inputs& inputs, Plan& plan) {
         .reason = "the primary's repmgr.events cannot be read",
         .kind = probes.has_primary_login ? Unchecked::Kind::hindered : Unchecked::Kind::expected,
         .output = probes.primary_error});
+  } else if (probes.is_upstream_change_unsure) {
+    plan.add(Unchecked{.reason = "that node was registered again before the first rehearsal. If "
+                                 "its conninfo has changed, run primgr --setup",
+                       .kind = Unchecked::Kind::never_tried});
   } else if (host.repmgrd.pid && probes.upstream_changed &&
              host.repmgrd.age > *probes.upstream_changed) {
     plan.restart_repmgrd(host.repmgrd.unit.exists && !host.repmgrd.is_stray);

@@ -7,6 +7,7 @@
 #include "ops/host/auto_conf.hpp"
 #include "ops/host/shell_words.hpp"
 #include "ops/setup/automatic_updates.hpp"
+#include "ops/setup/database_needs.hpp"
 #include "ops/setup/requirements.hpp"
 
 namespace primgr::ops {
@@ -221,6 +222,14 @@ void compare_server_start(const Inputs& inputs, Plan& plan) {
     plan.add(Unchecked{.reason = "TLS is left out, because its key needs ssl_passphrase_command",
                        .kind = Unchecked::Kind::never_tried});
   }
+  if (const std::string& settings = inputs.probes.untried_settings; !settings.empty()) {
+    plan.add(Unchecked{.reason = "the trial start leaves out the new value of " + settings,
+                       .kind = Unchecked::Kind::never_tried});
+  }
+  for (const std::string& path : inputs.probes.unwritable_paths) {
+    plan.add(Task{"PostgreSQL would not start again, because the user " +
+                  inputs.host.postgres.owner.name + " cannot write " + path + "."});
+  }
   if (inputs.probes.loses_address) {
     plan.add(Task{
         "After a restart, no other host could connect to PostgreSQL, because the "
@@ -316,6 +325,10 @@ Requirements postgres_requirements() {
        "an interrupted repair still hides a history file from restore_command, so a promotion "
        "could choose a timeline that the archive has already",
        Severity::problem, compare_timelines},
+      {"locales", "this host has the locale of each database",
+       "logins to that database would fail after a failover", Severity::problem, compare_locales},
+      {"extensions", "this host has the library of each extension",
+       "queries would fail after a failover", Severity::problem, compare_extensions},
       {"disk", "the disk takes new WAL", "the server would crash in its promotion",
        Severity::problem, compare_disk},
       {"automatic-updates", "no automatic update restarts PostgreSQL",

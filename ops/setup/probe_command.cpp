@@ -1,15 +1,15 @@
 // Whether the server's owner can run a command of repmgr.conf, found out without running it.
 
-#include <sys/utsname.h>
-
 #include <algorithm>
 #include <filesystem>
 #include <set>
 
 #include "base/text.hpp"
+#include "config/loss_limit.hpp"
+#include "config/repmgrd_times.hpp"
 #include "ops/host/shell_words.hpp"
 #include "ops/setup/probes.hpp"
-#include "ops/setup/sudo_rules.hpp"
+#include "ops/setup/sudo_probe.hpp"
 
 namespace primgr::ops {
 
@@ -32,13 +32,6 @@ bool is_known_program(const std::string& path) {
   return known.contains(std::filesystem::path(path).filename());
 }
 
-// Otherwise each call of sudo logs an error, and mails it to root.
-bool does_host_name_resolve(const Host& host) {
-  utsname system{};
-  uname(&system);
-  return run_program(host.postgres.owner, {"getent", "ahosts", system.nodename}).succeeded();
-}
-
 bool has_word(const Strings& words, const std::string& word) {
   return std::ranges::count(words, word) > 0;
 }
@@ -53,25 +46,10 @@ std::string find_owners_program(const Host& host, const std::string& name) {
       .at(0);
 }
 
-// With --list, sudo only says whether the command is allowed.
-Judgement judge_sudo(const Host& host, const std::string& sudo, const Strings& words) {
-  if (host.is_rehearsal && !does_host_name_resolve(host))
-    return {Verdict::unknown, "needs sudo, which sends mail while the host name does not resolve"};
-  Strings arguments = {sudo, "-n", "-l"};
-  std::copy_if(words.begin() + 1, words.end(), std::back_inserter(arguments),
-               [](const std::string& word) { return word != "-n" && word != "--non-interactive"; });
-  const Judgement refused{Verdict::fails, "sudo does not allow it without a password"};
-  const Program_Result allowed = run_program(host.postgres.owner, arguments);
-  if (!allowed.succeeded()) return refused;
-  const Program_Result rules =
-      run_program(host.postgres.owner, {sudo, "-n", "-ll"}, {{"LC_ALL", "C"}});
-  // Warnings, such as that of a host name which does not resolve, come before the command.
-  const std::string command =
-      split(allowed.output.substr(0, allowed.output.rfind('\n')), '\n').back();
-  const std::optional<bool> needs_password = sudo_needs_password(rules.output, command);
-  if (!needs_password) return {Verdict::unknown, "needs sudo, which may ask for a password"};
-  if (*needs_password) return refused;
-  if (is_known_program(split(command, ' ').front())) return {};
+Judgement judge_sudo(const Host& host, const Strings& words) {
+  const Sudo_Probe probe = probe_sudo(host, words);
+  if (probe.verdict != Verdict::runs) return {probe.verdict, probe.reason};
+  if (is_known_program(probe.program)) return {};
   return {Verdict::unknown, runs_other_program};
 }
 
@@ -140,15 +118,15 @@ std::string find_other_server(const Host& host, const Strings& words) {
 }
 
 Judgement judge_simple_command(const Host& host, Strings words) {
-  static const std::set<std::string> harmless = {":",   "cd",    "echo", "exit", "export",
-                                                 "set", "sleep", "true", "umask"};
-  static const std::set<std::string> compound = {"!",   ".",  "case",   "eval",  "exec",
-                                                 "for", "if", "source", "until", "while"};
-  const auto is_assignment = [](const std::string& word) { return word.find('=') != word.npos; };
-  words.erase(words.begin(), std::ranges::find_if_not(words, is_assignment));
-  if (words.empty() || harmless.contains(words[0])) return {};
+  static const std::set<std::string> harmless = {":", "echo", "sleep", "true"};
+  static const std::set<std::string> of_shell = {"!",    ".",      "case",   "cd",    "eval",
+                                                 "exec", "exit",   "export", "for",   "if",
+                                                 "set",  "source", "umask",  "until", "while"};
+  if (harmless.contains(words[0])) return {};
   const bool is_relative = words[0].find('/') != words[0].npos && !words[0].starts_with('/');
-  if (compound.contains(words[0]) || is_relative) return {Verdict::unknown, needs_shell};
+  const bool is_assignment = words[0].find('=') != words[0].npos;
+  if (of_shell.contains(words[0]) || is_relative || is_assignment)
+    return {Verdict::unknown, needs_shell};
   const std::string program = find_owners_program(host, words[0]);
   if (program.empty()) {
     // After a mistake in the quotes, any other first word may be a secret.
@@ -158,7 +136,8 @@ Judgement judge_simple_command(const Host& host, Strings words) {
             (is_program ? words[0] : "its program") + " is missing or not executable"};
   }
   const std::string name = std::filesystem::path(program).filename();
-  if (name == "sudo") return judge_sudo(host, program, words);
+  words[0] = program;
+  if (name == "sudo") return judge_sudo(host, words);
   if (name == "systemctl") return judge_systemctl(words);
   if (name == "service") return {Verdict::fails, "service needs root, so put sudo before it"};
   if (name == "pg_ctlcluster" && has_word(words, "restart") && host.postgres.unit.active &&
@@ -167,6 +146,23 @@ Judgement judge_simple_command(const Host& host, Strings words) {
   }
   if (is_known_program(program) || program == host.agent.program) return {};
   return {Verdict::unknown, runs_other_program};
+}
+
+// --setup appends an alternative to two commands, for the case that they fail.
+std::string without_own_alternative(const std::string& command) {
+  const std::string validation = read_validation_command(command).operators_own;
+  if (validation != command) return command.substr(0, command.find(" || ")) + "; " + validation;
+  const std::string follow = without_follow_fallback(command);
+  return command.substr(0, command.rfind(follow) + follow.size());
+}
+
+// Whether the shell only runs one program after the other, with these very words.
+bool has_only_plain_words(std::string command) {
+  for (const std::string_view harmless : {"&&", "2>&1", ">/dev/null", "> /dev/null"}) {
+    for (std::size_t at = 0; (at = command.find(harmless)) != command.npos;)
+      command.erase(at, harmless.size());
+  }
+  return command.find_first_of("<>|&*?[~") == command.npos;
 }
 
 }  // namespace
@@ -181,9 +177,12 @@ bool is_other_version(const Host& host, const std::string& path) {
 }
 
 Command_Probe probe_command(const Host& host, const std::string& key, const std::string& command) {
-  const auto commands = split_commands(command);
-  if (!commands) return {key, Verdict::unknown, needs_shell};
+  const std::string line = without_own_alternative(command);
+  const auto commands = split_commands(line);
+  if (!commands || line.find("||") != line.npos) return {key, Verdict::unknown, needs_shell};
   Command_Probe probe{key};
+  if (!has_only_plain_words(line))
+    probe = {key, Verdict::unknown, "has a redirection or other syntax that only a shell can try"};
   for (const Strings& words : *commands) {
     const std::string other = words.empty() ? "" : find_other_server(host, words);
     if (!other.empty()) return {key, Verdict::fails, other, true};

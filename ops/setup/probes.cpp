@@ -127,20 +127,26 @@ void read_registrations(const Host& host, const Query_Result& result, Probes& pr
 }
 
 // A node that is registered again may keep its conninfo. The mark has the conninfo that the last
-// rehearsal saw, after a line with the latest time since boot at which it can have changed.
+// rehearsal saw, after a line with the latest time since boot at which it can have changed. That
+// line is empty if the registration came before the first rehearsal, as it may after a boot.
 void apply_upstream_mark(const Host& host, Probes& probes) {
   const auto upstream = probes.registrations.find(host.row()->upstream);
   if (upstream == probes.registrations.end()) return;
   const std::string path = upstream_mark_path(host.name(), host.agent.config.listen.port);
-  const std::string mark = host.file(host.postgres.owner, path).text.value_or("");
+  const std::string unsure = "\n" + upstream->second;
+  const std::string mark = host.file(host.postgres.owner, path).text.value_or(unsure);
   const std::size_t line_end = mark.find('\n');
   const Time now = kernel_boottime();
   const auto marked = whole_number<long long>(mark.substr(0, line_end));
   std::optional<Time>& age = probes.upstream_changed;
   if (age && marked && mark.substr(line_end + 1) == upstream->second)
     age = std::max(*age, now - from_seconds(static_cast<double>(*marked) / 1000));
+  const bool is_rehearsed = host.is_rehearsal || host.agent.rehearsal_timer.active;
+  probes.is_upstream_change_unsure =
+      is_rehearsed && mark == unsure && age && host.repmgrd.age > *age;
   const Time changed = std::max(now - age.value_or(now), Time::zero());
-  probes.upstream_mark = print_milliseconds(changed) + "\n" + upstream->second;
+  probes.upstream_mark = (probes.is_upstream_change_unsure ? "" : print_milliseconds(changed)) +
+                         "\n" + upstream->second;
 }
 
 // Queries that run in parallel. Each has a function that takes its result.
@@ -261,12 +267,12 @@ void probe_timelines(const Host& host, Probes& probes) {
   }
 }
 
-// Like a promotion, this parses repmgr.conf and logs in with its conninfo. It also compares
-// data_directory with the server's.
+// Like a promotion, this parses repmgr.conf and logs in with its conninfo. repmgr also compares
+// data_directory with the server's, unless it would take a link for another directory.
 std::string probe_repmgr(const Host& host) {
+  const char* const check = has_other_data_path(host) ? "--role" : "--data-directory-config";
   const Program_Result result = host.run(
-      host.postgres.owner,
-      host.repmgr_command({"--log-level=ERROR", "node", "check", "--data-directory-config"}),
+      host.postgres.owner, host.repmgr_command({"--log-level=ERROR", "node", "check", check}),
       host.repmgrd.environment, inspection_limit);
   if (result.succeeded()) return {};
   return one_line(last_lines(result.output.empty() ? result.error : result.output));

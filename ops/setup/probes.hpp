@@ -52,6 +52,18 @@ struct Command_Probe {
   bool is_needed = true;             // a failover depends on it
 };
 
+// A log of repmgrd that every user can read.
+struct Public_Log {
+  std::string path;
+  bool is_owners;  // the server's owner can change its mode
+};
+
+// Of the things of one kind that the databases need, such as locales.
+struct Host_Lacks {
+  std::set<std::string> missing = {};
+  std::set<std::string> unknown = {};  // the reasons why some could not be tried
+};
+
 struct Probes {
   Daemon_Login daemon_login = {};
   std::vector<Node_Probe> nodes = {};  // the other active ones
@@ -63,6 +75,8 @@ struct Probes {
   // How long ago the conninfo of this node's upstream may have changed. None: repmgrd has had a
   // reason to read it since, such as a failover.
   std::optional<Time> upstream_changed = {};
+  // Its upstream was registered again before any rehearsal had seen the former conninfo.
+  bool is_upstream_change_unsure = false;
   std::string upstream_mark = {};          // for upstream_mark_path(); empty: the old one stays
   std::string own_replication_error = {};  // a standby logs in to itself before it follows
   std::vector<Command_Probe> commands = {};
@@ -85,13 +99,28 @@ struct Probes {
   bool may_update_nodes = true;  // repmgr's role may change repmgr.nodes
   // Empty if the disk takes new WAL, repmgr can open its log, and repmgr runs and finds the server.
   std::string disk_error = {}, log_error = {}, repmgr_error = {};
+  Strings unwritable_paths = {};      // see find_unwritable_paths()
+  std::string untried_settings = {};  // those with a new value that the trial start overrides
+  Host_Lacks locales = {}, libraries = {};
+  std::vector<Public_Log> public_logs = {};
 };
 
 // The host must have a database. Takes a few seconds if another node does not answer.
 Probes probe_host(const Host& host);
 
-// The part of probe_host() from Probes::start to Probes::log_error.
+// The part of probe_host() from Probes::start on, except for Probes::repmgr_error.
 void probe_own_server(const Host& host, Probes& probes);
+
+// The logs and sockets that the server could not write with the settings `next`, each with its
+// purpose and the error. Throws std::runtime_error.
+Strings find_unwritable_paths(const Host& host, std::map<std::string, std::string> next);
+
+// Empty: the server's owner can append to repmgrd's log_file, or create it.
+std::string probe_log_file(const Host& host);
+
+// Whether repmgr.conf and the server spell the path of the data directory differently, as with a
+// symbolic link. The host must have a database.
+bool has_other_data_path(const Host& host);
 
 // Whether the node is the primary, or repmgrd may make it so.
 bool may_be_primary(const Registered_Node& node);

@@ -12,32 +12,43 @@
 
 #include "base/file.hpp"
 #include "base/text.hpp"
+#include "ops/setup/database_needs.hpp"
 #include "ops/setup/probes.hpp"
+#include "ops/setup/repmgrd_log.hpp"
 
 namespace primgr::ops {
 
 namespace {
 
-// What the server would use after a restart, for the settings that need one and those of TLS.
+// What the server would use after a restart, for the settings that need one, those of TLS and the
+// log's path, and a locale.
 constexpr const char* next_settings_sql = R"(
 SELECT s.name, CASE WHEN s.source IN ('command line', 'environment variable') THEN s.setting
                     ELSE coalesce(f.setting, s.boot_val) END
 FROM pg_settings AS s LEFT JOIN (
   SELECT DISTINCT ON (lower(name)) lower(name) AS name, setting FROM pg_file_settings
   ORDER BY lower(name), seqno DESC) AS f USING (name)
-WHERE s.context = 'postmaster' OR s.name LIKE 'ssl%')";
+WHERE s.context = 'postmaster' OR s.name LIKE 'ssl%'
+  OR s.name IN ('log_directory', 'log_filename', 'lc_monetary'))";
 
 // The place of the first error in the files, the versions of repmgr's extension and package, of
-// which repmgr compares two numbers, and whether the role $1 could record a promotion.
-// pg_file_settings also calls it an error if a valid setting waits for a restart.
+// which repmgr compares two numbers, whether the role $1 could record a promotion, the changed
+// settings that the trial start does not try, and the locales of the databases. pg_file_settings
+// also calls it an error if a valid setting waits for a restart.
 constexpr const char* own_server_sql = R"(
+WITH errors AS (
+  SELECT f.sourcefile, f.sourceline, f.seqno, s.name, s.source FROM pg_file_settings AS f
+  LEFT JOIN pg_settings AS s ON s.name = lower(f.name) AND context = 'postmaster'
+  WHERE error IS NOT NULL)
 SELECT
-  (SELECT coalesce(sourcefile || ':' || sourceline, 'postgresql.conf') FROM pg_file_settings AS f
-   WHERE error IS NOT NULL AND NOT EXISTS (
-     SELECT FROM pg_settings WHERE name = lower(f.name) AND context = 'postmaster')
-   ORDER BY seqno LIMIT 1),
+  (SELECT coalesce(sourcefile || ':' || sourceline, 'postgresql.conf') FROM errors
+   WHERE name IS NULL ORDER BY seqno LIMIT 1),
   substring(installed_version FROM '^\d+\.\d+'), substring(default_version FROM '^\d+\.\d+'),
-  (SELECT has_table_privilege(oid, 'repmgr.nodes', 'UPDATE') FROM pg_roles WHERE rolname = $1::name)
+  (SELECT has_table_privilege(oid, 'repmgr.nodes', 'UPDATE') FROM pg_roles WHERE rolname = $1::name),
+  (SELECT string_agg(DISTINCT name, ', ') FROM errors WHERE source <> 'command line'
+   AND name IN ('data_directory', 'huge_pages', 'port', 'shared_buffers', 'wal_buffers')),
+  (SELECT string_agg(DISTINCT locale, chr(31))
+   FROM pg_database, unnest(ARRAY[datcollate::text, datctype::text]) AS locale WHERE datallowconn)
 FROM (SELECT) AS always LEFT JOIN pg_available_extensions ON name = 'repmgr')";
 
 // The space is only looked at: taking it, even for a moment, could make the server itself run out.
@@ -69,19 +80,6 @@ std::string probe_disk(const Host& host) {
   const Call_Result result = call_all({{postgres.owner, try_directories}}).front();
   return result.values.empty() ? postgres.data_directory + " cannot be tried: " + result.error
                                : result.values.front();
-}
-
-// Empty: the owner can append to the file, or create it.
-std::string probe_log_file(const Host& host) {
-  const std::filesystem::path path = host.repmgr.conf.value("log_file");
-  if (!path.is_absolute()) return {};
-  const auto try_file = [&] {
-    const bool can_write = access(path.c_str(), W_OK) == 0 ||
-                           (errno == ENOENT && access(path.parent_path().c_str(), W_OK) == 0);
-    return Strings{can_write ? "" : std::strerror(errno)};
-  };
-  const Call_Result result = call_all({{host.postgres.owner, try_file}}).front();
-  return result.values.empty() ? result.error : result.values.front();
 }
 
 // Whether the name has an address of this host at which other hosts can connect.
@@ -130,12 +128,24 @@ void probe_own_server(const Host& host, Probes& probes) {
   probes.extension_version = facts.at(1);
   probes.package_version = facts.at(2);
   probes.may_update_nodes = facts.at(3) != "f";
+  probes.untried_settings = facts.at(4);
   if (probes.settings_error_place.empty()) {
     probes.next_settings = next;
     probes.loses_address = loses_address(host, next["listen_addresses"]);
+    probes.unwritable_paths = find_unwritable_paths(host, next);
   }
   probes.disk_error = probe_disk(host);
   probes.log_error = probe_log_file(host);
+  probe_locales(host, split(facts.at(5), '\x1f'), probes);
+  if (host.is_rehearsal) return;
+  probes.libraries = probe_libraries(host);
+  probes.public_logs = find_public_logs(host);
+}
+
+bool has_other_data_path(const Host& host) {
+  const std::string of_server = host.postgres.database->setting("data_directory");
+  return !of_server.empty() &&
+         std::filesystem::path(host.postgres.data_directory).lexically_normal() != of_server;
 }
 
 }  // namespace primgr::ops

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/text.hpp"
+#include "cluster/repairs.hpp"
 
 namespace primgr::ops {
 
@@ -31,19 +32,36 @@ std::optional<bool> read_authenticate(std::string line) {
   return std::ranges::count(words, "authenticate") > 0 ? std::optional(true) : std::nullopt;
 }
 
+// Whether the users of an entry include root. None: they are not all plain names.
+std::optional<bool> includes_root(std::string_view users) {
+  bool found = false;
+  for (const std::string& user : split(users, ',')) {
+    if (!is_word(trimmed(user))) return std::nullopt;
+    found |= trimmed(user) == "root" || trimmed(user) == "ALL";
+  }
+  return found;
+}
+
 }  // namespace
 
 // The defaults come first, and then the entries, of which the last one that matches counts.
 std::optional<bool> sudo_needs_password(const std::string& listing, const std::string& command) {
-  std::optional<bool> found;
+  constexpr std::string_view run_as = "RunAsUsers:";
+  std::optional<bool> found, is_for_root;
   bool is_entry = false, by_default = true, by_entry = true;
   for (const std::string& line : split(listing, '\n')) {
+    const std::string_view text = trimmed(line);
     if (line.starts_with("Sudoers entry") || line.starts_with("LDAP Role")) {
       is_entry = true;
+      is_for_root = true;
       by_entry = by_default;
+    } else if (text.starts_with(run_as)) {
+      is_for_root = includes_root(text.substr(run_as.size()));
     } else if (is_entry && line.starts_with('\t')) {
-      if (rule_allows(std::string(trimmed(line)), command)) found = by_entry;
+      if (is_for_root != false && rule_allows(std::string(text), command))
+        found = is_for_root ? std::optional(by_entry) : std::nullopt;
     } else if (const auto authenticates = read_authenticate(line)) {
+      if (text.starts_with("Defaults")) return std::nullopt;  // for some commands or users only
       (is_entry ? by_entry : by_default) = *authenticates;
     }
   }

@@ -8,8 +8,8 @@
 
 namespace primgr::ops {
 
-// `listing`: the output of `sudo -ll`. `command`: as `sudo -l COMMAND` prints it. None: no rule of
-// the listing is seen to match.
+// `listing`: the output of `sudo -ll`. `command`: as `sudo -l COMMAND` prints it; it is to run as
+// root. None: it is not certain which rule of the listing decides.
 std::optional<bool> sudo_needs_password(const std::string& listing, const std::string& command);
 
 }  // namespace primgr::ops
