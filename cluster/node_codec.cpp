@@ -219,8 +219,8 @@ void fields(Fields& f, Node_Status& status) {
     l("declared", status.declaration.since)("pending", status.declaration_pending)("names",
                                                                                    status.lost);
   });
-  f("lostWal", status.lost_wal)("timeline", replication.timeline)
-      .position("position", status.position);
+  f("lostWal", status.lost_wal)("overtaken", status.overtaken)("overtakenBy", status.overtaken_by);
+  f("timeline", replication.timeline).position("position", status.position);
   f.position("lastPosition", status.last_position)("primaryPosition", status.primary_position);
   f.object("replication", status.in_recovery, [&](Fields& r) {
     Lag& lag = status.lag;
