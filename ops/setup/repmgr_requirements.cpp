@@ -10,6 +10,7 @@
 #include "ops/host/shell_words.hpp"
 #include "ops/setup/conninfo_limits.hpp"
 #include "ops/setup/max_loss.hpp"
+#include "ops/setup/repmgrd_log.hpp"
 #include "ops/setup/repmgrd_service.hpp"
 #include "ops/setup/requirements.hpp"
 
@@ -202,11 +203,10 @@ void compare_ssh_and_log(const Inputs& inputs, Plan& plan) {
       {"ssh_options",
        "-q -o ConnectTimeout=10 -o ServerAliveInterval=3 -o ServerAliveCountMax=2 "
        "-o ControlMaster=auto -o ControlPersist=10m -o ControlPath=~/.ssh/%C"}};
-  const std::string directory = "/var/log/postgresql", &instance = host.agent.instance;
-  if (host.postgres.owner.name == "postgres" && host.file({}, directory).exists &&
+  const std::filesystem::path log = usual_log_file(host);
+  if (host.postgres.owner.name == "postgres" && host.file({}, log.parent_path()).exists &&
       host.repmgr.conf.value("log_facility").empty()) {
-    settings.emplace_back(
-        "log_file", directory + "/repmgrd" + (instance.empty() ? "" : "-" + instance) + ".log");
+    settings.emplace_back("log_file", log);
   }
   set_missing_keys(inputs, plan, "Set repmgr's ssh options and log file", settings);
 }
@@ -252,8 +252,9 @@ void compare_repmgrd_service(const Inputs& inputs, Plan& plan) {
     plan.add(Action{"Start repmgrd at each boot", {}, Control_Unit{{"enable"}, repmgrd.unit.name}});
   }
   if (has_unusable_log(inputs, plan)) return;  // see the row commands
-  const bool needs_restart =
-      plan.is_due(Follow_Up::restart_repmgrd) || (repmgrd.is_stray && has_unit);
+  const bool needs_restart = plan.is_due(Follow_Up::restart_repmgrd) ||
+                             (repmgrd.is_stray && has_unit) ||
+                             inputs.probes.is_upstream_change_unsure;
   if (repmgrd.pid ? needs_restart : is_wanted) plan.restart_repmgrd(has_unit);
 }
 
@@ -277,6 +278,11 @@ void compare_commands(const Inputs& inputs, Plan& plan) {
   if (!probes.repmgr_error.empty() && !has_action(plan, "failover-settings"))
     plan.add(Task{.description = "repmgr fails with " + host.repmgr.conf_path + ".",
                   .output = probes.repmgr_error});
+  if (has_other_data_path(host)) {
+    plan.note("repmgr refuses a switchover away from this node, because it compares the path in " +
+              host.repmgr.conf_path + " literally with the server's. Set data_directory to " +
+              inputs.database().setting("data_directory") + " there.");
+  }
   if (!probes.may_update_nodes)
     plan.add(Task{"repmgr's role may not update repmgr.nodes, so it could not record a failover."});
   if (!probes.log_error.empty()) {
@@ -329,6 +335,10 @@ Requirements repmgr_requirements() {
       {"ssh-and-log", "ssh has timeouts, and repmgrd has a log file",
        "a switchover could hang, and a failover would not be logged", Severity::none,
        compare_ssh_and_log},
+      {"private-log", "other users cannot read repmgrd's log",
+       "every user of this host can read repmgrd's log, or could if it is created again, and it "
+       "may contain a password",
+       Severity::warning, compare_private_log, Needed_By::managed_node},
       {"outage", "repmgr's timeouts match --outage", "a failover would take longer than requested",
        Severity::none, compare_outage},
       {"synchronous-replication", "commits wait for enough standbys, with --max-loss 0",
