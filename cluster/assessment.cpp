@@ -52,6 +52,11 @@ Advice advise_without_situation(const Assessment& assessment) {
   if (view.promotion.obstacle) return correct(describe_obstacle(*view.promotion.obstacle));
   for (const Node_Status* standby : view.standbys) {
     if (view.promotion.known || (standby->conf.automatic && standby->notes.repmgrd_runs)) continue;
+    if (standby->lacks_setup) {
+      return {Repair::by_hand, *standby,
+              "primgr on {node} cannot tell whether repmgrd would fail over. Let its user read "
+              "repmgr.conf, and check that shared_preload_libraries has repmgr."};
+    }
     if (standby->conf.automatic)
       return {Repair::set_up, *standby,
               "primgr on {node} cannot tell whether repmgrd is running. Set the node up again."};

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "cluster/advice.hpp"
-#include "cluster/cluster_view.hpp"
 #include "cluster/node_status.hpp"
 
 namespace primgr {
@@ -34,10 +33,6 @@ std::string find_failover_doubt(const std::vector<Node_Status>& nodes, const Nod
 
 // Sentences on what has not been tried. Empty: all was.
 std::string describe_unrehearsed(const std::vector<Node_Status>& nodes);
-
-namespace situations {
-Advices checks_are_too_slow(const Cluster_View& view);
-}
 
 // Puts the step that shows the error of a rehearsal before a repair of what that error has caused.
 Advices with_cause_first(const Advices& advices);

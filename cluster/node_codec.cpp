@@ -139,6 +139,7 @@ void fields(Fields& f, Load_Balancer& balancer) {
   f("checkedSeconds", balancer.checked_for);
   f("intervalSeconds", balancer.interval)("longestIntervalSeconds", balancer.longest_interval);
   f("usedForSeconds", balancer.used_for)("stoppedAgoSeconds", balancer.stopped);
+  f("tooSlow", balancer.is_too_slow);
 }
 
 void problem_fields(Fields& f, Problems& problems) {
@@ -255,6 +256,7 @@ void fields(Fields& f, Node_Status& status) {
   f.reason("clientsBlocked", "clientsBlockedCause", status.clients_blocked);
   f("archiverFails", notes.faults.archiver_fails)("quotedSetting", notes.faults.quoted_setting);
   f("slotSyncLacksDbname", notes.faults.lacks_dbname)("rehearsal", status.rehearsal);
+  f("healthCheckOnly", status.lacks_setup);
 
   for (const auto& [value, word] : servers) {
     if (word == server) status.server = value;

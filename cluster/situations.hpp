@@ -96,6 +96,7 @@ Advices loss_limit_is_not_kept(const Cluster_View& view);
 // ---- doubts.cpp: what speaks against a failover
 
 Advices primary_is_unreachable(const Cluster_View& view);
+Advices checks_are_too_slow(const Cluster_View& view);
 Advices limit_is_too_low(const Cluster_View& view);
 Advices rehearsal_has_failed(const Cluster_View& view);
 

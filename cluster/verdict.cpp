@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "cluster/assessment.hpp"
-#include "cluster/doubts.hpp"
 #include "cluster/situations.hpp"
 
 namespace primgr {
