@@ -251,7 +251,8 @@ void compare_timelines(const Inputs& inputs, Plan& plan) {
   if (!probes.history_error.empty())
     plan.add(Unchecked{.reason = "the archive cannot be read", .output = probes.history_error});
   if (probes.abandoned_history.empty()) return;
-  plan.add(Task{.description = "PostgreSQL would not start again, because it would find " +
+  plan.add(Task{.description = "PostgreSQL could fail to start again or to follow a new primary, "
+                               "because it would find " +
                                probes.abandoned_history +
                                " in the archive or in pg_wal, and the primary has never been on "
                                "that timeline.",
