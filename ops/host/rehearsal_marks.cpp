@@ -1,6 +1,7 @@
 #include "ops/host/rehearsal_marks.hpp"
 
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <filesystem>
 #include <fstream>
@@ -24,9 +25,9 @@ std::string read_mark(const Host& host, const std::string& name) {
   return host.file(host.postgres.owner, marks_directory(host) + "/" + name).text.value_or("");
 }
 
-// A rehearsal always runs as the server's owner.
+// Root must not write into a directory of the server's owner.
 void write_mark(const Host& host, const std::string& name, const std::string& text) {
-  if (!host.is_rehearsal) return;
+  if (!host.is_rehearsal || geteuid() != host.postgres.owner.uid) return;
   const std::string directory = marks_directory(host);
   mkdir(directory.c_str(), 0700);
   std::ofstream(directory + "/" + name) << text;
