@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "config/repmgrd_times.hpp"
 #include "tests/state_folder.hpp"
 #include "tests/support.hpp"
 
@@ -262,6 +263,14 @@ TEST_CASE("what is wrong with a repmgr.conf is told with file and line") {
   for (int i = 0; i < 1200; ++i) twelve += "include 'b'\n";
   std::ofstream(folder.path("b")) << "";
   CHECK(error(twelve).ends_with("more than 1000 files are included"));
+}
+
+TEST_CASE("a number is read as repmgr reads it") {
+  CHECK(repmgr_number("2min") == 2);
+  CHECK(repmgr_number(" +1.5") == 1);
+  CHECK(repmgr_number("0x10") == 0);
+  for (const char* refused : {"", "often", "2147483648"}) CHECK_FALSE(repmgr_number(refused));
+  CHECK(read_times({{"reconnect_interval", "2s"}}).interval == 2);
 }
 
 TEST_SUITE_END();

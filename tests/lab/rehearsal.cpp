@@ -1,5 +1,6 @@
 // Routine changes of a host, and what the rehearsal makes of them.
 
+#include "base/file.hpp"
 #include "base/text.hpp"
 #include "tests/lab/repair_lab.hpp"
 
@@ -59,6 +60,10 @@ std::vector<Routine_Change> routine_changes() {
                     "repmgr; REVOKE UPDATE ON repmgr.nodes FROM repmgr"),
        as_superuser("ALTER ROLE repmgr SUPERUSER"), "repmgr.nodes"},
       {"n2", "chown root " + log, "chown postgres " + log, "cannot open the log_file"},
+      {"n2", "chown root /var/log/postgresql/postgresql-*", "chown postgres /var/log/postgresql/*",
+       "the server's log"},
+      {"n1", as_superuser("UPDATE pg_database SET datctype = 'xx_XX' WHERE datname = 'postgres'"),
+       as_superuser("UPDATE pg_database SET datctype = datcollate"), "xx_XX"},
       edit("n2", settings, "$a max_locks_per_transaction = 10", "max_locks_per_transaction = 10")};
 }
 
@@ -68,6 +73,8 @@ std::vector<Routine_Change> harmless_changes() {
   return {{"n1", "runuser -u postgres -- repmgr -q primary register --force", "true", "has passed"},
           edit("n2", "/etc/repmgr.conf", "$a service_restart_command = '/missing'", "has passed"),
           edit("n2", "/etc/repmgr.conf", "$a promote_command = '/bin/cat'", "runs a script"),
+          edit("n2", "/etc/sudoers.d/repmgr", "$a Defaults listpw=always", "lists its rules"),
+          edit("n2", settings, "$a shared_buffers = '1TB'", "shared_buffers"),
           edit("n2", settings, "$a max_stack_depth = '16MB'", "has passed"),
           edit("n2", settings, "$a ssl = on\\nssl_passphrase_command = 'false'", "TLS is left out"),
           {"n2",
@@ -145,6 +152,11 @@ TEST_CASE("the rehearsal keeps secrets, leaves no session, and can be turned off
                "chown postgres /etc/repmgr.conf && chmod 600 /etc/repmgr.conf && primgr --setup");
   await_verdict(cluster, "HEALTHY", 60);
 
+  const std::string log = "/var/log/postgresql/repmgrd.log";
+  const std::string is_private = " && test $(stat -c %a " + log + ") = 600";
+  hosts.must("n2", "root", "chmod 644 " + log + " && primgr --setup" + is_private);
+  hosts.must("n2", "root", "rm " + log + " && systemctl restart repmgrd" + is_private);
+
   hosts.must("n2", "root", "chown root /etc/repmgr.conf && ! systemctl restart primgr-rehearsal");
   await_verdict(cluster, "cannot use repmgr.conf", 20);
   hosts.must("n2", "root", "chown postgres /etc/repmgr.conf");
@@ -170,11 +182,10 @@ TEST_CASE("the rehearsal keeps secrets, leaves no session, and can be turned off
   cluster.lab.sql(
       "n1", "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'");
 
-  hosts.must("n2", "root",
-             "chmod 644 /etc/repmgr.conf && systemctl disable --now primgr-rehearsal.timer && rm "
-             "/etc/systemd/system/primgr-rehearsal.timer && "
-             "systemctl mask primgr-rehearsal.timer && primgr --setup && test -L "
-             "/etc/systemd/system/primgr-rehearsal.timer");
+  hosts.must("n2", "root", "chmod 644 /etc/repmgr.conf");
+  for (const Command& command : commands_of(primgr::read_file("doc/rehearsal.md")))
+    hosts.follow(command, "n2");
+  hosts.must("n2", "root", "test -L /etc/systemd/system/primgr-rehearsal.timer");
   await_verdict(cluster, "not rehearsed on n2", 20);
   await_verdict(cluster, "HEALTHY", 20);
 }

@@ -689,6 +689,22 @@ TEST_CASE("a primary that refuses every database is what it was while its proces
   CHECK_FALSE(faked.look().reachable);
 }
 
+TEST_CASE("a new login that fails counts against the server unless it may be about primgr") {
+  Faked faked;
+  const auto cause_after = [&](const std::string& refusal) {
+    faked.server.refuse = [&](const std::string& /*started*/) { return refusal; };
+    for (int look = 0; look < 12; ++look) REQUIRE(faked.look().reachable);
+    return faked.look().login_problem.cause();
+  };
+  CHECK(cause_after("") == Cause::none);
+  CHECK(cause_after(pg_error("58P01", "no shared memory segment")) == Cause::refused);
+  CHECK(cause_after(pg_error("28000", "no entry")) == Cause::none);
+  CHECK(cause_after(pg_error("53200", "out of memory")) == Cause::refused);
+  CHECK(cause_after(pg_error("53300", "too many for this role")) == Cause::none);
+  CHECK(cause_after(std::string("Ecould not fork\n") + '\0') == Cause::refused);
+  CHECK(cause_after(pg_message('R', big_endian(3, 4))) == Cause::none);  // asks for a password
+}
+
 TEST_CASE("a server that refuses one connection and does not answer on the next is Down") {
   Faked faked;
   REQUIRE(faked.look().reachable);

@@ -139,7 +139,7 @@ TEST_CASE_FIXTURE(Rehearsed_Nodes, "no standby is said to take over after a fail
   CHECK(describe_unrehearsed(told()).empty());
   SUBCASE("an error") {
     fail(3, {{"error", "The disk is full."}});
-    CHECK(advice() == Repair::by_hand);
+    CHECK(advice() == Repair::rehearse);
   }
   SUBCASE("something that --setup corrects") {
     fail(3, {{"needsSetup", true}});
@@ -160,6 +160,16 @@ TEST_CASE_FIXTURE(Rehearsed_Nodes,
   CHECK(next().starts_with("Move 00000002.history"));
   for (Json& document : documents) document["timeline"] = 3;
   CHECK_FALSE(next().starts_with("Move"));
+}
+
+TEST_CASE_FIXTURE(Rehearsed_Nodes, "the error of a rehearsal is shown before what it has caused") {
+  for (Json& document : documents) document["nodes"][1]["active"] = false;
+  REQUIRE(advice() == Repair::register_node);
+  fail(2, {{"check", "server-start"}});
+  CHECK(advice() == Repair::register_node);
+  fail(2, {{"check", "commands"}});
+  CHECK(next() == "root@n2 primgr --rehearse");
+  CHECK(alternative().find("--repair register") != std::string::npos);
 }
 
 TEST_CASE_FIXTURE(Rehearsed_Nodes, "a node without a rehearsal is judged by its settings") {

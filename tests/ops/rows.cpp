@@ -37,12 +37,17 @@ void install_package(Example_Host& example) {
   example.host.agent.program = "/usr/bin/primgr";
 }
 
-auto with_unattended_upgrades(const char* blacklist) {
-  return [blacklist](Example_Host& example) {
+// apt prints a warning before each answer.
+auto with_unattended_upgrades(const char* blacklist, const char* held = "",
+                              const char* interval = "=1\n") {
+  return [=](Example_Host& example) {
     example.files["/usr/bin/unattended-upgrade"].exists = true;
-    example.host.run = [blacklist](const auto& /*user*/, const ops::Strings& arguments,
-                                   const auto& /*environment*/, Time /*limit*/) {
-      return ops::Program_Result{"", arguments.back().ends_with("Blacklist") ? blacklist : "1\n"};
+    example.host.run = [=](const auto& /*user*/, const ops::Strings& arguments,
+                           const auto& /*environment*/, Time /*limit*/) {
+      const std::string answer = arguments.back().ends_with("Blacklist") ? blacklist
+                                 : arguments.back() == "showhold"        ? held
+                                                                         : interval;
+      return ops::Program_Result{"", "W: Unable to read a file\n" + answer};
     };
   };
 }
@@ -610,17 +615,27 @@ Row_Cases max_loss_cases() {
       {"automatic-updates",
        "unattended-upgrades holds back other packages",
        on_standby,
-       with_unattended_upgrades("linux-\npostgresql-14\n"),
+       with_unattended_upgrades("=linux-\n=postgresql-14\n", "postgresql-14\n"),
        {.remark = "unattended-upgrades may upgrade"}},
       {"automatic-updates",
        "it holds back PostgreSQL",
        on_standby,
-       with_unattended_upgrades("postgres.*-\n"),
+       with_unattended_upgrades("=postgres.*-\n"),
+       {}},
+      {"automatic-updates",
+       "apt holds the package",
+       on_standby,
+       with_unattended_upgrades("", "postgresql-15\n"),
+       {}},
+      {"automatic-updates",
+       "unattended-upgrades is off",
+       on_standby,
+       with_unattended_upgrades("", "", "=0\n"),
        {}},
       {"automatic-updates",
        "dnf-automatic installs updates",
        on_standby,
-       with_dnf_automatic("apply_updates = yes\n"),
+       with_dnf_automatic("apply_updates =\tYes\r\n"),
        {.remark = "dnf-automatic may upgrade"}},
       {"automatic-updates",
        "it only downloads them",
@@ -630,7 +645,7 @@ Row_Cases max_loss_cases() {
       {"automatic-updates",
        "it excludes PostgreSQL",
        on_standby,
-       with_dnf_automatic("apply_updates=yes\nexcludepkgs = kernel*,postgresql*\n"),
+       with_dnf_automatic("apply_updates=yes\nexcludepkgs = kernel*,postgresql*\r\n"),
        {}},
       {"kept-files", "nothing was kept", on_standby, [](auto& /*e*/) {}, {}},
       {synchronous,
@@ -1153,11 +1168,84 @@ Row_Cases rehearsed_cases() {
            {.task = "pg_drop_replication_slot"}}};
 }
 
+auto with_public_log(const char* path, const char* conninfo) {
+  return [=](Example_Host& example) {
+    example.set_repmgr_key("log_file", path);
+    example.set_repmgr_key("conninfo", conninfo);
+    example.probes.public_logs = {{path, true}};
+  };
+}
+
+Row_Cases host_cases() {
+  constexpr const char* usual_log = "/var/log/postgresql/repmgrd.log";
+  return {{"private-log",
+           "a new log",
+           on_standby,
+           [=](auto& e) { e.set_repmgr_key("log_file", usual_log); },
+           {"install -m 600 /dev/null"}},
+          {"private-log",
+           "a public one",
+           on_standby,
+           with_public_log(usual_log, "host=n2"),
+           {"chmod 600 /var/log/postgresql/repmgrd.log"}},
+          {"private-log",
+           "the administrator's, with a password",
+           on_standby,
+           with_public_log("/log", "host=n2 password=a"),
+           {.remark = "Every user of this host can read /log"}},
+          {"private-log",
+           "the administrator's, without one",
+           on_standby,
+           with_public_log("/log", "host=n2"),
+           {}},
+          {"locales",
+           "one is missing",
+           on_standby,
+           [](auto& e) { e.probes.locales.missing = {"de_DE"}; },
+           {.task = "lacks the locale de_DE"}},
+          {"locales",
+           "on a node that is never promoted",
+           on_standby,
+           [](auto& e) {
+             e.probes.locales.missing = {"de_DE"};
+             e.database().nodes.at(1).priority = 0;
+           },
+           {.remark = "lacks the locale de_DE"}},
+          {"extensions",
+           "a library is missing",
+           on_standby,
+           [](auto& e) { e.probes.libraries.missing = {"hstore"}; },
+           {.task = "lacks hstore"}},
+          {"server-start",
+           "a new value that the trial overrides",
+           on_standby,
+           [](auto& e) { e.probes.untried_settings = "huge_pages"; },
+           {.remark = "leaves out the new value of huge_pages"}},
+          {"commands",
+           "a link to the data directory",
+           on_standby,
+           [](auto& e) { e.database().settings["data_directory"] = {"/real"}; },
+           {.remark = "refuses a switchover"}},
+          {"repmgrd-conninfo",
+           "a registration before the first rehearsal",
+           on_standby,
+           [](auto& e) {
+             e.probes.upstream_changed = 1s;
+             e.probes.is_upstream_change_unsure = true;
+           },
+           {.remark = "registered again before the first rehearsal"}},
+          {"repmgrd-service",
+           "the same",
+           on_standby,
+           [](auto& e) { e.probes.is_upstream_change_unsure = true; },
+           {"systemctl restart repmgrd"}}};
+}
+
 Row_Cases all_row_cases() {
   Row_Cases all;
-  for (const Row_Cases& part :
-       {installation_cases(), database_cases(), postgres_cases(), repmgr_cases(), max_loss_cases(),
-        conninfo_cases(), cluster_cases(), next_failover_cases(), rehearsed_cases()}) {
+  for (const Row_Cases& part : {installation_cases(), database_cases(), postgres_cases(),
+                                repmgr_cases(), max_loss_cases(), conninfo_cases(), cluster_cases(),
+                                next_failover_cases(), rehearsed_cases(), host_cases()}) {
     all.insert(all.end(), part.begin(), part.end());
   }
   return all;
