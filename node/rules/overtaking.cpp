@@ -1,19 +1,23 @@
 #include "node/rules/overtaking.hpp"
 
+#include <algorithm>
+
 namespace primgr {
 
 lists::Members find_overtaken(const lists::Members& suspects,
                               const std::map<int, Followed>& followed, Time since) {
-  const auto is_recent = [&](int id) {
-    const auto found = followed.find(id);
-    return found != followed.end() && found->second.at > since;
-  };
   lists::Members overtaken = suspects;
-  std::erase_if(overtaken, [&](int id) {
-    if (!is_recent(id)) return false;
-    const int primary = followed.at(id).primary;
-    return !lists::has(suspects, primary) || is_recent(primary);
-  });
+  const auto is_cleared = [&](int id) {
+    const auto found = followed.find(id);
+    if (found == followed.end() || found->second.at <= since) return false;
+    return found->second.primary == id || !lists::has(overtaken, found->second.primary);
+  };
+  // A node that is cleared may clear those that have followed it.
+  for (;;) {
+    const auto cleared = std::ranges::find_if(overtaken, is_cleared);
+    if (cleared == overtaken.end()) break;
+    overtaken.erase(cleared);
+  }
   return overtaken;
 }
 

@@ -202,7 +202,7 @@ TEST_CASE("a promotion that no daemon has seen is void when its host returns") {
     nodes.pass(1s);
     CHECK(nodes.primary() == 2);
     nodes.pass(2s);
-    CHECK(nodes[1].stored.voted.overtaken == lists::Members{3});
+    CHECK(nodes[1].stored.voted.overtaken.empty());
   }
   SUBCASE("it can take over again once it has been rejoined") {
     nodes.databases[2].names = nodes.databases[3].names = 1;
