@@ -214,7 +214,7 @@ bool Core_Search::story_ends_well(const State& from, bool without_n1) {
   say(without_n1 ? "all faults end, but n1's server stops, and n2 is promoted" : "all faults end");
   story.partition = whole;
   story.server_stopped = without_n1;
-  story.returned_knowing = false;
+  if (without_n1) story.returned_knowing = false;
   if (story.stage != standby || without_n1) story.stage = promoted_n2, story.n3_follows = true;
   for (const int k : {n1, n2, n3}) {
     if (state.gone >> k & 1) boot(state, k);

@@ -352,8 +352,9 @@ TEST_CASE("a node that asks another by its name learns what its staleness rests 
         R"({"state":"Unknown","unbound":null,)" + list + R"(,"timeline":7,"id":1})");
   world.names("n2", "n1");
   world.pass(1s);
+  const std::string history = R"("followed":1,"followedAge":0,"absent":[2,3],"overtaken":[]})";
   CHECK(state("?node=N1") == R"({"state":"Primary","unbound":null,)" + list +
-                                 R"(,"position":"1600/ABCD","timeline":7,"id":1})");
+                                 R"(,"position":"1600/ABCD","timeline":7,"id":1,)" + history);
   // To HAProxy it reports its state alone; to a node that means another, who it is besides.
   for (const char* query : {"", "?frob=n1"}) CHECK(state(query) == R"({"state":"Primary"})");
   for (const char* query : {"?node=n2", "?node="}) {
@@ -367,7 +368,7 @@ TEST_CASE("a node that asks another by its name learns what its staleness rests 
   world.now += 1s;
   world.node.refresh();
   CHECK(state("?node=n1") == R"({"state":"Primary","unbound":null,)" + list +
-                                 R"(,"position":null,"timeline":null,"id":1})");
+                                 R"(,"position":null,"timeline":null,"id":1,)" + history);
   // Whoever is bound by no promise reports for how long it has not been.
   world.primaries.clear();
   world.look(make_facts(make_site(3), true));

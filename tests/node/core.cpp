@@ -120,7 +120,7 @@ TEST_CASE("the core has no clock, thread, lock, log, file or socket") {
   std::set<std::string> files;
   for (const char* unit :
        {"node/core/core.cpp", "node/core/core_votes.cpp", "node/core/core_lists.cpp",
-        "node/core/core_sites.cpp", "node/core/journal.cpp"}) {
+        "node/core/core_overtaking.cpp", "node/core/core_sites.cpp", "node/core/journal.cpp"}) {
     files.merge(files_behind(unit));
   }
   CHECK(files.contains("node/rules/voting.cpp"));
@@ -161,6 +161,7 @@ TEST_CASE("the same events make equal cores, and a copy goes its own way") {
   for (Core* each : {&core, &copy}) {
     const Replied vote{Question_Kind::vote, 2, asked[0].number, true, false, ballot, start};
     CHECK(step(*each, vote, {start}).accepted);
+    for (const Question& state : {asked[2], asked[3]}) step(*each, read_reply(state, {}), {start});
     turn(*each, {start});
     CHECK(each->state_at({start}) == State::primary);
     CHECK_FALSE(each->idle_time(start + 1s));               // and it says so to standbys

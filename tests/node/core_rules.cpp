@@ -38,6 +38,8 @@ struct One_Node {
       const Effects effects = step(core, Turn{phase, "own", false, voters}, {now});
       for (const Question& question : effects.ask) {
         if (question.kind() == Question_Kind::vote) asked[question.peer.id] = question.number;
+        // Nobody reports a state, so a primary that returns has nobody to wait for.
+        if (question.kind() == Question_Kind::state) step(core, read_reply(question, {}), {now});
       }
       if (effects.store_lists) step(core, Stored{{}, true}, {now});
       if (phase == last) return;

@@ -235,7 +235,7 @@ TEST_CASE(
     "each rule is needed: without it the search over step() finds a violation; with all, none") {
   bool exhausted = false;
   for (const char* name :
-       {"takeover", "restart", "leases", "rates", "list", "list-old", "stranger"}) {
+       {"takeover", "restart", "leases", "rates", "list", "list-old", "stranger", "history"}) {
     CAPTURE(std::string(name));
     CHECK(search(scope_named(name), Left_Out::nothing, exhausted).empty());
     CHECK(exhausted);

@@ -199,7 +199,7 @@ TEST_CASE("a witness that starts takes no vote from the Primary before it has he
 TEST_CASE("a voter that has voted for a Primary votes for none on an older timeline") {
   Pair nodes;
   nodes.fail_over();
-  CHECK(nodes.stored("w").voted == Primary_Timeline{7, 2, 2});
+  CHECK(nodes.stored("w").voted == Primary_Timeline{7, 2, 2, 0, {1}});
   nodes.separate("n2");
   nodes.cut.clear();
   nodes.separate("n2");
@@ -224,7 +224,7 @@ TEST_CASE("a voter that has voted for a Primary votes for none on an older timel
   CHECK(nodes.state("n1") == State::primary);
   CHECK(nodes["w"].logged("--forget-timeline: this node may vote again for a Primary on a timeline "
                           "before 2") == 1);
-  CHECK(nodes.stored("w").voted == Primary_Timeline{7, 1, 1});
+  CHECK(nodes.stored("w").voted == Primary_Timeline{7, 1, 1, 0, {2}});
 }
 
 TEST_CASE("a node that was Primary itself is none on an older timeline") {

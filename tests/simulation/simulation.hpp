@@ -227,6 +227,8 @@ class Simulation {
 
   // In promotions.cpp.
 
+  // Like at(), and the faults do not end before.
+  void step_after(double seconds, const std::function<void()>& event);
   void lose_power(std::size_t i, double seconds);
   void when(std::function<bool()> is_possible, std::function<void()> event);
   void promote_in_steps(std::size_t successor);
