@@ -84,6 +84,53 @@ TEST_CASE("a witness whose database goes back to the old primary deposes nobody"
   CHECK(lab.answers("n1", 200));
 }
 
+TEST_CASE("a primary that returns waits for a pending promotion, and then overtakes it for good") {
+  if (!lab_possible("one history")) return;
+  const Lab lab("--nodes 2 --witness --no-repmgrd --no-haproxy --state-file");
+  REQUIRE(lab.answers("n1", 200));
+  // The daemon on n2 is a superuser, and has no function that shows a promotion.
+  lab.sql("n1", "DROP FUNCTION primgr.faults(), primgr.pending_promotion()");
+  const std::string conninfo = lab.setting("n2", "primgr_conf", "conninfo");
+  lab.configure("n2", "primgr_conf", "conninfo", conninfo + " user=repmgr");
+  lab.run("primgr n2 restart");
+  lab.run("stop n1");
+  const std::string startup =
+      lab.sql("n2", "SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'");
+  lab.run("exec-node n2 kill -STOP " + startup);
+  lab.sql("n2", "SELECT pg_promote(false)");
+  REQUIRE(eventually(20, [&] {
+    return at(at(lab.node_document("n2"), "replication"), "promotionPending") == true;
+  }));
+  const Steady::time_point started = Steady::now();
+  lab.run("start n1");
+  CHECK(eventually(20, [&] { return at(lab.node_document("n1"), "cause") == "awaitsPromotion"; }));
+  REQUIRE(lab.answers("n1", 200, "/state", 40));
+  CHECK(Steady::now() - started >= 15s);
+  REQUIRE(lab.logs("w3", "the promotion of n2 is void"));
+
+  const Watcher n2(lab, "n2");
+  lab.run("exec-node n2 kill -CONT " + startup);
+  REQUIRE(lab.answers("n2", 509));
+  lab.sql("n2",
+          "UPDATE repmgr.nodes SET type = CASE node_name WHEN 'n2' THEN 'primary' ELSE 'standby'"
+          " END WHERE type <> 'witness'");
+  lab.run("stop n1");
+  witness_names(lab, "n2");
+  lab.run("primgr w3 restart");
+  CHECK(eventually(20, [&] {
+    return dump(at(lab.node_document("n2"), "votes")).find("\"overtaken\"") != std::string::npos;
+  }));
+  lab.run("start n1");
+  CHECK(lab.answers("n1", 200));
+  CHECK_FALSE(n2.ever(200));
+
+  lab.run("stop n1");
+  REQUIRE(lab.answers("n1", 503));
+  for (const char* voter : {"n2", "w3"})
+    CHECK(lab.run_primgr(voter, "--forget-timeline").status == 0);
+  CHECK(lab.answers("n2", 200));
+}
+
 TEST_CASE("a standby that reads from an archive alone is fresh again soon after a promotion") {
   if (!lab_possible("an archive")) return;
   const Lab lab(
@@ -102,7 +149,8 @@ TEST_CASE("a standby that reads from an archive alone is fresh again soon after 
     });
   };
   CHECK(is_fresh("n1"));
-  lab.run("takeover n2 only n1");
+  lab.run("stop n1");
+  lab.run("takeover n2 only");
   // n3 names n2 when it has replayed that.
   REQUIRE(eventually(60, [&] {
     lab.sql("n2", "SELECT pg_switch_wal()");
