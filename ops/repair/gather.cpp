@@ -1,6 +1,7 @@
 #include "ops/repair/gather.hpp"
 
 #include "base/text.hpp"
+#include "node/database/database.hpp"
 #include "ops/host/abandoned_timeline.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/host/partial_record.hpp"
@@ -43,20 +44,6 @@ END $$; SELECT current_setting('primgr.is_stalled', true))";
 
 // The statements are separate, because repmgr's role may lack the privileges for some of them.
 enum { status_query, history_query, promotion_query, rows_query, queries_per_server };
-
-// The block of primgr.pending_promotion(). The function itself is not called: the schema may be
-// that of an older version, or belong to a role that a superuser must not trust.
-std::string promotion_sql() {
-  constexpr std::string_view quote = "$promotion$";
-  const std::string_view script =
-#include "primgr.sql.inc"
-      ;
-  const std::size_t begin = script.find(quote) + quote.size();
-  return "DO $$ DECLARE waits_for text; BEGIN " +
-         std::string(script.substr(begin, script.rfind(quote) - begin)) +
-         "; PERFORM set_config('primgr.waits_for', waits_for, false); END $$;"
-         " SELECT current_setting('primgr.waits_for')";
-}
 
 void add_queries(const Login& login, std::vector<Query>& queries) {
   const std::string timeline = timeline_sql;
