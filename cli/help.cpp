@@ -33,7 +33,7 @@ Commands that control this host's daemon:
   -D, --undrain           resume reads
   -x, --lost NODE...      declare voters permanently lost; can cause split brain
   -X, --found             withdraw --lost
-  -T, --forget-timeline   allow votes for a primary restored from a backup
+  -T, --forget-timeline   allow votes for a restored or overtaken primary
 
 Commands that repmgr or a timer runs:
   -e, --rehearse          try what a failover needs of this node, for --status
@@ -165,9 +165,10 @@ Exit status: 64 NODE is not a voter, 69 NODE still responds.
 
 constexpr const char* forget_timeline_help = R"(usage: primgr --forget-timeline
 
-Allows this node to vote for a primary on an older timeline. Run it on each
-voter after you have restored the cluster from a backup, and have stopped every
-server with newer data.
+Allows this node to vote for a primary on an older timeline, or for one whose
+promotion is void. Run it on each voter after you have restored the cluster from
+a backup, or to choose the overtaken node. First stop every server with newer
+data. The commits that only those servers have are lost.
 )";
 
 constexpr const char* look_help = R"(usage: primgr --look
