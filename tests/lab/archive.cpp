@@ -185,15 +185,21 @@ TEST_CASE("standbys start in spite of an abandoned timeline in the archive, unti
   CHECK(lab.sql("n3", "SHOW restore_command").starts_with("pgbackrest"));
   CHECK(mentions(cluster.hosts.run("n2", "postgres", "primgr --rehearse"), "00000002.history"));
 
+  // Without both standbys, n1 has no quorum.
   for (const char* node : {"n1", "n2"}) lab.sql(node, "CHECKPOINT");
+  lab.run("stop n3");
   CHECK(lab.attempt("restart n2").status != 0);
-  cluster.repair("n2", "start");
+  for (const char* node : {"n2", "n3"}) cluster.repair(node, "start");
+  cluster.as_postgres("n2", "primgr --rehearse || true");
   CHECK(mentions(cluster.status(), "Move 00000002.history"));
   cluster.as_postgres(
       "n1",
       "rm -r $(sed -n 's/^repo1-path *= *//p' /etc/pgbackrest.conf)/archive/main/*/00000002*");
+  // The standbys would find this timeline after the next promotion.
+  cluster.as_postgres("n2", "cd */main/pg_wal && rm -f 00000002.history && touch 00000003.history");
+  CHECK(mentions(cluster.hosts.run("n2", "postgres", "primgr --rehearse"), "00000003.history"));
   for (const char* node : {"n2", "n3"})
-    cluster.as_postgres(node, "rm -f */main/pg_wal/00000002.history && primgr --rehearse");
+    cluster.as_postgres(node, "rm -f */main/pg_wal/0000000[23].history && primgr --rehearse");
   cluster.await_health();
   lab.run("restart n2");
   CHECK(lab.answers("n2", 202));
