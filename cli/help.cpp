@@ -96,7 +96,9 @@ Exit status: 0 no problems, 2 problems, 69 no daemon responds.
 
 constexpr const char* once_help = R"(usage: primgr --once [state | primary | real-primary] [--json]
 
-Prints one word, and reports it in the exit status. It works without a daemon.
+Prints one word, and reports it in the exit status. It needs no daemon on this
+host, but a primary is Unknown without the votes of the other nodes' daemons.
+The reason for Unknown is printed on standard error.
 
   state                   this node's state (the default)
                             0 Primary, 1 Standby, 2 Unknown, 3 Down
