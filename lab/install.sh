@@ -72,8 +72,9 @@ enable_own_repmgrd() {
 
 ## run-own-services     what an operator has before primgr: repmgrd, started at each boot, and an HAProxy for something else
 verb_run_own_services() {
+  local host
   need_hosts run-own-services
-  in_parallel enable_own_repmgrd "${NODES[@]}"
+  for host in "${NODES[@]}"; do enable_own_repmgrd "$host"; done
   cp "$TEMPLATES/quickstart/haproxy.cfg" "$DIR/own-haproxy.cfg"
   must_on lb root 'cp /run/lab/own-haproxy.cfg /etc/haproxy/haproxy.cfg && systemctl restart haproxy'
 }

@@ -306,9 +306,9 @@ Requirements postgres_requirements() {
        "kept WAL is still linked to files in pg_wal, which PostgreSQL will overwrite",
        Severity::warning, compare_kept_files},
       {"wal-keep-size", "wal_keep_size is set",
-       "wal_keep_size is not set, so the WAL that pg_rewind needs may be removed at the next "
-       "checkpoint",
-       Severity::warning, compare_wal_keep_size, Needed_By::managed_node},
+       "wal_keep_size is not set, so WAL that a standby or pg_rewind needs may be removed at the "
+       "next checkpoint",
+       Severity::warning, compare_wal_keep_size},
       {"auto-conf", "repmgr can rewrite postgresql.auto.conf",
        "this node could not follow a new primary, and would not start again", Severity::problem,
        compare_auto_conf},

@@ -48,8 +48,8 @@ writes_go_to() { [[ $(write 2>/dev/null) == "$1" ]]; }
 # commands_of PAGE HEADING: the lines with a prompt in that section.
 commands_of() { awk -v heading="$2" '/^#/ { inside = ($0 ~ "^#+ " heading "$") } inside && /^    [a-z]+@[a-z0-9,]+[#$] /' "$1"; }
 
-# Runs the commands on its standard input, each on the hosts of its prompt. Other lines are changes to files, as --check-cluster prints
-# them, or are left out.
+# follow [HOST]: runs the commands on its standard input, each on the hosts of its prompt. Lines for a file and SQL, as --check-cluster
+# prints them, are applied on HOST.
 follow() {
   local line host file='' prompt='^    ([a-z]+)@([a-z0-9,]+)[#$] (.*)' user hosts command
   while IFS= read -r line; do
@@ -58,6 +58,10 @@ follow() {
       for host in ${hosts//,/ }; do on "$host" "$user" "$command" >/dev/null || fail "this works on $host: $command"; done
     elif [[ $line =~ ^\ {4}(/.*):$ ]]; then
       file=${BASH_REMATCH[1]}
+    elif [[ $line == '    SQL:' ]]; then
+      file=''
+    elif [[ $line == '      '* && -z $file ]]; then
+      on "$1" postgres "psql -Xqc '${line:6}'" >/dev/null
     elif [[ $line == '      '* ]]; then
       on "$1" root "mkdir -p ${file%/*} && echo '${line:6}' >>$file"
     fi
@@ -70,7 +74,7 @@ fingerprint() {
   for node in "${nodes[@]}"; do
     on "$node" root "find /etc/postgresql* /etc/repmgr* /etc/default/repmgrd /etc/sudoers* /var/lib/p*sql/*/* -maxdepth 3 -type f \
       \\( -path '/etc/*' -o -name '*.conf' \\) 2>/dev/null | sort | xargs cksum"
-    on "$node" postgres "$pgbin/pg_dumpall --schema-only | grep -v 'restrict ' | cksum"
+    on "$node" postgres "$pgbin/pg_dumpall --schema-only 2>/dev/null | grep -v 'restrict ' | cksum"
   done
 }
 
@@ -144,7 +148,7 @@ has_new_primary() { [[ $(write 2>/dev/null) == n[23] ]]; }
 fail_over() {
   lab/lab kill n1
   await 'a standby takes over' has_new_primary
-  primary=$(write)
+  primary=$(write 2>/dev/null)
   on n1 root "systemctl restart $unit"
   await 'the old primary answers 509' answers n1 509
   for _ in 1 2 3; do writes_go_to "$primary" || fail "writes stay on $primary"; done

@@ -34,8 +34,9 @@ TEST_CASE("--check-cluster gives the lines to add by hand, and mentions --setup 
   CHECK(count(text, "--setup") == 1);
   CHECK(count(text, "PROBLEM  n2: The user postgres cannot run follow_command") == 1);
   CHECK(count(text, "    /etc/chrony.conf:\n      maxslewrate 4000\n") == 1);
+  CHECK(count(text, "      wal_keep_size = '1GB'\n") == 1);
   CHECK(count(text, "--force standby register") == 1);
-  for (const char* only_for_setup : {"pg_rewind", "role primgr", "cluster key", "service_"})
+  for (const char* only_for_setup : {"for pg_rewind in", "role primgr", "cluster key", "service_"})
     CHECK_MESSAGE(count(text, only_for_setup) == 0, only_for_setup);
 }
 
