@@ -53,6 +53,18 @@ std::optional<std::pair<Absentees, Time>> find_evidence(const Core& core, Now no
   return std::pair(*report.absentees, std::min(asked_at, *primary.granted_at));
 }
 
+// find_overtaken() by the latest reports. REQUIRES: the database has been queried.
+lists::Members overtaken_among(const Core& core, const lists::Members& suspects) {
+  if (suspects.empty()) return {};
+  std::map<int, Followed> followed;
+  for (const auto& [id, member] : core.members.all) {
+    if (member.followed) followed.emplace(id, *member.followed);
+  }
+  // An earlier process has voted until this one started, at the latest.
+  const Time kept_until = core.overtaking.kept_until.value_or(*core.looks.first_over);
+  return find_overtaken(suspects, followed, kept_until - grace_period(core.lease()));
+}
+
 bool was_asked_since(const Known_Node& member, Time since) {
   return member.poll(Question_Kind::state).asked_at >= since;
 }
@@ -136,15 +148,8 @@ void Core_Step::watch_overtaking() {
       return lists::has(record, id) || lists::has(evidence->first.overtaken, id);
     });
   }
-  std::map<int, Followed> followed;
-  for (const auto& [id, member] : core_.members.all) {
-    if (member.followed) followed.emplace(id, *member.followed);
-  }
-  // An earlier process has voted until this one started, at the latest.
-  const Time since =
-      known.kept_until.value_or(*core_.looks.first_over) - grace_period(core_.lease());
-  known.for_now = find_overtaken(absent, followed, since);
-  record = find_overtaken(suspects, followed, since);
+  known.for_now = overtaken_among(core_, absent);
+  record = overtaken_among(core_, suspects);
   log_void_promotions();
 }
 
@@ -204,14 +209,16 @@ bool has_to_look(const Core& core) {
 Reason Core_Step::why_return_waits() const {
   const std::optional<Time>& since = core_.overtaking.returns_since;
   if (!since || now_.time >= *since + core_.settings.promotion_wait) return {};
+  // A node in the record is asked too, because its answer may clear it.
+  const lists::Members overtaken = overtaken_among(core_, core_.voted.last.overtaken);
   Reason why;
   for (const Node& node : other_database_nodes(core_)) {
     const Known_Node& member = core_.members[node.id];
-    if (core_.is_overtaken(node.id)) continue;
     if (std::max(member.something_answered, member.silent) < since) {
       if (now_.time >= *since + core_.settings.peer_timeout) continue;
       why = {"it is asking " + node.name + " whether it has been promoted", Cause::awaited};
-    } else if (reports_promotion(core_, node.id, core_.timeline)) {
+    } else if (reports_promotion(core_, node.id, core_.timeline) &&
+               !lists::has(overtaken, node.id)) {
       return {Cause::awaits_promotion, node.name};
     }
   }

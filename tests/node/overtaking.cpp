@@ -314,10 +314,19 @@ TEST_CASE("a primary that returns waits 15 s for a promotion, and then overtakes
 
 TEST_CASE("a primary that waits gives way as soon as the voters follow the promoted node") {
   Overtaking_Cluster nodes;
-  nodes.isolate(1);
+  SUBCASE("its network returns") {
+    nodes.isolate(1);
+  }
+  SUBCASE("it has recorded that node, which has followed since") {
+    nodes.cut.insert({1, 2});
+    nodes.pass(6s);
+    REQUIRE(nodes.report(1).overtaken == Names{"n2"});
+    nodes.databases[1].up = false;
+  }
   nodes.pass(6s);
   nodes.promote(2);
   nodes.cut.clear();
+  nodes.databases[1].up = true;
   nodes.served.clear();
   nodes.pass(5s);
   nodes.databases[3].names = 2;
