@@ -32,9 +32,19 @@ TEST_CASE("README's installation backs up haproxy.cfg and installs no invalid on
   }
 
   hosts.follow(install);
+  const Ran checked = hosts.run("lb", "root", "haproxy -c -f /etc/haproxy/haproxy.cfg");
+  CHECK_MESSAGE(count(checked.output, "WARNING") + count(checked.output, "state") == 0,
+                checked.output);
   CHECK_FALSE(is_own("haproxy.cfg"));
   CHECK(is_own("haproxy.cfg.~1~"));
   CHECK(eventually(20, [&] { return lab.server("write") == "n1"; }));
+}
+
+// make check-health-check runs the whole script.
+TEST_CASE("README's health check routes a failover, and changes nothing in the cluster") {
+  if (!hosts_possible("README's health check")) return;
+  const Ran ran = shell(lab_variables() + " tests/lab/health_check.sh debian short 2>&1");
+  CHECK_MESSAGE(ran.status == 0, ran.output);
 }
 
 TEST_SUITE_END();

@@ -1,0 +1,95 @@
+// What --status says of a cluster that has only the health check.
+
+#include <doctest/doctest.h>
+
+#include "cli/status.hpp"
+#include "cluster/assessment.hpp"
+#include "tests/nodes.hpp"
+#include "tests/support.hpp"
+
+TEST_SUITE_BEGIN("health-check");
+
+namespace {
+
+// As repmgr's quickstart leaves Debian's hosts, but for the timeouts in conninfo.
+struct Unmanaged_Nodes : Nodes {
+  Unmanaged_Nodes() {
+    for (const int id : {2, 3}) at(id)["failover"] = {{"counted", 2}, {"needed", 2}, {"of", 3}};
+    for (Json& document : documents) {
+      document["healthCheckOnly"] = true;
+      document["rewindable"] = false;
+      document["problems"] = Json::array();
+      document["repmgr"].update({{"user", "postgres"},
+                                 {"unit", "postgresql@15-main"},
+                                 {"findsRewind", false},
+                                 {"reconnectAttempts", 6},
+                                 {"reconnectInterval", 10}});
+    }
+    set_user_timeout(3);
+  }
+
+  void set_user_timeout(int seconds) {
+    for (Json& document : documents) {
+      for (Json& row : document["nodes"])
+        row.update({{"tcpUserTimeout", seconds}, {"keepalivesIdle", 1}});
+    }
+  }
+
+  std::string screen() const {
+    std::vector<Cluster_Node> members;
+    for (const Json& document : documents) {
+      Node row = make_node(static_cast<int>(members.size()) + 1, document["name"]);
+      row.host = row.name;
+      members.push_back(make_cluster_node(row, document, {}));
+    }
+    return print_status(assess_cluster("n1", members, {}), {});
+  }
+};
+
+}  // namespace
+
+TEST_CASE("a cluster without --setup is healthy without what only repairs need") {
+  Unmanaged_Nodes nodes;
+  const std::string screen = nodes.screen();
+  INFO(screen);
+  CHECK(screen.starts_with("HEALTHY"));
+  CHECK(count(screen, "not rehearsed") == 1);
+  CHECK(count(screen, "--setup") == 1);
+  CHECK(count(screen, "Set cluster_key_file") == 1);
+
+  nodes.at(2)["healthCheckOnly"] = false;
+  CHECK(nodes.next() == "root@n2 primgr --setup");
+}
+
+TEST_CASE("without --setup, a missing timeout is one step with the line to add") {
+  Unmanaged_Nodes nodes;
+  nodes.set_user_timeout(0);
+  const std::string screen = nodes.screen();
+  INFO(screen);
+  CHECK(screen.starts_with("DEGRADED"));
+  CHECK(count(screen, "--setup") == 1);
+  REQUIRE(nodes.steps().size() == 1);
+  CHECK(count(nodes.next(), "on n1, n2 and n3. Add `") == 1);
+  CHECK(count(nodes.next(), "tcp_user_timeout=3000") == 1);
+}
+
+TEST_CASE("an unsafe check interval is the first step") {
+  Unmanaged_Nodes nodes;
+  nodes.set_user_timeout(0);
+  Json& balancers = nodes.at(1)["loadBalancers"];
+  balancers = {
+      {{"address", "10.0.0.9"}, {"intervalSeconds", 2}, {"ageSeconds", 1}, {"tooSlow", true}}};
+  CHECK(
+      nodes.next().starts_with("Shorten the health check interval of the load balancer 10.0.0.9"));
+  CHECK(count(nodes.screen(), "but a load balancer checks it too slowly") == 1);
+  balancers[0]["ageSeconds"] = 30;
+  CHECK(count(nodes.next(), "tcp_user_timeout") > 0);
+}
+
+TEST_CASE("a server that refuses the health check is no reason to run --setup") {
+  Unmanaged_Nodes nodes;
+  nodes.down(3, "refuses", "no pg_hba.conf entry", "login");
+  CHECK(nodes.next().starts_with("PostgreSQL on n3 refuses primgr: no pg_hba.conf entry."));
+}
+
+TEST_SUITE_END();
