@@ -691,6 +691,9 @@ TEST_CASE("a primary that refuses every database is what it was while its proces
 
 TEST_CASE("a new login that fails counts against the server unless it may be about primgr") {
   Faked faked;
+  Pg_Row notes(20);
+  notes.back() = "50";  // free connections, of which the probe takes one
+  faked.answers["SELECT repmgr.repmgrd_is_running()"] = pg_table(notes.size(), {notes});
   const auto cause_after = [&](const std::string& refusal) {
     faked.server.refuse = [&](const std::string& /*started*/) { return refusal; };
     for (int look = 0; look < 12; ++look) REQUIRE(faked.look().reachable);
