@@ -325,6 +325,7 @@ TEST_CASE("a primary that waits gives way as soon as the voters follow the promo
   }
   nodes.pass(6s);
   nodes.promote(2);
+  nodes.pass(200ms);
   nodes.cut.clear();
   nodes.databases[1].up = true;
   nodes.served.clear();

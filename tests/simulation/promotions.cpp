@@ -35,7 +35,7 @@ void Simulation::promote_in_steps(std::size_t successor) {
     hosts_[successor].names = successor;
     set_recovery(successor, false);
     for (std::size_t i = 1; i < hosts_.size(); ++i) {
-      const double delay = chance(0.2) ? 15 : 2;
+      const double delay = chance(0.2) ? 15 : 4;
       step_after(uniform() * delay,
                  [=, this] { when(is_up, [=, this] { hosts_[i].names = successor; }); });
     }
@@ -47,7 +47,7 @@ void Simulation::promote_in_steps(std::size_t successor) {
 void Simulation::begin_failover() {
   const std::size_t successor = 1;
   const double requested = 1 + uniform() * 6;
-  const double lasts = chance(0.5) ? requested + uniform() * 3 : 1 + uniform() * 20;
+  const double lasts = chance(0.5) ? requested + 1 + uniform() * 1.5 : 1 + uniform() * 20;
   const auto fault = random_() % 4;
   std::vector<std::size_t> others;
   for (std::size_t i = 1; i < hosts_.size(); ++i) others.push_back(i);
@@ -58,7 +58,7 @@ void Simulation::begin_failover() {
   step_after(requested, [=, this] {
     when([=, this] { return hosts_[successor].db_up; }, [=, this] { promote_in_steps(successor); });
   });
-  const bool second_event = chance(0.6);
+  const bool second_event = chance(0.5);
   // By then the old primary has lost its quorum, and the successor's daemon has seen the request.
   const bool can_know = fault != 3 && !second_event && lasts > std::max(requested + 1.2, 4.0);
   step_after(lasts, [=, this] {
