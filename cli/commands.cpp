@@ -16,9 +16,9 @@
 #include "cli/setup.hpp"
 #include "cli/status_command.hpp"
 #include "cli/validate_failover.hpp"
+#include "cli/watch_repmgrd.hpp"
 #include "daemon/run/daemon.hpp"
 #include "node/database/conninfo.hpp"
-#include "ops/host/election_rerun.hpp"
 #include "ops/host/partial_record.hpp"
 #include "ops/host/plan_error.hpp"
 
@@ -28,14 +28,6 @@ namespace {
 
 using Mode = Options::Mode;
 
-// repmgrd runs --look when it loses the primary, and so just before it reads its notices.
-void prepare_for_election(const Options& options) try {
-  if (geteuid() != 0)
-    ops::withdraw_switchover_notice(ops::inspect_configuration(options.config_file));
-} catch (const std::runtime_error&) {
-  return;  // another user may run --look, and the rehearsal reports an unusable repmgr.conf
-}
-
 // Needs no file except the configuration, because repmgr's user may not be allowed to read the TLS
 // key or the passfile.
 int run_look(const Options& options) {
@@ -43,7 +35,6 @@ int run_look(const Options& options) {
   const int port = options.listen.empty() ? read_config(options.config_file).listen.port
                                           : parse_address(options.listen, true).port;
   const int error = ask_for_look(port);
-  if (options.listen.empty()) prepare_for_election(options);
   if (error == 0) return 0;
   throw std::runtime_error(
       "--look: could not reach the daemon: " +
@@ -69,7 +60,7 @@ int run_command(const Options& options, const char* httplib_version) {
   const Mode mode = options.mode;
   if (options.help) return print_result(help_for(mode));
   if (mode == Mode::setup) return run_setup(options);
-  if (mode == Mode::look) return run_look(options);
+  if (mode == Mode::look) return options.watch ? run_repmgrd_watch(options) : run_look(options);
   if (mode == Mode::repair) return run_repair(options);
   if (mode == Mode::validate_failover) return run_validate_failover(options);
   if (mode == Mode::prepare_follow) return run_prepare_follow(options);

@@ -39,7 +39,7 @@ Commands that repmgr or a timer runs:
   -e, --rehearse          try what a failover needs of this node, for --status
   -n, --look              make the daemon probe the database now
   -v, --validate-failover LIMIT
-                          veto a promotion that would lose more than LIMIT
+                          veto a needless promotion, or a loss above LIMIT
   -P, --prepare-follow ID skip an incomplete WAL record after a failover
 
 Commands that print information:
@@ -173,17 +173,22 @@ a backup, or to choose the overtaken node. First stop every server with newer
 data. The commits that only those servers have are lost.
 )";
 
-constexpr const char* look_help = R"(usage: primgr --look
+constexpr const char* look_help = R"(usage: primgr --look [--watch]
 
 Makes the daemon probe the database now. Any user may run it. --setup puts it
 into repmgr's event_notification_command.
+
+  -w, --watch             keep running instead, as the server's owner, and help
+                          repmgrd where it would miss a failover. --setup
+                          installs this as the service primgr-watch
 )";
 
 constexpr const char* validate_failover_help = R"(usage: primgr --validate-failover LIMIT
 
-Exits with 0 if the promotion of this standby would lose no more than LIMIT, and
-otherwise prints why it is vetoed. --setup --max-loss puts it into repmgr's
-failover_validation_command.
+Waits for a primary that is restarting. Then exits with 0 if the primary is
+still gone, and the promotion of this standby would lose no more than LIMIT.
+Otherwise prints why the promotion is vetoed, and exits with 69. --setup puts
+this command into repmgr's failover_validation_command.
 )";
 
 constexpr const char* prepare_follow_help = R"(usage: primgr --prepare-follow ID

@@ -162,7 +162,8 @@ void check_combinations(const Options& options) {
   if (options.auto_rejoin && (!options.is({Mode::setup}) || options.remove)) {
     throw Input_Error("--auto-rejoin requires --setup, and cannot be used with --remove");
   }
-  if (options.watch && !options.is({Mode::status})) throw Input_Error("--watch requires --status");
+  if (options.watch && !options.is({Mode::status, Mode::look}))
+    throw Input_Error("--watch requires --status or --look");
   if (!options.url.empty() && !options.is({Mode::status, Mode::history, Mode::check_cluster})) {
     throw Input_Error("--url requires --status, --history or --check-cluster");
   }

@@ -2,7 +2,9 @@
 
 #include <unistd.h>
 
+#include <csignal>
 #include <iostream>
+#include <thread>
 
 #include "base/error.hpp"
 #include "cli/client.hpp"
@@ -15,81 +17,110 @@ namespace primgr {
 
 namespace {
 
-// Of one judgement. repmgrd would wait for ever, as for a disk that hangs.
-constexpr unsigned longest_seconds = 30;
-constexpr const char* undetermined = "the loss cannot be determined: ";
+using Result = Validation::Result;
 
-Cluster_Reply ask_own_daemon(const Config& config) {
+// Of one judgement. repmgrd would wait for ever, as for a disk that hangs. The shell command that
+// --setup writes decides what death by that signal means.
+constexpr unsigned longest_seconds = 30;
+constexpr Time validation_interval = 200ms;
+
+// Empty: the daemon cannot be asked. It also logs a veto of --max-loss, and raises its metric, when
+// it assesses the cluster.
+std::vector<Node_Status> ask_for_reports(const Config& config, std::string& problem) try {
   Cluster_Request request = cluster_request(config);
   request.limit = 5s;
-  return fetch_cluster(config, request);
-}
-
-// Only the daemons know how far the primary had come. The daemon also logs a veto, and raises its
-// metric, when it assesses the cluster. Throws std::runtime_error.
-Wal_Account ask_for_account(const Config& config) {
-  const Cluster_Reply reply = ask_own_daemon(config);
-  if (!reply.cluster) throw std::runtime_error(reply.problem);
-  const std::vector<Node_Status> nodes = reply.cluster->diagnosed_nodes();
-  const Node_Status* self = find_status(nodes, reply.cluster->from);
-  if (!self) throw std::runtime_error("primgr does not report this node");
-  return reported_account(nodes, *self);
-}
-
-Primary_Wal ask_for_primary(const Config& config) try {
-  return ask_for_account(config).primary;
-} catch (const std::runtime_error&) {
+  const Cluster_Reply reply = fetch_cluster(config, request);
+  problem = reply.problem;
+  return reply.cluster.value_or(Cluster_Status()).diagnosed_nodes();
+} catch (const std::runtime_error& error) {
+  problem = error.what();
   return {};
 }
 
-std::string judge_this_node(const ops::Host& host, Lsn limit) try {
-  alarm(longest_seconds);
-  if (std::string early = ops::find_premature_election(host); !early.empty()) return early;
-  const Config& config = host.agent.config;
-  const Wal_Account account =
-      limit > 0 ? ask_for_account(config) : ops::gather_account(host, ask_for_primary(config));
+// Only the daemons know how far the primary had come. `problem`: why there are no reports. Throws
+// std::runtime_error.
+std::string judge_loss(const ops::Host& host, Lsn limit, const std::vector<Node_Status>& reports,
+                       const std::string& problem) {
+  const Node_Status* own = find_status(reports, host.name());
+  if (limit > 0 && !own)
+    throw std::runtime_error(problem.empty() ? "primgr does not report this node" : problem);
+  Wal_Account account = own ? reported_account(reports, *own) : Wal_Account();
+  if (limit == 0) account = ops::gather_account(host, account.primary);
   const Standby_Wal* self = account.find(host.name());
   if (!self) throw std::runtime_error("this node is no running standby");
   return find_veto(limit, account, *self);
-} catch (const std::runtime_error& error) {
-  return undetermined + std::string(error.what());
 }
 
-int print_veto(const std::string& veto) {
-  std::cout << "primgr vetoes this promotion: " << printable(veto) << ". See primgr --status.\n"
+Validation judge_failure(const Loss_Limit& limit, const std::exception& error) {
+  if (!limit) return {};
+  return {Result::vetoed, "the loss cannot be determined: " + std::string(error.what())};
+}
+
+Validation judge_once(const ops::Host& host, const Loss_Limit& limit, Election_Judge& judge) try {
+  alarm(longest_seconds);
+  std::string problem;
+  const Election_Evidence evidence =
+      ops::gather_election(host, ask_for_reports(host.agent.config, problem));
+  Validation validation = judge.judge(evidence, boottime());
+  if (validation.result != Result::approved || !limit) return validation;
+  std::string veto = judge_loss(host, *limit, evidence.reports, problem);
+  if (veto.empty()) return validation;
+  return {Result::vetoed, std::move(veto), evidence.has_promoted_sibling()};
+} catch (const std::exception& error) {
+  return judge_failure(limit, error);
+}
+
+Validation await_judgement(const ops::Host& host, const Loss_Limit& limit) {
+  Election_Judge judge(read_times(host.repmgr.conf.settings));
+  while (true) {
+    Validation validation = judge_once(host, limit, judge);
+    if (validation.result != Result::pending) return validation;
+    std::this_thread::sleep_for(validation_interval);
+  }
+}
+
+// Returns the exit status. An approval prints nothing, because repmgrd closes the pipe after the
+// first line, and the operator's own command may follow.
+int announce(const Validation& validation) {
+  if (validation.result == Result::approved) return 0;
+  // From here on, a hang must not undo the veto.
+  static_cast<void>(std::signal(SIGALRM, [](int) { _exit(veto_status); }));
+  std::cout << "primgr vetoes this promotion: " << printable(validation.reason)
+            << ". See primgr --status.\n"
             << std::flush;
-  return exit_unavailable;
+  dup2(STDERR_FILENO, STDOUT_FILENO);
+  return veto_status;
+}
+
+void act_on_veto(const Options& options, const ops::Host& host, const Loss_Limit& limit,
+                 const Validation& veto) try {
+  if (veto.has_successor) {
+    // repmgrd would repeat the election for ever, and never run follow_command.
+    alarm(4 * longest_seconds);
+    if (follow_for_repmgrd(options) == 0) return;
+  }
+  ops::prolong_veto(host, [&] {
+    Election_Judge judge(read_times(host.repmgr.conf.settings));
+    return judge_once(host, limit, judge).result != Result::approved;
+  });
+} catch (const std::exception& error) {
+  std::cerr << "primgr: " << printable(error.what()) << '\n';
 }
 
 }  // namespace
 
 int run_validate_failover(const Options& options) {
   const Loss_Limit limit = parse_loss_limit(options.validated_limit);
-  if (!limit) return 0;
   alarm(longest_seconds);
   ops::Host host;
   try {
     host = ops::inspect_configuration(options.config_file);
-  } catch (const std::runtime_error& error) {
-    return print_veto(undetermined + std::string(error.what()));
+  } catch (const std::exception& error) {
+    return announce(judge_failure(limit, error));
   }
-  const std::string veto = judge_this_node(host, *limit);
-  // An approval prints nothing, because repmgrd closes the pipe after the first line, and the
-  // operator's own command may follow.
-  if (veto.empty()) return 0;
-  const std::string promoted = ops::find_promoted_sibling(host);
-  const int status = print_veto(promoted.empty() ? veto : promoted + " has been promoted already");
-  if (!ops::is_run_by_repmgrd()) return status;
-  ops::withdraw_notices_in_background(host);
-  if (promoted.empty()) {
-    ops::prolong_veto(host, [&] { return !judge_this_node(host, *limit).empty(); });
-    return status;
-  }
-  // repmgrd has ignored that node, because it takes a partial record here for WAL that the node
-  // lacks. It would repeat the election for ever, and never run follow_command.
-  alarm(4 * longest_seconds);
-  dup2(STDERR_FILENO, STDOUT_FILENO);
-  follow_for_repmgrd(options);
+  const Validation validation = await_judgement(host, limit);
+  const int status = announce(validation);
+  if (status != 0 && ops::is_run_by_repmgrd()) act_on_veto(options, host, limit, validation);
   return status;
 }
 

@@ -25,14 +25,26 @@ constexpr std::string_view add_time_limits =
     "repmgr.conf there, and run `repmgr primary register --force` or `repmgr standby register "
     "--force`. Then restart repmgrd on every node.";
 
+// Its repmgrd watches the upstream, so it is in no election. The daemon reads that every 2 s.
+bool has_stale_notice(const Node_Status& node) {
+  return node.notes.repmgrd_has_notice && !node.writes() &&
+         node.notes.upstream_seen.value_or(1e9) < node.conf.times.monitor + 4;
+}
+
 // A new cause belongs into the rehearsal, not here. These rows have a repair of their own, or judge
 // a node that is not rehearsed.
 constexpr Prerequisite prerequisites[] = {
     {[](const Node_Status& n) { return !n.row.active && !n.nodes.empty() && n.is_up(); },
      Repair::register_node, "repmgr.nodes has {node} as inactive, so repmgrd does not count it.",
      false},
-    {[](const Node_Status& n) { return n.repmgrd_runs() == false || n.repmgrd_hangs(); },
-     Repair::restart_repmgrd, "repmgrd is not running on {node}."},
+    {[](const Node_Status& n) { return n.repmgrd_runs() == false; }, Repair::restart_repmgrd,
+     "repmgrd is not running on {node}."},
+    {[](const Node_Status& n) { return n.repmgrd_hangs(); }, Repair::restart_repmgrd,
+     "repmgrd no longer watches the primary, because it waits for the result of an election or "
+     "hangs on {node}."},
+    {has_stale_notice, Repair::restart_repmgrd,
+     "repmgrd could miss the next failover, because an earlier election has left a notice on "
+     "{node}."},
     {[](const Node_Status& n) {
        return !n.rehearsal && n.is_standby() && n.notes.started && !n.notes.repmgrd_runs;
      },

@@ -64,9 +64,10 @@ Strings find_other_units(const std::string& own) {
 }
 
 // systemd is asked only if the file exists.
-Unit inspect_timer(const std::string& stem, const std::string& instance) {
-  const std::string name = stem + (instance.empty() ? "" : "-" + instance) + ".timer";
-  const bool has_file = access(("/etc/systemd/system/" + name).c_str(), F_OK) == 0;
+Unit inspect_own_unit(const std::string& stem, const std::string& instance,
+                      const std::string& suffix) {
+  const std::string name = stem + (instance.empty() ? "" : "-" + instance) + suffix;
+  const bool has_file = access(("/etc/systemd/system/" + full_unit_name(name)).c_str(), F_OK) == 0;
   return has_file ? inspect_unit(name) : Unit{name};
 }
 
@@ -128,8 +129,8 @@ void inspect_agent(Host& host) {
   const std::string unit = agent.instance.empty() ? primgr_name : "primgr@" + agent.instance;
   agent.unit = inspect_unit(unit);
   agent.other_units = find_other_units(unit);
-  agent.rejoin_timer = inspect_timer("primgr-rejoin", agent.instance);
-  agent.rehearsal_timer = inspect_timer("primgr-rehearsal", agent.instance);
+  agent.rejoin_timer = inspect_own_unit("primgr-rejoin", agent.instance, ".timer");
+  agent.rehearsal_timer = inspect_own_unit("primgr-rehearsal", agent.instance, ".timer");
   agent.has_system_user = find_user(primgr_name).has_value();
   agent.daemon_user = find_daemon_user(agent);
   for (const std::string directory : {"/usr/lib", "/lib", "/usr/local/lib"}) {
@@ -141,6 +142,7 @@ void inspect_agent(Host& host) {
     }
   }
   if (host.is_rehearsal) return;  // the rest is only for --setup
+  agent.watch_service = inspect_own_unit("primgr-watch", agent.instance, "");
   std::error_code error;
   agent.own_program = std::filesystem::read_symlink("/proc/self/exe", error);
   agent.is_in_private_directory =

@@ -7,6 +7,7 @@
 #include "config/repmgrd_times.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/host/plan_error.hpp"
+#include "ops/host/repmgrd_memory.hpp"
 
 namespace primgr::ops {
 
@@ -61,6 +62,20 @@ std::optional<Standby_Wal> read_standby_wal(const std::string& name, const Rows&
                      .timeline = whole_number(row[6], 16).value_or(0)};
 }
 
+// A server that hangs or is lost must not cost another connect_timeout. One that is only slow is
+// still found by `repmgr standby promote`.
+Primary_Answer ask_primary(const Host& host, const Registered_Node& primary,
+                           const Node_Status* report) {
+  if (report && report->server == Server::silent) return Primary_Answer::none;
+  const Login login = login_by(host, primary.conninfo);
+  const Ping ping = ping_server(login, 500ms);
+  if (ping == Ping::rejects) return Primary_Answer::rejects;
+  const bool writes =
+      ping == Ping::accepts &&
+      host.try_query({login, "SELECT pg_is_in_recovery()"}, standby_limit).rows == Rows{{"f"}};
+  return writes ? Primary_Answer::writes : Primary_Answer::none;
+}
+
 }  // namespace
 
 Wal_Account gather_account(const Host& host, const Primary_Wal& primary) {
@@ -93,21 +108,21 @@ Wal_Account gather_account(const Host& host, const Primary_Wal& primary) {
   return account;
 }
 
-std::string find_promoted_sibling(const Host& host) {
-  const Rows siblings =
-      host.try_query(
-              {login_by(host, host.repmgr.conf.conninfo),
-               "SELECT node_name, conninfo FROM repmgr.nodes WHERE type = 'standby' AND active"},
-              standby_limit)
-          .rows;
-  std::vector<Query> queries;
-  for (const Strings& row : siblings)
-    queries.push_back({login_by(host, row.at(1)), "SELECT pg_is_in_recovery()"});
-  const std::vector<Query_Result> results = host.queries(queries, standby_limit);
-  for (std::size_t i = 0; i < results.size(); ++i) {
-    if (results[i].rows == Rows{{"f"}}) return siblings[i].at(0);
+Election_Evidence gather_election(const Host& host, std::vector<Node_Status> reports) {
+  const Login own = login_by(host, host.repmgr.conf.conninfo);
+  const std::optional<Repmgrd_State> self = read_repmgrd_state(host, own);
+  if (!self) throw std::runtime_error("the server of " + host.name() + " does not answer");
+  std::vector<Registered_Node> others = read_other_nodes(host, own);
+  Election_Evidence evidence{.self = *self, .registered = others.size() + 1};
+  std::erase_if(others, [&](const Node& node) { return is_host_silent(reports, node.name); });
+  const auto primary = std::ranges::find(others, self->primary, &Node::name);
+  if (primary != others.end()) {
+    evidence.primary = ask_primary(host, *primary, find_status(reports, primary->name));
+    others.erase(primary);
   }
-  return {};
+  evidence.siblings = read_repmgrd_states(host, others);
+  evidence.reports = std::move(reports);
+  return evidence;
 }
 
 }  // namespace primgr::ops

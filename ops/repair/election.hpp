@@ -1,7 +1,9 @@
-// The account of who has which WAL for --max-loss 0, read from the PostgreSQL servers.
+// What --validate-failover reads from the PostgreSQL servers: the state of the election, and the
+// account of who has which WAL for --max-loss 0.
 
 #pragma once
 
+#include "cluster/validation.hpp"
 #include "cluster/veto.hpp"
 #include "ops/host/host.hpp"
 
@@ -13,7 +15,8 @@ namespace primgr::ops {
 // standby.
 Wal_Account gather_account(const Host& host, const Primary_Wal& primary);
 
-// The name of a standby that has been promoted, of which this node has not learnt. Empty: none.
-std::string find_promoted_sibling(const Host& host);
+// Asks no server whose host is silent according to the daemons' `reports`, which may be empty. It
+// needs only inspect_configuration(). Throws std::runtime_error unless this node's server answers.
+Election_Evidence gather_election(const Host& host, std::vector<Node_Status> reports);
 
 }  // namespace primgr::ops

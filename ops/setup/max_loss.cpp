@@ -55,6 +55,16 @@ void note_opt_outs(const Inputs& inputs, Plan& plan) {
   }
 }
 
+void plan_validation(const Host& host, const Loss_Limit& limit, const std::string& description,
+                     Plan& plan) {
+  const Validation_Command wanted{limit, present_validation(host).operators_own};
+  plan.set_repmgr_keys(
+      description,
+      {{validation_key, wanted.print(quote_command(host.primgr_command({}, host.agent.program)))}});
+  if (!host.repmgr.conf.value("election_rerun_interval").empty()) return;
+  plan.set_repmgr_keys("Repeat the election soon after a veto", {{"election_rerun_interval", "2"}});
+}
+
 }  // namespace
 
 void compare_synchronous_replication(const Inputs& inputs, Plan& plan) {
@@ -96,11 +106,19 @@ void compare_synchronous_replication(const Inputs& inputs, Plan& plan) {
 
 void compare_validation_command(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
-  const Loss_Limit limit = wanted_limit(inputs);
-  if (!limit) {
-    plan.skip("--max-loss is not set");
+  if (inputs.is_witness()) {
+    plan.skip("a witness is never promoted");
     return plan_veto_removal(host, plan);
   }
+  if (wanted_limit(inputs)) return;  // see compare_loss_veto()
+  plan_validation(host, std::nullopt,
+                  "Let primgr wait for a restarting primary, and veto a needless failover", plan);
+}
+
+void compare_loss_veto(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  const Loss_Limit limit = wanted_limit(inputs);
+  if (!limit) return plan.skip("--max-loss is not set");
   const Tls_Files& tls = host.agent.config.tls;
   const User& owner = host.postgres.owner;
   if (limit > 0U && !tls.ca.empty() && !host.file(owner, tls.key).text) {
@@ -115,18 +133,15 @@ void compare_validation_command(const Inputs& inputs, Plan& plan) {
         inputs, "the veto runs as " + owner.name + ". Let that user read " + host.agent.config_path,
         plan);
   }
-  const Validation_Command wanted{limit, present_validation(host).operators_own};
-  plan.set_repmgr_keys(
-      "Veto a failover that would lose more than --max-loss " + print_loss_limit(limit),
-      {{validation_key, wanted.print(quote_command(host.primgr_command({}, host.agent.program)))}});
-  if (!host.repmgr.conf.value("election_rerun_interval").empty()) return;
-  plan.set_repmgr_keys("Repeat the election soon after a veto", {{"election_rerun_interval", "2"}});
+  plan_validation(host, limit,
+                  "Veto a failover that would lose more than --max-loss " + print_loss_limit(limit),
+                  plan);
 }
 
 void plan_veto_removal(const Host& host, Plan& plan) {
   const auto [limit, operators_own, asks_primgr] = present_validation(host);
   if (!asks_primgr) return;
-  const std::string description = "Remove the veto of --max-loss";
+  const std::string description = "Remove primgr's veto";
   if (!operators_own.empty()) {
     plan.set_repmgr_keys(description, {{validation_key, operators_own}});
     return;

@@ -1,4 +1,5 @@
-// The rows of --max-loss. Without the option, they maintain the limit that repmgr.conf has.
+// The rows of the veto and of --max-loss. Without that option, they maintain the limit that
+// repmgr.conf has.
 
 #pragma once
 
@@ -8,6 +9,8 @@ namespace primgr::ops {
 
 // Both throw Input_Error if --max-loss is given, and this cluster cannot keep that promise.
 void compare_synchronous_replication(const Inputs& inputs, Plan& plan);
+void compare_loss_veto(const Inputs& inputs, Plan& plan);
+// Installs the veto on a node without a limit.
 void compare_validation_command(const Inputs& inputs, Plan& plan);
 
 // Leaves only the operator's own part of failover_validation_command.

@@ -58,16 +58,6 @@ Timer_Units rehearsal_units(const Host& host) {
   return {host.agent.rehearsal_timer, "the rehearsal"};
 }
 
-// Empty: there is none.
-std::string find_obstacle(const Host& host) {
-  const User& owner = host.postgres.owner;
-  if (!host.has_systemd) return "this host has no systemd";
-  if (!is_safe_user_name(owner.name)) return "a unit cannot name the user " + owner.name;
-  const File_State config = host.file(owner, host.agent.config_path);
-  if (config.exists && !config.text) return owner.name + " cannot read " + host.agent.config_path;
-  return {};
-}
-
 void add_failures(const Requirement& requirement, const Inputs& inputs, bool with_output,
                   Rehearsal& rehearsal) {
   const Plan plan = compare_alone(requirement, inputs);
@@ -115,7 +105,7 @@ Rehearsal judge_rehearsal(const Inputs& inputs, bool with_output) {
 
 void compare_rehearsal_timer(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
-  if (const std::string obstacle = find_obstacle(host); !obstacle.empty()) {
+  if (const std::string obstacle = find_obstacle_to_owners_unit(host); !obstacle.empty()) {
     if (host.agent.rehearsal_timer.exists) plan_rehearsal_removal(host, plan);
     plan.reload_systemd();
     if (host.has_systemd) plan.note("No failover is rehearsed here, because " + obstacle + ".");

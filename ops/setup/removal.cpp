@@ -10,6 +10,7 @@
 #include "ops/setup/rejoin_timer.hpp"
 #include "ops/setup/repmgrd_service.hpp"
 #include "ops/setup/requirements.hpp"
+#include "ops/setup/watch_service.hpp"
 
 namespace primgr::ops {
 
@@ -103,12 +104,14 @@ void plan_removal(const Host& host, Plan& plan) {
   plan_rejoin_timer_removal(host, plan);
   plan.begin("rehearsal");
   plan_rehearsal_removal(host, plan);
+  plan.begin("repmgrd-watch");
+  plan_watch_removal(host, plan);
   plan.begin("automatic-updates");
   plan_exemption_removal(host, plan);
   plan.begin("saved-nodes");
   plan.add(Action{
       "Remove the saved addresses of the nodes", {}, Remove_Path{saved_nodes_path(host.agent)}});
-  plan.begin("max-loss");
+  plan.begin(host.loss_limit() ? "max-loss" : "validation-command");
   plan_veto_removal(host, plan);
   plan.begin("follow-fallback");
   plan.set_repmgr_keys(

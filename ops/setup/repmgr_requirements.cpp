@@ -13,6 +13,7 @@
 #include "ops/setup/repmgrd_log.hpp"
 #include "ops/setup/repmgrd_service.hpp"
 #include "ops/setup/requirements.hpp"
+#include "ops/setup/watch_service.hpp"
 
 namespace primgr::ops {
 
@@ -344,9 +345,13 @@ Requirements repmgr_requirements() {
       {"synchronous-replication", "commits wait for enough standbys, with --max-loss 0",
        "a failover could lose acknowledged commits", Severity::problem,
        compare_synchronous_replication, Needed_By::managed_node},
+      {"validation-command", "repmgrd asks primgr before it promotes",
+       "a restart of the primary, or a standby that has lost only its own connection, could cause "
+       "a failover",
+       Severity::warning, compare_validation_command, Needed_By::managed_node},
       {"max-loss", "repmgrd asks primgr before it promotes, with --max-loss",
        "a failover could lose more than requested, or would always be vetoed", Severity::problem,
-       compare_validation_command, Needed_By::managed_node},
+       compare_loss_veto, Needed_By::managed_node},
       {"time-limits", "the conninfo in repmgr.conf has timeouts",
        "repmgrd could wait 15 minutes for this host after it is lost", Severity::none,
        compare_time_limits},
@@ -363,6 +368,10 @@ Requirements repmgr_requirements() {
        Severity::warning, compare_repmgrd_restart},
       {"repmgrd-service", "repmgrd is running, and starts at boot", "no standby would be promoted",
        Severity::none, compare_repmgrd_service},
+      {"repmgrd-watch", "a service keeps repmgrd ready for the next failover",
+       "the service that watches repmgrd is missing or stopped, so an election that was called off "
+       "could break the next failover",
+       Severity::warning, compare_watch_service, Needed_By::managed_node},
       {"repmgrd-conninfo", "repmgrd uses the current conninfo of its upstream node",
        "repmgrd still uses the old conninfo of its upstream node, so a failover can take 15 "
        "minutes",

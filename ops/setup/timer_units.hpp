@@ -8,6 +8,9 @@
 
 namespace primgr::ops {
 
+// Why no unit can run primgr as the server's owner, as a clause; empty: one can.
+std::string find_obstacle_to_owners_unit(const Host& host);
+
 struct Timer_Units {
   const Unit& timer;
   std::string purpose;  // for the descriptions of the actions: "automatic rejoin"

@@ -4,6 +4,7 @@
 
 #include <limits>
 
+#include "config/loss_limit.hpp"
 #include "tests/support.hpp"
 
 using namespace primgr;
@@ -155,6 +156,27 @@ TEST_CASE("--setup says how long a failover takes, what triggers one, and which 
   CHECK(defaults.find("about 52 s after a crash, and for 68 s if") != std::string::npos);
   CHECK(defaults.find("`primgr --setup --outage 15s`") != std::string::npos);
   CHECK(defaults.find("if it takes 50 s") != std::string::npos);
+}
+
+TEST_CASE("with the veto, a restart gets the time of a lost host, and ends within --outage") {
+  const Repmgr_Settings veto = {{validation_key, Validation_Command().print("primgr")}};
+  for (Time outage = shortest_outage; outage < 10min; outage += 1s) {
+    CAPTURE(outage / 1s);
+    const Repmgrd_Times times = read_times(set_up_with(outage, veto));
+    CHECK(times.unknowns().empty());
+    CHECK(times.shortest_fatal_restart() > times.shortest_fault());
+    CHECK(times.after_failed_restart() <= times.after_lost_host());
+    CHECK(times.longest_failover() > times.after_lost_host());
+  }
+  CHECK(describe_failover(set_up_with(15s, veto)).find("no failover if it takes less than 11 s") !=
+        std::string::npos);
+  Repmgrd_Times impatient = read_times(set_up_with(15s, veto));
+  impatient.notification_timeout = 10;
+  CHECK(impatient.restart_patience() == 7s);
+}
+
+TEST_CASE("follow_command gets its placeholders as from repmgrd") {
+  CHECK(follow_command_for("follow %n %%n %s %", 12) == "follow 12 %n %s %");
 }
 
 TEST_CASE("the estimate does not overflow, whatever a node reports") {

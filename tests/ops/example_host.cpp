@@ -78,7 +78,8 @@ Example_Host::Example_Host(int node_id) {
   host.agent = {.config_path = "/etc/primgr.conf",
                 .unit = {"primgr"},
                 .rejoin_timer = {"primgr-rejoin.timer"},
-                .rehearsal_timer = {"primgr-rehearsal.timer"}};
+                .rehearsal_timer = {"primgr-rehearsal.timer"},
+                .watch_service = {"primgr-watch"}};
   host.repmgr = {.conf_path = "/etc/repmgr.conf",
                  .is_readable_by_daemon = true,
                  .database = "repmgr",
@@ -122,6 +123,7 @@ void Example_Host::complete_setup() {
   host.agent.has_system_user = host.agent.is_installed = true;
   host.agent.unit = {host.agent.unit.name, true, true, true};
   host.agent.rehearsal_timer = {host.agent.rehearsal_timer.name, true, true, true};
+  host.agent.watch_service = {host.agent.watch_service.name, true, true, true};
   files[ops::copied_program] = files["/run/primgr-rehearsal/5999"] = {.exists = true};
   host.repmgrd.unit = {host.repmgrd.unit.name, true, true, true};
   host.repmgrd.pid = 77;

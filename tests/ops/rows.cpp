@@ -709,7 +709,7 @@ Row_Cases max_loss_cases() {
          e.inputs.max_loss = 16 << 20;
        },
        {"--validate-failover 16MB || exit 1; /bin/check %n'"}},
-      {"max-loss",
+      {"validation-command",
        "the limit is lifted, and the operator's command stays",
        on_standby,
        [](auto& e) {
@@ -717,7 +717,36 @@ Row_Cases max_loss_cases() {
                           veto_of_zero + std::string("; /bin/check %n"));
          e.inputs.max_loss.emplace();
        },
-       {"failover_validation_command = '/bin/check %n'"}},
+       {"--validate-failover any || test $? != 69 || exit 1; /bin/check %n'"}},
+      {"validation-command",
+       "an earlier version has installed none",
+       on_standby,
+       [](auto& e) { e.set_repmgr_key("failover_validation_command", ""); },
+       {"--validate-failover any"}},
+      {"max-loss",
+       "so the rehearsal does not fail",
+       on_standby,
+       [](auto& e) { e.set_repmgr_key("failover_validation_command", ""); },
+       {}},
+      {"repmgrd-watch",
+       "stopped",
+       on_standby,
+       [](auto& e) { e.host.agent.watch_service.active = false; },
+       {"enable --now primgr-watch"}},
+      {"repmgrd-watch",
+       "masked",
+       on_standby,
+       [](auto& e) {
+         e.files["/etc/systemd/system/primgr-watch.service"] = {.exists = true,
+                                                                .link = "/dev/null"};
+         e.host.agent.watch_service.active = false;
+       },
+       {}},
+      {"repmgrd-watch",
+       "a package has replaced the copy",
+       on_standby,
+       install_package,
+       {"systemctl restart primgr-watch"}},
       {"max-loss",
        "a package has replaced the copy",
        on_standby,

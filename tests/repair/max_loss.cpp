@@ -71,12 +71,13 @@ bool has_part(const std::string& text, const std::string& part) {
 
 TEST_CASE(
     "the limit is read back from failover_validation_command, and nothing else is taken for one") {
-  for (const std::string limit : {"0", "1000", "16MB", "3TB"}) {
+  for (const std::string limit : {"0", "1000", "16MB", "3TB", "any"}) {
     for (const std::string own : {"", "check %n || exit 1"}) {
       const std::string command = Validation_Command{parse_loss_limit(limit), own}.print("primgr");
       CAPTURE(command);
       CHECK(print_loss_limit(read_validation_command(command).limit) == limit);
       CHECK(read_validation_command(command).operators_own == own);
+      CHECK(read_validation_command(command).asks_primgr);
     }
   }
   for (const std::string other :
@@ -86,6 +87,22 @@ TEST_CASE(
     CAPTURE(other);
     CHECK_FALSE(read_validation_command(other).limit.has_value());
     CHECK(read_validation_command(other).operators_own == other);
+  }
+}
+
+TEST_CASE(
+    "a failure of primgr is a veto only with a limit, and the operator's command comes last") {
+  const auto status = [](const Loss_Limit& limit, const std::string& primgr, const char* own = "") {
+    return shell(Validation_Command{limit, own}.print("sh -c '" + primgr + "' primgr")).status;
+  };
+  for (const char* failure : {"exit 64", "exit 127", "kill -KILL $$"}) {
+    CHECK(status(0, failure) == 1);
+    CHECK(status(std::nullopt, failure) == 0);
+  }
+  for (const Loss_Limit limit : {Loss_Limit(0), Loss_Limit()}) {
+    CHECK(status(limit, "exit " + std::to_string(veto_status), "true") == 1);
+    CHECK(status(limit, "exit 0") == 0);
+    CHECK(status(limit, "exit 0", "exit 3") == 3);
   }
 }
 

@@ -1,0 +1,105 @@
+#include "cli/watch_repmgrd.hpp"
+
+#include <unistd.h>
+
+#include <filesystem>
+#include <iostream>
+#include <thread>
+#include <utility>
+
+#include "base/text.hpp"
+#include "ops/host/logins.hpp"
+#include "ops/host/plan_error.hpp"
+#include "ops/host/repmgrd_memory.hpp"
+#include "ops/host/server.hpp"
+#include "ops/repair/stranded_standby.hpp"
+
+namespace primgr {
+
+namespace {
+
+constexpr Time repmgrd_watch_interval = 2s;
+// A primary has no use for notices, and becomes a standby only by a restart.
+constexpr Time primary_watch_interval = 10s;
+// A command that has failed will probably fail again.
+constexpr Time pause_after_command = 10s;
+
+bool is_program_replaced() {
+  std::error_code error;
+  return std::filesystem::read_symlink("/proc/self/exe", error).string().ends_with(" (deleted)");
+}
+
+class Repmgrd_Watch {
+ public:
+  explicit Repmgrd_Watch(std::string config_file) : config_file_(std::move(config_file)) {}
+
+  // Returns how long to sleep until the next one.
+  Time tick() try {
+    const ops::Host host = ops::inspect_configuration(config_file_);
+    if (ops::find_postmaster(host) == 0) {
+      if (std::exchange(was_cascading_, false)) report(ops::start_after_timeline_switch(host));
+      return repmgrd_watch_interval;
+    }
+    if (!login_) login_ = ops::local_login(host);
+    const std::optional<Repmgrd_State> state = ops::read_repmgrd_state(host, *login_);
+    if (state) return assist(host, *login_, *state);
+    login_.reset();
+    return repmgrd_watch_interval;
+  } catch (const std::runtime_error& error) {
+    if (std::exchange(last_error_, error.what()) != error.what())
+      report(ops::without_passwords(error.what()));
+    return pause_after_command;
+  }
+
+ private:
+  static void report(const std::string& event) {
+    if (!event.empty()) std::cerr << printable(event) << '\n';
+  }
+
+  Time assist(const ops::Host& host, const ops::Login& own, const Repmgrd_State& state) {
+    was_cascading_ = state.is_cascading;
+    if (std::exchange(notice_, state.notice) != state.notice) notice_seen_ = boottime();
+    const Repmgrd_Times times = read_times(host.repmgr.conf.settings);
+    switch (find_assistance(state, times, boottime() - notice_seen_)) {
+      case Assistance::withdraw_notice:
+        if (ops::withdraw_notice(host, own, std::exchange(notice_, std::nullopt).value_or(0)))
+          report("Withdrew a notice that an earlier election had left for repmgrd.");
+        break;
+      case Assistance::rerun_election:
+        if (ops::send_rerun_notice(host, own)) {
+          report("Told repmgrd to repeat its election, because it has not seen the primary for " +
+                 describe_duration(state.time_without_upstream()) + ".");
+        }
+        break;
+      case Assistance::follow:
+        if (const std::string done = ops::follow_without_repmgrd(host, own); !done.empty()) {
+          report(done);
+          return pause_after_command;
+        }
+        break;
+      case Assistance::none:
+        break;
+    }
+    return state.writes() ? primary_watch_interval : repmgrd_watch_interval;
+  }
+
+  const std::string config_file_;
+  std::optional<ops::Login> login_;  // the one that worked last
+  std::optional<int> notice_;
+  Time notice_seen_{};  // for the first time
+  bool was_cascading_ = false;
+  std::string last_error_;
+};
+
+}  // namespace
+
+int run_repmgrd_watch(const Options& options) {
+  const ops::User owner = ops::inspect_configuration(options.config_file).postgres.owner;
+  if (geteuid() != owner.uid)
+    throw std::runtime_error("--look --watch: run this command as " + owner.name);
+  Repmgrd_Watch watch(options.config_file);
+  while (!is_program_replaced()) std::this_thread::sleep_for(watch.tick());
+  return 0;
+}
+
+}  // namespace primgr

@@ -1,0 +1,120 @@
+#include "cluster/validation.hpp"
+
+#include <algorithm>
+
+namespace primgr {
+
+namespace {
+
+Validation veto_because(std::string reason) {
+  return {Validation::Result::vetoed, std::move(reason)};
+}
+
+// A notice to repeat the election makes repmgrd skip its attempts to reconnect, and ignore a pause.
+std::string find_premature_election(const Repmgrd_State& self, const Repmgrd_Times& times) {
+  if (self.is_paused) return "repmgrd is paused";
+  const Time patience = times.shortest_fault();
+  if (self.notice != rerun_notice || !self.unseen || *self.unseen >= patience) return {};
+  return "repmgrd saw the primary " + describe_duration(*self.unseen) +
+         " ago, and is configured to wait " + describe_duration(patience) + " for it";
+}
+
+// Whether the primary has a quorum and admits clients, although the winner cannot reach it.
+bool primary_serves_clients(const Election_Evidence& evidence, const Repmgrd_Times& times) {
+  if (evidence.primary == Primary_Answer::rejects) return false;
+  const Node_Status* report = find_status(evidence.reports, evidence.self.primary);
+  if (report && report->answered) return report->is_primary() && report->clients_blocked.empty();
+  std::size_t watching = 0, seeing = 0;
+  for (const Repmgrd_State& sibling : evidence.siblings) {
+    if (!sibling.runs || sibling.is_cascading || sibling.writes()) continue;
+    if (!names_equal(sibling.primary, evidence.self.primary)) continue;
+    ++watching;
+    if (sibling.sees_upstream(times)) ++seeing;
+  }
+  if (report) return report->is_primary() && (seeing > 0 || watching == 0);
+  return seeing > 0 && 2 * (seeing + 1) > evidence.registered;
+}
+
+// A node that has taken the primary's place; empty: none. repmgrd ignores such a node if it takes
+// a partial record on this standby for WAL that the node lacks. A node that does lack commits of
+// this standby counts only if it has a quorum.
+std::string find_new_primary(const Election_Evidence& evidence) {
+  const Repmgrd_State& self = evidence.self;
+  for (const Repmgrd_State& sibling : evidence.siblings) {
+    if (sibling.writes() && sibling.replayed >= self.replayed) return sibling.name;
+  }
+  const Node_Status* own = find_status(evidence.reports, self.name);
+  for (const Node_Status& node : evidence.reports) {
+    const bool has_same_voters =
+        own && (own->votes_for_cluster() || node.row.site == own->row.site);
+    if (has_same_voters && node.is_primary() && !names_equal(node.row.name, self.primary))
+      return node.row.name;
+  }
+  return {};
+}
+
+// The standby that would win an election now, by its WAL; empty: the winner still would.
+std::string find_sibling_ahead(const Election_Evidence& evidence) {
+  const auto ahead = std::ranges::find_if(evidence.siblings, [&](const Repmgrd_State& sibling) {
+    return sibling.is_candidate && names_equal(sibling.primary, evidence.self.primary) &&
+           sibling.received > evidence.self.received;
+  });
+  return ahead == evidence.siblings.end() ? "" : ahead->name;
+}
+
+}  // namespace
+
+bool is_restarting(const Node_Status& node) {
+  return node.server == Server::starting || node.server == Server::stopping ||
+         (node.server == Server::stopped && node.notes.end.was_shut_down);
+}
+
+bool keeps_crashing(const Node_Status& node, Time patience) {
+  const std::vector<Time>& earlier = node.notes.end.earlier_crashes;
+  return (!earlier.empty() && earlier[0] < patience) || (earlier.size() > 1 && earlier[1] < 10min);
+}
+
+bool is_host_silent(const std::vector<Node_Status>& reports, const std::string& name) {
+  const Node_Status* report = find_status(reports, name);
+  if (!report || report->answered || report->is_claimant) return false;
+  return report->error.cause() == Cause::timed_out || report->error.cause() == Cause::unreachable;
+}
+
+bool Election_Judge::awaits_restart(const Election_Evidence& evidence, Time now) {
+  const std::string& name = evidence.self.primary;
+  const Node_Status* report = find_status(evidence.reports, name);
+  const Time patience = times_.restart_patience();
+  if (is_host_silent(evidence.reports, name) || (report && keeps_crashing(*report, patience)))
+    return false;
+  // No server listens between the stop and the start, so only the daemon can tell a dead one.
+  const bool is_down = report && report->is(State::down);
+  const bool is_under_way = evidence.primary == Primary_Answer::rejects ||
+                            (is_down ? is_restarting(*report) : has_awaited_restart_);
+  last_seen_ = std::min(last_seen_, now - evidence.self.time_without_upstream());
+  if (is_down) last_seen_ = std::min(last_seen_, now - report->time_in_state);
+  return is_under_way && now < last_seen_ + patience;
+}
+
+Validation Election_Judge::judge(const Election_Evidence& evidence, Time now) {
+  const std::string& primary = evidence.self.primary;
+  const Time began = began_.emplace(began_.value_or(now));
+  if (evidence.primary == Primary_Answer::writes) return veto_because(primary + " is running");
+  if (std::string early = find_premature_election(evidence.self, times_); !early.empty())
+    return veto_because(early);
+  if (primary_serves_clients(evidence, times_)) {
+    // Just after a failure, the other nodes may not have noticed it yet.
+    if (now <= began + (times_.monitor + 1) * 1s) return {Validation::Result::pending};
+    return veto_because(primary + " still has a quorum and admits clients");
+  }
+  if (const std::string successor = find_new_primary(evidence); !successor.empty())
+    return {Validation::Result::vetoed, successor + " has been promoted already", true};
+  if (awaits_restart(evidence, now)) {
+    has_awaited_restart_ = true;
+    return {Validation::Result::pending};
+  }
+  // Without a wait, the election has just compared the same positions.
+  const std::string ahead = now > began ? find_sibling_ahead(evidence) : "";
+  return ahead.empty() ? Validation() : veto_because(ahead + " has received more WAL by now");
+}
+
+}  // namespace primgr

@@ -1,0 +1,30 @@
+// Reads and changes what repmgrd keeps in the shared memory of its server.
+//
+// These functions need only inspect_configuration(). A server that does not answer is no error.
+
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "cluster/repmgrd_state.hpp"
+#include "ops/host/host.hpp"
+
+namespace primgr::ops {
+
+// The other active rows of this node's repmgr.nodes, with id, name, type and conninfo.
+std::vector<Registered_Node> read_other_nodes(const Host& host, const Login& own);
+
+// None: the server does not answer, or the node is not registered there.
+std::optional<Repmgrd_State> read_repmgrd_state(const Host& host, const Login& own);
+// Of those nodes that answer.
+std::vector<Repmgrd_State> read_repmgrd_states(const Host& host,
+                                               const std::vector<Registered_Node>& nodes);
+
+// Does nothing unless the notice is still that one, and repmgrd still sees its upstream. Returns
+// whether it was withdrawn.
+bool withdraw_notice(const Host& host, const Login& own, int notice);
+// Does nothing if there is a notice by now. Returns whether it was sent.
+bool send_rerun_notice(const Host& host, const Login& own);
+
+}  // namespace primgr::ops

@@ -1,0 +1,181 @@
+// When --validate-failover waits, vetoes and approves, apart from --max-loss.
+
+#include "cluster/validation.hpp"
+
+#include <doctest/doctest.h>
+
+#include "tests/nodes.hpp"
+
+TEST_SUITE_BEGIN("repmgrd");
+
+namespace {
+
+// n2 has won an election with --outage 15s. Its repmgrd saw n1 last at the time zero.
+struct Won_Election {
+  Won_Election() {
+    evidence.self = {.name = "n2", .primary = "n1", .in_recovery = true, .runs = true};
+    evidence.self.is_candidate = true;
+    evidence.self.received = evidence.self.replayed = 100;
+    evidence.siblings = {evidence.self};
+    sibling().name = "n3";
+    evidence.registered = 3;
+  }
+  Repmgrd_State& sibling() { return evidence.siblings.front(); }
+  void primary_is(const char* server, bool was_shut_down = false) {
+    nodes.down(1, server);
+    nodes.at(1)["shutDown"] = was_shut_down;
+    nodes.at(1)["stateSeconds"] = 0;
+    const bool listens = std::string_view(server) != "stopped";
+    evidence.primary = listens ? Primary_Answer::rejects : Primary_Answer::none;
+  }
+  // "approved", "pending", or the reason for the veto.
+  std::string at(Time now) {
+    evidence.self.unseen = std::chrono::floor<std::chrono::seconds>(now);
+    sibling().unseen = sibling_sees_primary ? 0s : evidence.self.unseen;
+    if (has_daemon) evidence.reports = nodes.told();
+    last = judge.judge(evidence, now);
+    if (last.result == Validation::Result::vetoed) return last.reason;
+    return last.result == Validation::Result::approved ? "approved" : "pending";
+  }
+
+  Nodes nodes;
+  Election_Evidence evidence;
+  bool has_daemon = true, sibling_sees_primary = false;
+  Election_Judge judge{times_for(15s).value()};
+  Validation last;
+};
+
+}  // namespace
+
+TEST_CASE("the veto waits through all phases of a restart, and vetoes when the primary is back") {
+  Won_Election election;
+  SUBCASE("with the daemons' reports") {}
+  SUBCASE("without them") {
+    election.has_daemon = false;
+  }
+  election.primary_is("stopping", true);
+  CHECK(election.at(2s) == "pending");
+  election.primary_is("stopped", true);
+  CHECK(election.at(8s) == "pending");
+  election.primary_is("starting", true);
+  CHECK(election.at(11500ms) == "pending");
+  election.evidence.primary = Primary_Answer::writes;
+  CHECK(election.at(12s) == "n1 is running");
+}
+
+TEST_CASE("a restart that does not end fails over as soon as the loss of the host would") {
+  for (const char* server : {"stopping", "stopped", "starting"}) {
+    Won_Election election;
+    election.primary_is(server, true);
+    CHECK(election.at(2900ms) == "pending");
+    CHECK(election.at(12s) == "pending");
+    CHECK(election.at(12500ms) == "approved");
+  }
+}
+
+TEST_CASE("a dead server, a lost host and a server that keeps crashing get no time") {
+  Won_Election election;
+  SUBCASE("the postmaster was killed") {
+    election.primary_is("stopped");
+  }
+  SUBCASE("the host is lost") {
+    election.nodes.gone(1);
+  }
+  SUBCASE("nothing is known") {
+    election.has_daemon = false;
+  }
+  SUBCASE("the recovery has failed") {
+    election.primary_is("starting");
+    CHECK(election.at(2s) == "pending");
+    election.primary_is("stopped");
+  }
+  SUBCASE("the host is turned off after the shutdown") {
+    election.primary_is("stopping", true);
+    CHECK(election.at(2s) == "pending");
+    election.evidence.primary = Primary_Answer::none;
+    election.nodes.gone(1);
+  }
+  SUBCASE("it crashed a moment ago") {
+    election.primary_is("starting");
+    election.nodes.at(1)["earlierCrashSeconds"] = {60};
+    CHECK(election.at(2s) == "pending");
+    election.nodes.at(1)["earlierCrashSeconds"] = {9};
+  }
+  SUBCASE("it is the third crash") {
+    election.primary_is("starting");
+    election.nodes.at(1)["earlierCrashSeconds"] = {60, 4000};
+    CHECK(election.at(2s) == "pending");
+    election.nodes.at(1)["earlierCrashSeconds"] = {60, 120};
+  }
+  CHECK(election.at(3s) == "approved");
+}
+
+TEST_CASE("a standby that has lost only its own connection is not promoted") {
+  Won_Election election;
+  election.sibling_sees_primary = true;
+  SUBCASE("the primary's daemon answers") {}
+  SUBCASE("only the other standby reaches the primary") {
+    election.nodes.gone(1);
+    election.nodes.claimed = {1};
+  }
+  SUBCASE("no daemon can be asked") {
+    election.has_daemon = false;
+  }
+  CHECK(election.at(10s) == "pending");
+  CHECK(election.at(12100ms) == "n1 still has a quorum and admits clients");
+}
+
+TEST_CASE("a primary that others see is replaced if it has no quorum, or admits no clients") {
+  Won_Election election;
+  election.sibling_sees_primary = true;
+  SUBCASE("no quorum") {
+    election.nodes.gone(1);
+  }
+  SUBCASE("a minority sees it") {
+    election.has_daemon = false;
+    election.evidence.registered = 5;
+  }
+  SUBCASE("its postmaster hangs") {
+    election.nodes.at(1)["clientsBlocked"] = "new clients hang";
+  }
+  SUBCASE("the report of its quorum is a moment old") {
+    CHECK(election.at(9s) == "pending");
+    election.primary_is("stopped");
+  }
+  CHECK(election.at(10s) == "approved");
+}
+
+TEST_CASE("after a wait, a standby that could win and has more WAL comes first") {
+  Won_Election election;
+  election.primary_is("stopping", true);
+  CHECK(election.at(2s) == "pending");
+  election.sibling().received = 200;
+  CHECK(election.at(13s) == "n3 has received more WAL by now");
+  election.sibling().is_candidate = false;
+  CHECK(election.at(13s) == "approved");
+}
+
+TEST_CASE("a standby that was promoted meanwhile is followed, unless it lacks commits and votes") {
+  Won_Election election;
+  election.primary_is("stopped");
+  election.sibling().in_recovery = false;
+  CHECK(election.at(3s) == "n3 has been promoted already");
+  CHECK(election.last.has_successor);
+  election.sibling().is_candidate = false;
+  election.sibling().replayed = 50;
+  CHECK(election.at(3s) == "approved");
+  election.nodes.writes(3, "Primary", 3);
+  CHECK(election.at(3s) == "n3 has been promoted already");
+}
+
+TEST_CASE("a notice to repeat the election neither shortens repmgrd's wait nor overrides a pause") {
+  Won_Election election;
+  election.primary_is("stopped");
+  election.evidence.self.notice = rerun_notice;
+  CHECK(election.at(1s).find("is configured to wait 2.0 s") != std::string::npos);
+  CHECK(election.at(2s) == "approved");
+  election.evidence.self.is_paused = true;
+  CHECK(election.at(2s) == "repmgrd is paused");
+}
+
+TEST_SUITE_END();
