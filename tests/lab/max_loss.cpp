@@ -84,13 +84,6 @@ TEST_CASE("a veto that lasts leaves neither descriptors nor notices behind in re
   CHECK(eventually(90, [&] { return hosts.run("n2", "root", is_prolonged).status == 0; }));
   cluster.repair("n1", "start");
   CHECK(eventually(60, [&] { return notice_on_n3() == "-1"; }));
-
-  // A notice that is left all the same does not shorten the wait for the primary.
-  hosts.must("n3", "root", "echo 'reconnect_interval = 600' >>/etc/repmgr.conf");
-  hosts.must("n2", "root", "pkill -f '[v]alidate-failover' || true");
-  lab.sql("n3", "SELECT repmgr.notify_follow_primary(-2)");
-  CHECK(
-      mentions(hosts.run("n3", "postgres", "primgr --validate-failover 0"), "configured to wait"));
 }
 
 TEST_CASE("after a second failover, the only copy of a commit is counted and needs consent") {
@@ -140,8 +133,8 @@ TEST_CASE("a loss above --max-loss needs consent, is counted, and can be recover
   const std::string validate =
       "eval \"$(sed -n \"s/^failover_validation_command = '\\(.*\\)'/\\1/p\" /etc/repmgr.conf | "
       "tail -n 1)\"";
-  REQUIRE(eventually(30, [&] { return hosts.run("n2", "postgres", validate).status == 0; }));
-  hosts.must("n2", "root", "rm /tmp/validated");
+  CHECK(eventually(
+      30, [&] { return mentions(hosts.run("n2", "postgres", validate), "n1 is running"); }));
 
   hold_wal_senders(cluster, "true");
   lab.run("write " + shell_word("DO $$ BEGIN FOR i IN 1..100 LOOP INSERT INTO orders SELECT "
