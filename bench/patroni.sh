@@ -5,6 +5,7 @@
 #   SYSTEM_hosts SETTINGS      new hosts that run it
 #   SYSTEM_settle              waits until it is ready for the next event
 #   SYSTEM_switchover OLD NEW
+#   SYSTEM_restart HOST        restarts PostgreSQL as an operator would
 #   SYSTEM_units               the systemd units that run it on a database host
 #   SYSTEM_after_crash OLD     makes the cluster whole again
 #   SYSTEM_rejoin OLD          what an operator has to do after the host of the old primary has booted
@@ -22,6 +23,7 @@ patroni-default      patroni  30,10,10     Patroni, defaults
 patroni-shortest     patroni  20,1,3       Patroni, shortest
 patroni-synchronous  patroni  20,1,3,true  Patroni, shortest, `synchronous_mode`'
 readonly MAX_PATRONI_ROUNDS=5 MAX_LOST_HOST_RATIO=0.42 MAX_VETO_RATIO=0.04
+readonly CHECKPOINT_SECONDS=3
 
 # ---- primgr -------------------------------------------------------------------------------------
 
@@ -44,6 +46,8 @@ primgr_settle() {
 }
 
 primgr_switchover() { on "$2" postgres 'repmgr standby switchover --siblings-follow'; }
+
+primgr_restart() { on "$1" root "systemctl restart postgresql@$(postgres_version)-main"; }
 
 primgr_after_crash() {
   lab start "$1"
@@ -139,6 +143,8 @@ patroni_settle() { wait_for 120 'all members of Patroni are on one timeline' pat
 
 patroni_switchover() { on "$2" root "patronictl -c /etc/patroni/config.yml switchover --force --leader $1 --candidate $2"; }
 
+patroni_restart() { on "$1" root "patronictl -c /etc/patroni/config.yml restart --force bench $1"; }
+
 # Patroni restarts a server that has crashed, and rewinds an old primary, by itself.
 patroni_after_crash() { :; }
 patroni_rejoin() { :; }
@@ -168,6 +174,28 @@ time_veto() {
   lab on "$1" postgres 'TIMEFORMAT=%R; for limit in 0 16MB; do time primgr --validate-failover $limit >/dev/null; done 2>&1 | xargs'
 }
 
+# restart_primary FILE SYSTEM: adds the downtime to FILE.restart, and 1 to FILE.replaced if a failover has followed, else 0.
+# The database is empty, so the checkpointer is held up for as long as it might take in production.
+restart_primary() {
+  local old began holder
+  old=$(current_primary) began=$EPOCHREALTIME
+  on "$old" root "pkill -STOP -f 'postgres: .*[c]heckpointer'"
+  on "$old" root "sleep $CHECKPOINT_SECONDS; pkill -CONT -f 'postgres: .*[c]heckpointer'" &
+  holder=$!
+  "$2_restart" "$old"
+  wait "$holder"
+  wait_for 180 'commits after the restart' has_commits_since "$EPOCHREALTIME" ''
+  sleep 5  # an election that is under way may still promote a standby
+  wait_for 180 'commits after any election' has_commits_since "$EPOCHREALTIME" ''
+  longest_gap "$began" >>"$1.restart"
+  if [[ $(current_primary) == "$old" ]]; then
+    echo 0 >>"$1.replaced"
+  else
+    echo 1 >>"$1.replaced"
+    "$2_rejoin" "$old"
+  fi
+}
+
 # contender_round NAME SYSTEM PAUSE: adds a line to each of $TMP/NAME.EVENT.
 contender_round() {
   local file=$TMP/$1 system=$2 pause=$3 old began units
@@ -178,6 +206,9 @@ contender_round() {
   "${system}_switchover" "$old" "$(next_host "$old")"
   wait_for 120 'commits after the switchover' has_commits_since "$began" "$old"
   longest_gap "$began" >>"$file.switchover"
+
+  before_event "$system" "$pause"
+  restart_primary "$file" "$system"
 
   before_event "$system" "$pause"
   old=$(current_primary) began=$EPOCHREALTIME
@@ -224,7 +255,7 @@ measure_contender() {
   wait_for 60 'the first commits' has_commits_since 0 ''
   for ((round = 0; round < $4; round++)); do
     contender_round "$name" "$system" "$(awk "BEGIN { print 1 + $period * ($round + 0.5) / $4 }")"
-    echo "  $name: switchover, crash, lost host, return: $(tail -qn 1 "$TMP/$name".{switchover,crash,lost,back} | xargs)"
+    echo "  $name: switchover, restart, crash, lost host, return: $(tail -qn 1 "$TMP/$name".{switchover,restart,crash,lost,back} | xargs)"
   done
   before_event "$system" 0
   read -r -a units < <("${system}_units")
@@ -258,6 +289,11 @@ part_patroni() {
       "$(median_and_longest "$name.lost")" "$(median_and_longest "$name.back-gap")" "$(sed 's/ / of /' "$TMP/$name.commits")"
   done <<<"${CONTENDERS#?}"
 
+  table 'restart of the primary' 'write downtime in s: median (longest)' 'failovers'
+  while read -r name _ _ label; do
+    line "$label" "$(median_and_longest "$name.restart")" "$(sum "$name.replaced" 1) of $rounds"
+  done <<<"${CONTENDERS#?}"
+
   table 'old primary and daemons' 'rejoins' 'boot to streaming, s' 'commits on it' 'daemons per host' 'memory (PSS), MB'
   while read -r name system _ label; do
     read -r daemons memory <"$TMP/$name.daemons"
@@ -267,7 +303,7 @@ part_patroni() {
   done <<<"${CONTENDERS#?}"
 
   table 'shorter downtime' 'with defaults' 'with the shortest settings'
-  for event in switchover:switchover crash:crash 'lost:lost host'; do
+  for event in switchover:switchover restart:restart crash:crash 'lost:lost host'; do
     line "${event#*:}" "$(lead_of "${event%:*}" primgr-default patroni-default)" "$(lead_of "${event%:*}" primgr-8s patroni-shortest)"
   done
 
