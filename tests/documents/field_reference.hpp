@@ -1,4 +1,4 @@
-// The tables of fields in doc/http.md: compares them with answers, and under `make docs` writes
+// The tables of fields in the manual: compares them with answers, and under `make docs` writes
 // them from those answers. Only the descriptions and the mark "optional" are written by hand.
 
 #pragma once
@@ -32,17 +32,19 @@ inline std::vector<std::string> paragraphs(const std::string& text) {
   return found;
 }
 
-// The bodies that doc/http.md describes: a sentence with their paths, and then tables that have a
+// The bodies that the manual describes: a sentence with their paths, and then tables that have a
 // row for each field with its name, its type and what it means.
 class Reference {
  public:
-  // The second one has the responses to other nodes.
-  static constexpr const char* paths[] = {"doc/http.md", "doc/architecture.md"};
+  // The last one has the responses to other nodes.
+  static constexpr const char* paths[] = {"doc/http.md", "doc/status-fields.md",
+                                          "doc/architecture.md"};
 
   // `learns`: a field that the tables lack, or have with another type, is no error.
   explicit Reference(bool learns = false) : learns_(learns) {
-    for (const std::string& paragraph :
-         paragraphs(read_file(paths[0]) + "\n" + read_file(paths[1]))) {
+    std::string all_pages;
+    for (const char* path : paths) all_pages += read_file(path) + "\n";
+    for (const std::string& paragraph : paragraphs(all_pages)) {
       if (paragraph.starts_with("The response to `/")) {
         bodies_.push_back({joined(matches(paragraph, "`(/[^`]*)`")), {}});
       }

@@ -320,7 +320,7 @@ TEST_CASE("doc/http.md has each endpoint, and no other") {
   CHECK(documented_paths() == std::set<std::string>(paths.begin(), paths.end()));
 }
 
-TEST_CASE("documents: doc/http.md has each field, with its type, and when it is null") {
+TEST_CASE("documents: the manual has each field, with its type, and when it is null") {
   Situations situations;
   std::set<std::string> paths = documented_paths();
   for (const char* text : {"/metrics", "/haproxy.cfg"}) paths.erase(text);
@@ -427,12 +427,13 @@ TEST_CASE("what is refused has an error") {
   }
 }
 
-TEST_CASE("each example response in doc/http.md has only documented fields, of their types") {
+TEST_CASE("each example response in the manual has only documented fields, of their types") {
   Reference reference;
   const std::regex command(R"(    \$ curl .*:5999(/[^?' ]*).*)"), status(R"( \d{3}$)");
   std::vector<std::pair<std::string, std::string>> examples;  // the path, and the body
   bool inside = false;
-  for (const std::string& line : split(read_file("doc/http.md"), '\n')) {
+  const std::string pages = read_file("doc/http.md") + read_file("doc/status-fields.md");
+  for (const std::string& line : split(pages, '\n')) {
     if (std::smatch part; std::regex_match(line, part, command)) {
       examples.emplace_back(part[1], "");
       inside = true;
@@ -448,9 +449,9 @@ TEST_CASE("each example response in doc/http.md has only documented fields, of t
   }
 }
 
-TEST_CASE("doc/http.md has each cause, and no other") {
-  const std::string page = read_file("doc/http.md");
-  const std::size_t begin = page.find("\n### Causes\n");
+TEST_CASE("doc/status-fields.md has each cause, and no other") {
+  const std::string page = read_file("doc/status-fields.md");
+  const std::size_t begin = page.find("\n## Causes\n");
   REQUIRE(begin != page.npos);
   const std::string section = page.substr(begin, page.find("\n#", begin + 1) - begin);
   const auto causes = matches(read_file("node/rules/reason.cpp"), R"re(\{Cause::\w+, "(\w+)")re");
