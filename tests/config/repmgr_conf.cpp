@@ -178,7 +178,7 @@ TEST_CASE("node_id of a repmgr.conf, as far as repmgr takes it") {
                                              {"", 0},
                                              {"node_id='x'", 0},
                                              {"node_id=-1", 0},
-                                             {"node_id='7x'", 0},
+                                             {"node_id='7x'", 7},
                                              {"node_id='99999999999'", 0}};
   for (const auto& [text, id] : all) {
     const std::string which(text);
