@@ -11,12 +11,8 @@ Validation veto_because(std::string reason) {
 }
 
 // A notice to repeat the election makes repmgrd skip its attempts to reconnect, and ignore a pause.
-std::string find_premature_election(const Repmgrd_State& self, const Repmgrd_Times& times) {
-  if (self.is_paused) return "repmgrd is paused";
-  const Time patience = times.shortest_fault();
-  if (self.notice != rerun_notice || !self.unseen || *self.unseen >= patience) return {};
-  return "repmgrd saw the primary " + describe_duration(*self.unseen) +
-         " ago, and is configured to wait " + describe_duration(patience) + " for it";
+bool is_premature(const Repmgrd_State& self, const Repmgrd_Times& times) {
+  return self.notice == rerun_notice && self.unseen && *self.unseen < times.shortest_fault();
 }
 
 // Whether the primary has a quorum and admits clients, although the winner cannot reach it.
@@ -99,8 +95,8 @@ Validation Election_Judge::judge(const Election_Evidence& evidence, Time now) {
   const std::string& primary = evidence.self.primary;
   const Time began = began_.emplace(began_.value_or(now));
   if (evidence.primary == Primary_Answer::writes) return veto_because(primary + " is running");
-  if (std::string early = find_premature_election(evidence.self, times_); !early.empty())
-    return veto_because(early);
+  if (evidence.self.is_paused) return veto_because("repmgrd is paused");
+  if (is_premature(evidence.self, times_)) return {Validation::Result::pending};
   if (primary_serves_clients(evidence, times_)) {
     // Just after a failure, the other nodes may not have noticed it yet.
     if (now <= began + (times_.monitor + 1) * 1s) return {Validation::Result::pending};

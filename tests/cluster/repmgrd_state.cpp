@@ -69,7 +69,7 @@ TEST_CASE("an election is repeated only when its result is overdue, and primgr v
 }
 
 TEST_CASE("a standby without repmgrd follows only if it has lost the primary and is not paused") {
-  Repmgrd_State state{.in_recovery = true, .uptime = 1min};
+  Repmgrd_State state{.in_recovery = true, .unseen = 5s, .uptime = 1min};
   CHECK(find_assistance(state, validated_times(), 0s) == Assistance::follow);
   for (const auto member : {&Repmgrd_State::has_wal_receiver, &Repmgrd_State::is_paused,
                             &Repmgrd_State::is_cascading, &Repmgrd_State::runs}) {

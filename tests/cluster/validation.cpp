@@ -172,7 +172,7 @@ TEST_CASE("a notice to repeat the election neither shortens repmgrd's wait nor o
   Won_Election election;
   election.primary_is("stopped");
   election.evidence.self.notice = rerun_notice;
-  CHECK(election.at(1s).find("is configured to wait 2.0 s") != std::string::npos);
+  CHECK(election.at(1s) == "pending");
   CHECK(election.at(2s) == "approved");
   election.evidence.self.is_paused = true;
   CHECK(election.at(2s) == "repmgrd is paused");
