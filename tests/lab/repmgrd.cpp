@@ -47,8 +47,9 @@ TEST_CASE("a restart causes no failover, and the next crash does although repmgr
   lab.sql("n1", "CREATE TABLE lagged ()");
   REQUIRE(
       eventually(30, [&] { return lab.sql("n2", "SELECT to_regclass('lagged')") == "lagged"; }));
+  hosts.must("n3", "root", "systemctl stop repmgrd");
   lab.run("kill n1");
-  hosts.run("n3", "root", "systemctl restart repmgrd");
+  hosts.run("n3", "root", "systemctl start repmgrd");
   CHECK_MESSAGE(lab.answers("n2", 200, "/state", 90), cluster.status().output);
   CHECK(primgr::at(lab.node_document("n1"), "shutDown") == false);
 }
