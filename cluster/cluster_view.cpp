@@ -25,9 +25,8 @@ Cluster_View::Cluster_View(const std::vector<Node_Status>& nodes)
   std::stable_partition(up_first.begin(), up_first.end(), std::mem_fn(&Node_Status::is_up));
   if (primaries.size() == 1) last = primary = primaries.front();
   // The database on the newest timeline may name a node that has never been the primary.
-  if (last && former_primary && !former_primary->is_standby() && is_overtaken(*this, *last)) {
-    last = former_primary;
-  }
+  const Node_Status* overtaker = last ? find_overtaker(*this, *last) : nullptr;
+  if (overtaker && !overtaker->is_standby()) last = overtaker;
   for (const Node_Status& node : all) {
     const Node_Status* lost =
         find(node.has_diverged() ? node.failed_repair->target : node.lost_wal);

@@ -94,16 +94,22 @@ bool may_run_elsewhere(const Cluster_View& view, const Node_Status& best) {
   return answering < votes_needed(voters);
 }
 
+double expected_failover_seconds(const Promotion& promotion, const Node_Status& last) {
+  if (last.notes.end.was_shut_down && promotion.times) {
+    return in_seconds(promotion.times->after_failed_restart());
+  }
+  if (last.answered && promotion.after_crash) return *promotion.after_crash;
+  // Its timeouts are not known if repmgr.conf was changed after repmgrd had read it.
+  return promotion.longest().value_or(promotion.obstacle ? 0 : 60);
+}
+
 // Waits while repmgrd can still be expected to promote a standby.
 Advices await_repmgrd(const Cluster_View& view, const Node_Status& best) {
   const Node_Status& last = *view.last;
   const Promotion& promotion = view.promotion;
   const Node_Status* candidate = view.find(promotion.by);
   if (!candidate) return {};
-  // Its timeouts are not known if repmgr.conf was changed after repmgrd had read it.
-  const double expected = last.answered && promotion.after_crash
-                              ? *promotion.after_crash
-                              : promotion.longest().value_or(promotion.obstacle ? 0 : 60);
+  const double expected = expected_failover_seconds(promotion, last);
   const double elapsed =
       std::max({in_seconds(best.lag.stale.value_or(Time::zero())),
                 best.notes.upstream_seen.value_or(0), in_seconds(last.time_in_state)});
@@ -193,11 +199,12 @@ Advices promotion_is_pending(const Cluster_View& view) {
   if (found == view.standbys.end()) return {};
   const Node_Status& node = **found;
   const std::string& cause = node.notes.promotion_waits_for;
-  if (view.primary) {
+  if (const Node_Status* primary = view.primary ? view.primary : find_overtaker(view, node)) {
     return {
-        Advice(Repair::restart, node, *view.primary,
+        Advice(Repair::restart, node, *primary,
                "Restart PostgreSQL on {node}, to cancel its promotion, which waits for {value}. "
-               "{other} is the primary, and its commits would be lost if {node} took over.")
+               "{other} has been the primary since, and its commits would be lost if {node} took "
+               "over.")
             .with_value(cause)};
   }
   Advices wait = {Advice(Repair::wait, node,
@@ -227,6 +234,14 @@ Advices failover_under_way(const Cluster_View& view) {
       view.writers.empty()) {
     return or_else({{Repair::wait, *last, "Wait: PostgreSQL on {node} is shutting down."}},
                    if_clients_cannot_wait, {end_shutdown(*last)});
+  }
+  for (const Node_Status* writer : view.writers) {
+    const Reason& reason = writer->decision.reason;
+    if (reason.cause() != Cause::awaits_promotion) continue;
+    return {Advice(Repair::wait, *writer,
+                   "Wait: {value} has been promoted, and {node}, the old primary, is waiting for "
+                   "the outcome. Within seconds, one of them becomes the primary.")
+                .with_value(std::string(reason.detail()))};
   }
   for (const Node_Status* writer : view.writers) {
     if (writer->time_in_state >= 6s) continue;

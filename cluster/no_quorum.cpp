@@ -105,26 +105,6 @@ Advices win_quorum(const Cluster_View& view, const Node_Status& writer) {
               .with_value(writer.decision.reason)};
 }
 
-// The standby is on a newer timeline than the writer, and names another node as the primary.
-Advices yield_to_newer_timeline(const Cluster_View& view, const Node_Status& writer,
-                                const Node_Status& standby) {
-  const bool is_newer = timeline_of(writer) != 0 && timeline_of(standby) > timeline_of(writer);
-  if (!is_newer || names_as_primary(standby, writer)) return {};
-  const Node_Status* promoted = view.find(standby.primary);
-  if (promoted && is_overtaken(view, *promoted)) return {};
-  const bool has_seen_no_successor =
-      standby.primary_position && names_equal(standby.primary_position->name, writer.row.name);
-  if (promoted && !promoted->answered && has_seen_no_successor) {
-    return or_else({{Repair::by_hand, *promoted, writer,
-                     "Start the host of {node}, or repair the network to it. It was promoted, but "
-                     "is not known to have had a quorum, and may lack commits that {other} has."}},
-                   if_gone_for_good, win_vote(view, standby, writer));
-  }
-  return {stop_in_favour_of(
-      writer, standby,
-      "Stop {node}, an old primary: {other} follows a node that was promoted after it.")};
-}
-
 // The writer has just been promoted, and a vote that it lacks is on its way.
 Advices await_voters(const Cluster_View& view, const Node_Status& writer) {
   if (writer.reigned() || !names_as_primary(writer, writer)) return {};
@@ -143,18 +123,28 @@ Advice step_back(const Cluster_View& view, const Node_Status& writer, const Node
   return better.conf.no_data ? mount_last_primary(better) : stop_promoted(view, writer, better);
 }
 
+// The operator prefers the overtaken node to the commits since its promotion.
+Advices keep_overtaken_promotion(const Cluster_View& view, const Node_Status& writer) {
+  const auto voter = std::ranges::find_if(
+      view.all, [&](const Node_Status& node) { return holds_void(node, writer); });
+  Advices keep = voter == view.all.end()
+                     ? win_quorum(view, writer)
+                     : Advices{{Repair::forget_timeline, *voter, writer,
+                                "Let {node} vote for {other}, although its promotion is void."}};
+  for (Advice& advice : keep) {
+    advice.warning = "All commits that were acknowledged after the promotion of {other} are lost.";
+  }
+  return keep;
+}
+
 Advices undo_overtaken_promotion(const Cluster_View& view, const Node_Status& writer) {
   const Node_Status* better = find_better_primary(view, writer);
   const Advice undo =
       better ? step_back(view, writer, *better)
-             : Advice(Repair::by_hand, writer,
-                      "Bring the last primary back, or repair the network to it. It has overtaken "
-                      "the promotion of {node}, and has acknowledged commits that {node} lacks.");
-  Advices keep = win_quorum(view, writer);
-  for (Advice& advice : keep) {
-    advice.warning = "All commits that were acknowledged after the promotion of {other} are lost.";
-  }
-  return or_else({undo}, if_commits_are_gone, keep);
+             : Advice(Repair::by_hand, *find_overtaker(view, writer), writer,
+                      "Bring {node} back, or repair the network to it. It was the primary after "
+                      "the promotion of {other}, and has acknowledged commits that {other} lacks.");
+  return or_else({undo}, if_commits_are_gone, keep_overtaken_promotion(view, writer));
 }
 
 }  // namespace
@@ -173,9 +163,13 @@ Advices no_quorum(const Cluster_View& view) {
                               "Stop {node}, an old primary: {other} was the primary after it.")};
   }
   for (const Node_Status* standby : view.standbys) {
-    if (Advices advices = yield_to_newer_timeline(view, writer, *standby); !advices.empty()) {
-      return advices;
-    }
+    const bool is_newer = timeline_of(writer) != 0 && timeline_of(*standby) > timeline_of(writer);
+    if (!is_newer || names_as_primary(*standby, writer)) continue;
+    const Node_Status* promoted = view.find(standby->primary);
+    if (promoted && is_overtaken(view, *promoted)) continue;
+    return {stop_in_favour_of(
+        writer, *standby,
+        "Stop {node}, an old primary: {other} follows a node that was promoted after it.")};
   }
   if (is_overtaken(view, writer)) return undo_overtaken_promotion(view, writer);
   if (Advices wait = await_voters(view, writer); !wait.empty()) return wait;

@@ -13,12 +13,12 @@ namespace {
 
 // The node that had a quorum last. Without a history, only the timeline shows which node was
 // promoted last. On a single timeline, a standby may have been started as a primary.
-const Node_Status* writer_to_keep(const Node_Pointers& nodes) {
-  return std::ranges::max(nodes, {}, [](const Node_Status* node) {
+const Node_Status* writer_to_keep(const Cluster_View& view, const Node_Pointers& nodes) {
+  return std::ranges::max(nodes, {}, [&](const Node_Status* node) {
     // Between two nodes that have a quorum now, it does not matter which had one before.
     const auto ago = node->is_primary() ? std::nullopt : node->reigned();
-    return std::tuple(node->is_primary(), ago.has_value(), -ago.value_or(0), timeline_of(*node),
-                      node->position.value_or(0));
+    return std::tuple(node->is_primary(), !is_overtaken(view, *node), ago.has_value(),
+                      -ago.value_or(0), timeline_of(*node), node->position.value_or(0));
   });
 }
 
@@ -48,7 +48,11 @@ bool can_resume(const Cluster_View& view, const Node_Status& former, const Node_
 bool is_ahead_of_promotion(const Cluster_View& view, const Node_Status& standby,
                            const Node_Status& writer) {
   if (view.is_delayed_on_purpose(standby)) return false;
-  if (is_overtaken(view, writer)) return timeline_of(standby) < timeline_of(writer);
+  // The point of the promotion is not known after a restart, which a void node has often had.
+  if (is_overtaken(view, writer)) {
+    return timeline_of(standby) < timeline_of(writer) &&
+           standby.position > writer.notes.promoted_at;
+  }
   // A standby that is not meant to be promoted must have WAL that is worth it.
   const bool is_candidate = standby.row.priority > 0 && standby.row.site == writer.row.site;
   return has_wal_past_promotion(standby, writer) &&
@@ -102,9 +106,10 @@ Advice stop_promoted(const Cluster_View& view, const Node_Status& node, const No
 const Node_Status* find_better_primary(const Cluster_View& view, const Node_Status& writer) {
   // A writer that never had a quorum has no acknowledged commits of its own.
   if (writer.reigned()) return nullptr;
-  const Node_Status* former = view.former_primary;
+  const Node_Status* overtaker = find_overtaker(view, writer);
+  const Node_Status* former = overtaker ? overtaker : view.former_primary;
   if (former && can_resume(view, *former, writer)) {
-    if (time_past_promotion(*former, writer)) return former;
+    if (overtaker) return overtaker;
     if (!has_all_wal_of(writer, *former) && !is_timeline_taken_up(view, writer)) return former;
   }
   const auto ahead = std::ranges::find_if(view.standbys, [&](const Node_Status* standby) {
@@ -127,8 +132,8 @@ Advices two_primaries(const Cluster_View& view) {
       return std::ranges::count(node->lost, other->row.name) > 0;
     });
   });
-  const Node_Status* keep =
-      declared_other_lost == primaries.end() ? writer_to_keep(primaries) : *declared_other_lost;
+  const Node_Status* keep = declared_other_lost == primaries.end() ? writer_to_keep(view, primaries)
+                                                                   : *declared_other_lost;
   return {stop_in_favour_of(*primaries[primaries[0] == keep ? 1 : 0], *keep,
                             "Two nodes accept writes (split brain). Stop {node}; {other} remains "
                             "the primary.")};
@@ -157,7 +162,7 @@ Advices primary_lost_wal(const Cluster_View& view) {
 
 Advices two_writers(const Cluster_View& view) {
   if (view.primary || view.writers.size() < 2) return {};
-  const Node_Status& keep = *writer_to_keep(view.writers);
+  const Node_Status& keep = *writer_to_keep(view, view.writers);
   const Node_Status& other = *view.writers[view.writers[0] == &keep ? 1 : 0];
   if (timeline_of(other) > timeline_of(keep) && is_promoted_without_quorum(other) &&
       !is_overtaken(view, other) && is_timeline_taken_up(view, other)) {

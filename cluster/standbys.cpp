@@ -171,9 +171,11 @@ Advices attach_witness(const Node_Status& witness, const Node_Status& writer) {
   return {{Repair::start, witness, writer, "Start PostgreSQL on the witness {node}."}};
 }
 
-// Whether the primary would lose its quorum without the vote of this second writer.
+// Whether the primary would lose its quorum without the vote of this second writer. A node whose
+// promotion is void votes for the primary, whichever node it names.
 bool is_needed_writer(const Node_Status& node, const Node_Status& primary) {
-  return node.writes() && primary.votes.spare() == 0 && names_as_primary(node, primary);
+  return node.writes() && is_vote_needed(node, primary) &&
+         (names_as_primary(node, primary) || holds_void(node, node));
 }
 
 Advices demote(const Node_Status& writer, const Node_Status& primary) {

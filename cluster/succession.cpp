@@ -19,6 +19,27 @@ std::optional<Time> time_since_promotion(const Node_Status& node) {
   return std::nullopt;
 }
 
+// A voter whose record shows that a promotion of the node is void. The records also have nodes that
+// are merely down, and that of an old primary may be from before a failover. Null: there is none.
+const Node_Status* find_refusing_voter(const Cluster_View& view, const Node_Status& node) {
+  const auto had_quorum = [](const Node_Status& of) { return of.reigned() && !of.is_standby(); };
+  const bool was_promoted = node.writes() || node.is_promoting() || (!node.is_up() && node.wrote());
+  if (node.is_primary() || had_quorum(node) || (node.answered && !was_promoted)) return nullptr;
+  const Node_Status* found = nullptr;
+  for (const Node_Status& voter : view.all) {
+    if (had_quorum(voter) && !voter.is_primary()) continue;
+    // Only the voters that name an unreachable node show that it was promoted. It may have had a
+    // quorum unless all of them refuse it.
+    if (!node.answered && !names_as_primary(voter, node)) continue;
+    if (holds_void(voter, node)) {
+      found = &voter;
+    } else if (!node.answered) {
+      return nullptr;
+    }
+  }
+  return found;
+}
+
 }  // namespace
 
 bool is_promoted_without_quorum(const Node_Status& node) {
@@ -35,9 +56,19 @@ std::optional<Time> time_past_promotion(const Node_Status& node, const Node_Stat
   return time > inaccuracy ? std::optional(time) : std::nullopt;
 }
 
-bool is_overtaken(const Cluster_View& view, const Node_Status& node) {
+bool holds_void(const Node_Status& voter, const Node_Status& node) {
+  return std::ranges::any_of(
+      voter.overtaken, [&](const std::string& name) { return names_equal(name, node.row.name); });
+}
+
+const Node_Status* find_overtaker(const Cluster_View& view, const Node_Status& node) {
+  if (const Node_Status* voter = find_refusing_voter(view, node)) {
+    return view.find(voter->overtaken_by);
+  }
   const Node_Status* other = view.primary ? view.primary : view.former_primary;
-  return other && is_promoted_without_quorum(node) && time_past_promotion(*other, node);
+  const bool is_shown =
+      other && is_promoted_without_quorum(node) && time_past_promotion(*other, node);
+  return is_shown ? other : nullptr;
 }
 
 bool is_timeline_taken_up(const Cluster_View& view, const Node_Status& writer) {

@@ -23,8 +23,15 @@ bool is_promoted_without_quorum(const Node_Status& node);
 // their histories do not show it. Each node measures its own times, so no two clocks are compared.
 std::optional<Time> time_past_promotion(const Node_Status& node, const Node_Status& promoted);
 
-// Whether the node has never had a quorum, and another node has had one after its promotion.
-bool is_overtaken(const Cluster_View& view, const Node_Status& node);
+// Whether that voter refuses the node, should it be promoted; see node/rules/overtaking.hpp.
+bool holds_void(const Node_Status& voter, const Node_Status& node);
+
+// The primary that has had a quorum after the promotion of this node, which has never had one. The
+// voters record that, and for older versions the histories show it. Null: there is none.
+const Node_Status* find_overtaker(const Cluster_View& view, const Node_Status& node);
+inline bool is_overtaken(const Cluster_View& view, const Node_Status& node) {
+  return find_overtaker(view, node) != nullptr;
+}
 
 // Whether a standby has the timeline of this running server, or can fetch it from an archive.
 bool is_timeline_taken_up(const Cluster_View& view, const Node_Status& writer);

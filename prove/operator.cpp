@@ -74,6 +74,10 @@ std::string judge_step(const Cluster& cluster, const Advice& advice, const Step&
   if (words.why.ends_with("No commits are lost.") && existing_batches(cluster) & ~host.rows) {
     return "it promises that no commits are lost";
   }
+  if (std::ranges::count(cluster.hosts, Host::waits, &Host::returns) > 0 &&
+      advice.repair != Repair::wait) {
+    return "it does not wait with the old primary";
+  }
   if (advice.repair != Repair::stop) return "";
   const Host& kept = cluster.hosts[advice.other->row.id - 1];
   if (host.took_over != 0 && host.rows & ~kept.rows && words.risk.empty()) {
@@ -157,9 +161,7 @@ std::string operate(Cluster cluster, const Known& known, std::string& story) {
     if (const std::string wrong = judge_step(cluster, advice, words); !wrong.empty()) {
       return wrong + ": " + words.why;
     }
-    // No step can keep a standby that is still replaying from the timeline in the archive.
-    const bool wrote =
-        cluster.primary() >= 0 && std::ranges::none_of(cluster.hosts, &Host::has_backlog);
+    const bool wrote = cluster.primary() >= 0;
     const Cluster before = cluster;
     if (const std::string why = obey(cluster, advice, known); !why.empty()) {
       return "the host refuses " + words.command + " on " + words.node + ": " + why;
@@ -218,9 +220,10 @@ std::vector<Command> accepted_commands(const Cluster_View& view) {
   return commands;
 }
 
-// A cluster that has had a failover before, so that there are older histories than its own.
+// A cluster that has had a failover before, so that there are older histories than its own. Its
+// daemons refuse no promotion, as in older versions, so that the guards alone must protect commits.
 Cluster cluster_with_past(Layout layout) {
-  Cluster cluster = model::healthy_cluster(layout);
+  Cluster cluster = model::healthy_cluster(layout, false);
   cluster.promote(0);
   cluster.hosts[0].took_over = cluster.clock;
   cluster.commit(0);
@@ -281,7 +284,7 @@ Drawn_Faults draw_faults(unsigned seed) {
   std::vector<Fault> faults = model::curable_faults();
   std::erase_if(faults, [](const Fault& fault) { return fault.line.empty(); });
   while (true) {
-    Cluster cluster = model::healthy_cluster(layout);
+    Cluster cluster = model::healthy_cluster(layout, true);
     Drawn_Faults drawn;
     for (int i = 0; i < 2; ++i) {
       const Fault& fault = faults[random() % faults.size()];
@@ -304,7 +307,7 @@ Drawn_Faults draw_faults(unsigned seed) {
 }
 
 Operator_Result search_cures(int faults, Layout layout, Known known, std::size_t most_stories) {
-  const Cluster well = model::healthy_cluster(layout);
+  const Cluster well = model::healthy_cluster(layout, known.voids);
   const std::vector<Fault> all = model::curable_faults();
   std::vector<std::pair<Cluster, std::string>> states = {{well, ""}};
   std::set<Cluster> seen = {well};

@@ -27,6 +27,8 @@ struct Known {
   bool archives = true;         // a standby reports its restore_command
   bool backlogs = true;         // it reports how much WAL it has not replayed
   bool promotion_times = true;  // the histories show who was the primary after a promotion
+  bool voids = true;            // the voters refuse a promotion that was overtaken
+  bool records = true;          // they report that
   Time since = std::chrono::seconds(100);  // how long each state has lasted
 };
 

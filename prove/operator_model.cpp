@@ -14,6 +14,52 @@ namespace primgr::prove::model {
 
 namespace {
 
+bool is_promoting(const Host& host) {
+  return host.standby && host.promoting != Host::no;
+}
+
+bool refuses(const Host& voter, int i) {
+  return (voter.refused >> i & 1) != 0;
+}
+
+bool votes_for(const Cluster& cluster, int v, int i) {
+  const Host& voter = cluster.hosts[v];
+  const int choice = refuses(voter, voter.named) ? voter.voted_for : voter.named;
+  return cluster.is_up(v) && voter.primgr && choice == i && !refuses(voter, i) &&
+         voter.voted <= cluster.hosts[i].timeline;
+}
+
+// There is no grace period here, so a promotion beside a primary with a quorum is void at once.
+void watch_overtaking(Cluster& cluster, int v) {
+  Host& voter = cluster.hosts[v];
+  if (!cluster.voids || !voter.on || !voter.primgr) return;
+  const int primary = cluster.primary();
+  const bool keeps_primary = primary >= 0 && votes_for(cluster, v, primary);
+  if (keeps_primary) voter.voted_for = primary;
+  for (int i = 0; i < size; ++i) {
+    const Host& host = cluster.hosts[i];
+    const bool follows =
+        cluster.is_up(i) && host.standby && !is_promoting(host) && !refuses(voter, host.named);
+    if (follows || host.has_quorum || host.witness) {
+      voter.refused &= ~(1u << i);
+    } else if (keeps_primary) {
+      voter.refused |= 1u << i;
+    }
+  }
+}
+
+// The promoted node for which a primary waits before it returns; -1: there is none.
+int find_awaited(const Cluster& cluster, int i) {
+  const Host& host = cluster.hosts[i];
+  if (!cluster.voids || host.took_over == 0 || host.returns == Host::has_waited) return -1;
+  for (int o = 0; o < size; ++o) {
+    const Host& other = cluster.hosts[o];
+    const bool is_promoted = is_promoting(other) || (other.promoted != 0 && other.took_over == 0);
+    if (is_promoted && cluster.is_up(o) && other.primgr && !refuses(host, o)) return o;
+  }
+  return -1;
+}
+
 bool wins_vote(const Cluster& cluster, int i) {
   const Host& host = cluster.hosts[i];
   if (!cluster.takes_writes(i) || !host.primgr) return false;
@@ -24,8 +70,7 @@ bool wins_vote(const Cluster& cluster, int i) {
     if (!voter.counts || voter.site != host.site) continue;
     ++voters;
     const bool knows_more = voter.standby && (voter.rows & ~host.rows) != 0;  // lost_wal
-    votes += cluster.is_up(v) && voter.primgr && voter.named == i && voter.voted <= host.timeline &&
-             !knows_more;
+    votes += votes_for(cluster, v, i) && !knows_more;
   }
   return votes >= voters / 2 + 1;
 }
@@ -64,7 +109,6 @@ void replicate(Cluster& cluster, int i) {
   Host& host = cluster.hosts[i];
   archive_wal(cluster, i);
   if (!cluster.streams(i)) restore_wal(cluster, i);
-  if (host.on && host.primgr && cluster.hosts[host.named].has_quorum) host.saw_primary = host.named;
   if (host.witness && cluster.is_up(i) && host.repmgrd && cluster.takes_writes(host.named)) {
     host.primaries = cluster.hosts[host.named].primaries;
     host.named = cluster.hosts[host.named].named;
@@ -100,8 +144,12 @@ void gain_quorum(Cluster& cluster, int i) {
   }
 }
 
-bool is_promoting(const Host& host) {
-  return host.standby && host.promoting != Host::no;
+void ask_for_votes(Cluster& cluster, int i) {
+  Host& host = cluster.hosts[i];
+  const bool returns = !host.has_quorum && wins_vote(cluster, i);
+  const bool waits = returns && find_awaited(cluster, i) >= 0;
+  host.returns = waits ? Host::waits : Host::at_once;
+  if (returns && !waits) gain_quorum(cluster, i);
 }
 
 }  // namespace
@@ -197,9 +245,8 @@ void Cluster::settle() {
       hosts[i].has_quorum = false;
       hosts[i].lost_quorum = ++clock;
     }
-    for (int i = 0; i < size; ++i) {
-      if (!hosts[i].has_quorum && wins_vote(*this, i)) gain_quorum(*this, i);
-    }
+    for (int i = 0; i < size; ++i) ask_for_votes(*this, i);
+    for (int i = 0; i < size; ++i) watch_overtaking(*this, i);
   }
   for (int i = 0; i < size; ++i) hosts[i].wrote = is_up(i) ? takes_writes(i) : hosts[i].wrote;
 }
@@ -208,13 +255,15 @@ void Cluster::let_time_pass() {
   for (Host& host : hosts) {
     host.settled = true;
     host.slow = false;
+    if (host.returns == Host::waits) host.returns = Host::has_waited;
     host.is_stuck = is_promoting(host);
     host.configured = host.configured == Host::now ? Host::since : Host::before;
   }
 }
 
-Cluster healthy_cluster(Layout layout) {
+Cluster healthy_cluster(Layout layout, bool voids) {
   Cluster well;
+  well.voids = voids;
   Host& third = well.hosts[2];
   if (layout == Layout::witness) {
     third.witness = true;
@@ -337,6 +386,11 @@ std::vector<Node_Status> tell(const Cluster& cluster, const Known& known) {
     if (host.drained) told.drain.emplace();
     if (host.remembers && (host.wrote || host.witness)) told.last_position = position_of(host.rows);
     told.history = history_of(cluster, i, known);
+    for (int other = 0; other < size && known.records; ++other) {
+      if (!refuses(host, other)) continue;
+      told.overtaken.push_back(name_of(other));
+      told.overtaken_by = name_of(host.voted_for);
+    }
     if (!up) continue;
     told.primary = known.names ? name_of(host.named) : name_of(0);
     told.notes.read_only = host.read_only;
@@ -349,7 +403,9 @@ std::vector<Node_Status> tell(const Cluster& cluster, const Known& known) {
     told.replication.timeline = host.timeline;
     told.position = position_of(host.rows);
     if (!standby && host.promoted_with) told.notes.promoted_at = position_of(host.promoted_with);
-    told.primary_position = {name_of(host.saw_primary)};
+    if (host.returns == Host::waits) {
+      told.decision.reason = {Cause::awaits_promotion, name_of(find_awaited(cluster, i))};
+    }
     if (standby) {
       told.replication.received = told.position;
       told.replication.position = *told.position - (host.has_backlog && known.backlogs ? 0x100 : 0);
@@ -378,8 +434,7 @@ std::vector<Node_Status> tell(const Cluster& cluster, const Known& known) {
       if (standby || host.witness || peer.site != host.site) continue;
       Voter& voter = told.voters.emplace_back();
       voter.name = name_of(other);
-      voter.counts =
-          cluster.is_up(other) && peer.primgr && peer.named == i && peer.voted <= host.timeline;
+      voter.counts = votes_for(cluster, other, i);
       if (!peer.on) voter.why = Cause::timed_out;
       if (peer.voted > host.timeline) voter.why = Cause::newer_timeline;
     }
@@ -507,7 +562,7 @@ void type(Cluster& cluster, Repair repair, int on, int other, const Known& known
     host.failed_towards = other;
     return;
   }
-  if (is(Repair::forget_timeline)) host.voted = 1;
+  if (is(Repair::forget_timeline)) host.voted = 1, host.refused = 0;
   if (is(Repair::start)) start(host), host.settled = false;
   // The repair hides an abandoned timeline only from the standby of a primary with a quorum.
   if (is(Repair::start) && cluster.primary() < 0) restore_wal(cluster, on);

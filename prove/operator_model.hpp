@@ -44,8 +44,11 @@ struct Host {
   // By the cluster's clock: when it first had a quorum after its promotion, and when it last lost
   // one. 0: never.
   int took_over = 0, lost_quorum = 0;
-  int promoted = 0;                 // by the same clock; 0: it is a standby, or the first primary
-  int saw_primary = 0;              // the last node that had a quorum while this one named it
+  int promoted = 0;      // by the same clock; 0: it is a standby, or the first primary
+  int voted_for = 0;     // the last primary with a quorum that had its vote
+  unsigned refused = 0;  // a bit for each node whose promotion it would refuse
+  // It has its quorum again, and another node is promoted.
+  enum { at_once, waits, has_waited } returns = at_once;
   bool has_passed_archive = false;  // it has replayed other WAL beyond the archived promotion
   bool is_alone = false;            // it has declared the others lost, although they are running
   bool is_stuck = false;            // its restore_command hangs, so it receives no WAL
@@ -91,6 +94,7 @@ struct Cluster {
   std::vector<unsigned> forks;  // for each promotion, the batches that its node had
   int clock = 1;                // advances with each promotion, and when a quorum is gained or lost
   std::optional<Archive> archive;
+  bool voids = false;  // the daemons have the rules of node/rules/overtaking.hpp
 
   auto operator<=>(const Cluster&) const = default;
 
@@ -119,7 +123,7 @@ struct Cluster {
   void let_time_pass();
 };
 
-Cluster healthy_cluster(Layout layout);
+Cluster healthy_cluster(Layout layout, bool voids);
 std::string name_of(int i);
 std::string describe(const Cluster& cluster);
 

@@ -17,7 +17,7 @@ TEST_SUITE_BEGIN("operator");
 // CURE_FAULTS=4 searches what four faults make.
 TEST_CASE("whatever three faults make, the first line heals it, and keeps the rows") {
   const char* most = std::getenv("CURE_FAULTS");
-  for (const Layout layout : {Layout::standbys, Layout::witness}) {
+  for (const Layout layout : {Layout::standbys, Layout::witness, Layout::archive}) {
     CAPTURE(layout);
     for (int faults = 1; faults <= (most ? std::atoi(most) : 3); ++faults) {
       const Operator_Result found = search_cures(faults, layout);
@@ -30,8 +30,9 @@ TEST_CASE("whatever three faults make, the first line heals it, and keeps the ro
 
 // A standby that is still replaying votes for the old primary, and then fetches the new timeline.
 TEST_CASE("with an archive, the advice does not go back and forth between two histories") {
+  // The operator is quick, and the daemons are of a version that refuses no promotion.
   const Operator_Result found =
-      search_cures(2, Layout::archive, {.since = std::chrono::seconds(25)});
+      search_cures(2, Layout::archive, {.voids = false, .since = std::chrono::seconds(25)});
   for (const std::string& story : found.stories) FAIL_CHECK(story);
   CHECK(found.states > 100);
 }
@@ -42,6 +43,7 @@ TEST_CASE("each rule for advice is found missing when it is left out") {
   CHECK_FALSE(search_cures(3, Layout::standbys, {.logs_in_first = false}).stories.empty());
   CHECK_FALSE(search_cures(2, Layout::archive, {.archives = false}, 1).stories.empty());
   CHECK_FALSE(search_cures(2, Layout::standbys, {.backlogs = false}, 1).stories.empty());
+  CHECK_FALSE(search_cures(3, Layout::archive, {.records = false}, 1).stories.empty());
 }
 
 // LOSS_EVENTS=9 searches longer sequences.

@@ -25,6 +25,7 @@ Nodes half_a_failover() {
   nodes.at(2)["promotedAt"] = "0/3000000";
   nodes.at(3)["replication"].update({{"receivedPosition", "0/3000000"},
                                      {"replayedPosition", "0/3000000"},
+                                     {"promotionPending", false},
                                      {"hasRestoreCommand", false}});
   return nodes;
 }
@@ -157,6 +158,63 @@ TEST_CASE(
   CHECK(nodes.next() == "root@n1 primgr --repair start");
   start_old_primary(nodes, "Unknown", 1);
   CHECK(nodes.next() == "root@n3 primgr --repair rejoin n1");
+}
+
+TEST_CASE("an old primary that waits for a promoted node is waited for") {
+  Nodes nodes = half_a_failover();
+  start_old_primary(nodes, "Unknown", 2);
+  nodes.at(1)["reason"] = Reason(Cause::awaits_promotion, "n2");
+  nodes.at(1)["cause"] = "awaitsPromotion";
+  CHECK(
+      nodes.next().starts_with("Wait: n2 has been promoted, and n1, the old primary, is waiting"));
+  CHECK(nodes.steps().size() == 1);
+}
+
+TEST_CASE("a void promotion is kept only as an alternative, which tells of the loss") {
+  Nodes nodes = overtaken_promotion();
+  nodes.at(3).update({{"overtaken", {"n2"}}, {"overtakenBy", "n1"}});
+  SUBCASE("the last primary can start, and the histories do not show the order") {
+    nodes.at(2).erase("history");
+    CHECK(nodes.next() == "root@n2 primgr --repair stop");
+  }
+  SUBCASE("its host is down") {
+    nodes.gone(1);
+    CHECK(nodes.next().starts_with("Bring n1 back"));
+  }
+  CHECK(nodes.alternative() == "root@n3 primgr --forget-timeline");
+  CHECK(says(step_number(nodes, 2).risk, "acknowledged after the promotion of n2 are lost"));
+}
+
+TEST_CASE("a standby that has followed a void node is rewound, also if that node is unreachable") {
+  Nodes nodes = overtaken_promotion();
+  nodes.gone(2);
+  start_old_primary(nodes, "Unknown", 1);
+  nodes.at(3)["replication"]["streaming"] = false;
+  CHECK(nodes.next() == "root@n1 primgr --repair stop");
+  // The record of an old primary may be from before n2 came back as a standby.
+  nodes.at(1).update({{"overtaken", {"n2"}}, {"overtakenBy", "n1"}});
+  CHECK(nodes.next() == "root@n1 primgr --repair stop");
+  nodes.at(3).update({{"overtaken", {"n2"}}, {"overtakenBy", "n1"}});
+  CHECK(nodes.next() == "root@n3 primgr --repair rejoin n1");
+}
+
+TEST_CASE("a void node rejoins before the standby whose vote keeps the primary") {
+  Nodes nodes = overtaken_promotion();
+  stop_promoted_node(nodes);
+  start_old_primary(nodes, "Primary", 2);
+  nodes.at(1)["votes"]["voters"][1]["counts"] = false;
+  nodes.at(1)["votes"]["voters"][2]["counts"] = true;
+  nodes.at(1)["standbys"] = Json::array();
+  CHECK(nodes.next() == "root@n2 primgr --repair rejoin n1");
+}
+
+TEST_CASE("a pending promotion that is void is cancelled, also while there is no primary") {
+  Nodes nodes;
+  nodes.down(1, "stopped");
+  nodes.at(2)["replication"].update({{"promotionPending", true}, {"promotionWaitsFor", "replay"}});
+  CHECK(nodes.next().starts_with("Wait: n2 is being promoted"));
+  nodes.at(3).update({{"overtaken", {"n2"}}, {"overtakenBy", "n1"}});
+  CHECK(nodes.next() == "root@n2 primgr --repair restart");
 }
 
 TEST_CASE("the commits that the primary lacks are reported, and named before their node stops") {
