@@ -62,13 +62,21 @@ std::optional<std::vector<Timeline_End>> fetch_history(const Host& host,
 bool has_replayed_past_fork(const Host& host, const std::string& restore_command, int timeline) {
   const Postgres& postgres = host.postgres;
   const std::optional<Control_Data>& control = postgres.data.control;
-  const File_State copy =
-      host.file(postgres.owner, postgres.data_directory + "/pg_wal/" + history_file_name(timeline));
-  const auto ancestors = copy.text ? parse_timeline_history(*copy.text)
-                                   : fetch_history(host, restore_command, timeline);
-  if (!control || !ancestors || ancestors->empty()) return false;
-  const auto fork = std::ranges::find(*ancestors, control->timeline, &Timeline_End::timeline);
-  return fork == ancestors->end() || fork->position < control->replayed;
+  if (!control) return false;
+  constexpr int most_timelines = 100;  // for a restore_command that ignores %f
+  // A later timeline may be that of a real failover. The standby may have received its commits, of
+  // which the control file shows nothing until they are replayed and flushed.
+  for (int later = timeline; later < timeline + most_timelines; ++later) {
+    const File_State copy =
+        host.file(postgres.owner, postgres.data_directory + "/pg_wal/" + history_file_name(later));
+    const auto ancestors = copy.text ? parse_timeline_history(*copy.text)
+                                     : fetch_history(host, restore_command, later);
+    if (!ancestors) return false;
+    if (ancestors->empty()) return later > timeline;
+    const auto fork = std::ranges::find(*ancestors, control->timeline, &Timeline_End::timeline);
+    if (fork != ancestors->end() && fork->position >= control->replayed) return false;
+  }
+  return false;
 }
 
 bool is_suspended(const std::string& restore_command) {

@@ -42,6 +42,9 @@ struct Repair_Scene {
     };
     host.run = [this](const auto& /*user*/, const ops::Strings& arguments,
                       const auto& /*environment*/, Time /*limit*/) {
+      for (const auto& [name, text] : archive) {
+        if (joined(arguments).find(name) != std::string::npos) return ops::Program_Result{"", text};
+      }
       const auto option = std::ranges::find(arguments, "-C");
       const bool asks_setting =
           option != arguments.end() && option[-1].ends_with("postgres") && option[1] != "port";
@@ -154,6 +157,7 @@ struct Repair_Scene {
       {"pg_control_checkpoint", {{"2"}}}};
   ops::Program_Result program = {"", "postgres (PostgreSQL) 15.8"};
   std::map<std::string, std::string> settings;  // of the stopped server
+  std::map<std::string, std::string> archive;   // what restore_command fetches, if not `program`
   ops::Area_Survey survey;
   ops::Wal_Segments segments = {{"000000010000000000000000", 1, 0, 0x1000000}};
 };
@@ -203,10 +207,13 @@ void abandon_timeline(Repair_Scene& scene) {
 }
 
 // n2 accepts writes on timeline 2 without a quorum. n3 is stopped, and has replayed up to there.
-auto abandon_timeline_at_6000(Lsn replayed) {
-  return [replayed](Repair_Scene& scene) {
+// `next_history` is that of timeline 4.
+auto abandon_timeline_at_6000(Lsn replayed, const std::string& next_history = "") {
+  return [=](Repair_Scene& scene) {
     scene.stop_server();
-    abandon_timeline(scene);
+    scene.settings["restore_command"] = "fetch %f %p";
+    scene.archive = {{"00000003.history", "2\t0/6000\tno reason\n"},
+                     {"00000004.history", next_history}};
     scene.postgres.data.control->timeline = 2;
     scene.postgres.data.control->replayed = replayed;
   };
@@ -258,6 +265,10 @@ std::vector<Plan_Case> server_cases() {
       {Repair::stop, 2, "", unchanged, "Stop PostgreSQL immediately"},
       {Repair::start, 3, "", abandon_timeline_at_6000(0x6001), "fetching 00000003.history"},
       {Repair::start, 3, "", abandon_timeline_at_6000(0x6000), "Start PostgreSQL", "abandoned"},
+      {Repair::start, 3, "", abandon_timeline_at_6000(0x6001, "2\t0/5800\tno reason\n"),
+       "fetching 00000003.history"},
+      {Repair::start, 3, "", abandon_timeline_at_6000(0x6001, "2\t0/7000\tno reason\n"),
+       "Start PostgreSQL", "abandoned"},
       {Repair::stop, 3, "", unchanged, "refused: The PostgreSQL servers do not confirm"},
       {Repair::stop, 1, "", lose_wal_of_n1, "Stop PostgreSQL immediately"},
       {Repair::stop, 2, "",
