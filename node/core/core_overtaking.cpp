@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <utility>
 
 #include "node/core/core_step.hpp"
 
@@ -63,6 +64,27 @@ lists::Members overtaken_among(const Core& core, const lists::Members& suspects)
   // An earlier process has voted until this one started, at the latest.
   const Time kept_until = core.overtaking.kept_until.value_or(*core.looks.first_over);
   return find_overtaken(suspects, followed, kept_until - grace_period(core.lease()));
+}
+
+// The other voter whose promotion is under way or has finished, and is not void; 0: there is none.
+int find_valid_promotion(const Core& core) {
+  const lists::Members overtaken = overtaken_among(core, core.voted.last.overtaken);
+  for (const Node& node : other_database_nodes(core)) {
+    if (reports_promotion(core, node.id, core.timeline) && !lists::has(overtaken, node.id))
+      return node.id;
+  }
+  return 0;
+}
+
+// A server whose postmaster hangs or shuts down still answers in open sessions. repmgrd is right to
+// replace it, so it must not overtake that promotion, however long the voters take to follow.
+bool gives_way(const Core& core) {
+  return !core.facts.login_problem.empty() && find_valid_promotion(core);
+}
+
+bool is_in_membership(const Core& core, int id) {
+  return std::ranges::any_of(core.required(),
+                             [&](const Voter_List& list) { return find_node(list, id); });
 }
 
 bool was_asked_since(const Known_Node& member, Time since) {
@@ -143,10 +165,15 @@ void Core_Step::watch_overtaking() {
     const auto& [reported, kept_until] = *evidence;
     known.kept_until = std::max(known.kept_until, std::optional(kept_until));
     absent = reported.absent;
-    suspects.clear();
-    std::ranges::copy_if(absent, std::back_inserter(suspects), [&](int id) {
-      return lists::has(record, id) || lists::has(evidence->first.overtaken, id);
+    // The Primary says nothing of a node that has left the membership, which this voter's database
+    // may still name.
+    std::erase_if(suspects, [&](int id) {
+      return !lists::has(absent, id) &&
+             (is_in_membership(core_, id) || !find_node(core_.nodes, id));
     });
+    const lists::Members kept = std::exchange(suspects, {});
+    std::ranges::set_union(kept, reported.overtaken, std::back_inserter(suspects));
+    std::erase_if(suspects, [&](int id) { return !core_.members.all.contains(id); });
   }
   known.for_now = overtaken_among(core_, absent);
   record = overtaken_among(core_, suspects);
@@ -164,8 +191,8 @@ void Core_Step::log_void_promotions() {
     if (is_logged) continue;
     log(Log_Level::warning,
         "the promotion of " + core_.node_of(id).name +
-            " is void, because another node has been Primary since, and has acknowledged commits "
-            "that it lacks. It gets no vote. primgr --status shows the next step");
+            " is void: another node has been Primary without it, so it may lack acknowledged "
+            "commits. It gets no vote. primgr --status shows the next step");
   }
   core_.overtaking.logged = std::move(promoted);
 }
@@ -181,7 +208,7 @@ void Core_Step::note_return(const Decision& by_votes) {
                                ? now_.of_votes() < core_.decision.until
                                : now_.time < known.continues_until;
   const bool returns = by_votes.state == State::primary && core_.settings.asks_for_votes &&
-                       !is_unbroken && !core_.is_promoting();
+                       ((!is_unbroken && !core_.is_promoting()) || gives_way(core_));
   known.returns_since = returns ? known.returns_since.value_or(now_.time) : std::optional<Time>();
 }
 
@@ -208,21 +235,20 @@ bool has_to_look(const Core& core) {
 
 Reason Core_Step::why_return_waits() const {
   const std::optional<Time>& since = core_.overtaking.returns_since;
-  if (!since || now_.time >= *since + core_.settings.promotion_wait) return {};
+  if (!since) return {};
+  const Time waited = now_.time - *since;
+  if (waited >= core_.settings.promotion_wait && !gives_way(core_)) return {};
+  if (const int promoted = find_valid_promotion(core_)) {
+    return {Cause::awaits_promotion, core_.node_of(promoted).name};
+  }
+  if (waited >= core_.settings.peer_timeout) return {};
   // A node in the record is asked too, because its answer may clear it.
-  const lists::Members overtaken = overtaken_among(core_, core_.voted.last.overtaken);
-  Reason why;
   for (const Node& node : other_database_nodes(core_)) {
     const Known_Node& member = core_.members[node.id];
-    if (std::max(member.something_answered, member.silent) < since) {
-      if (now_.time >= *since + core_.settings.peer_timeout) continue;
-      why = {"it is asking " + node.name + " whether it has been promoted", Cause::awaited};
-    } else if (reports_promotion(core_, node.id, core_.timeline) &&
-               !lists::has(overtaken, node.id)) {
-      return {Cause::awaits_promotion, node.name};
-    }
+    if (std::max(member.something_answered, member.silent) >= since) continue;
+    return {"it is asking " + node.name + " whether it has been promoted", Cause::awaited};
   }
-  return why;
+  return {};
 }
 
 }  // namespace primgr

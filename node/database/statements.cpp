@@ -341,6 +341,9 @@ const Database::Statement Database::statements[] = {
     {"SELECT primgr.pending_promotion()",
      [](Database& database, Result& result) {
        Server_Notes& known = database.facts_.notes;
+       if (result.blocked) database.due_[promotion] = result.asked_at + blocked_interval;
+       // If a pending promotion were forgotten, the voters would take the node for a standby again.
+       if (!result.problem.empty() && known.promotion_pending == true) return;
        known.promotion_waits_for = result.text(0);
        known.promotion_pending.reset();
        if (result.problem.empty()) known.promotion_pending = !known.promotion_waits_for.empty();

@@ -59,7 +59,7 @@ constexpr Words words[] = {
     {Cause::locked, "locked", "", ""},
     {Cause::no_primary_row, "noPrimaryRow", "", ""},
     {Cause::awaits_promotion, "awaitsPromotion",
-     "it has a quorum again, but waits for the outcome of the promotion of ", ""},
+     "it has a quorum, but waits for the outcome of the promotion of ", ""},
 };
 
 Words words_of(Cause cause) {

@@ -23,6 +23,7 @@ class Overtaking_Cluster {
     int names = 1;  // as primary
     bool up = true, promoting = false;
     std::uint64_t system = 7;
+    bool refuses_logins = false;
   };
 
   explicit Overtaking_Cluster(const std::string& third = "standby") : third_(third) {
@@ -114,6 +115,7 @@ class Overtaking_Cluster {
     };
     Facts facts = make_facts(rows, is_standby(id));
     facts.system = database.system;
+    if (database.refuses_logins) facts.login_problem = {"new clients hang", Cause::silent};
     facts.notes.promotion_pending = database.promoting;
     Replication& replication = facts.replication;
     replication.known = true;
@@ -213,6 +215,14 @@ TEST_CASE("a promotion that no daemon has seen is void when its host returns") {
     nodes.databases[3].names = 2;
     nodes.pass(2s);
     CHECK(nodes.primary() == 2);
+  }
+  SUBCASE("it stays void when the operator removes it from the membership") {
+    nodes.isolate(2);
+    nodes[1].node.tell({Lost_Declaration{{"n2"}, "now"}});
+    nodes.pass(10s);
+    REQUIRE(nodes.report(1).votes.of == 2);
+    CHECK(nodes.report(3).overtaken == Names{"n2", "n3"});
+    CHECK(nodes.primary() == 1);
   }
   SUBCASE("a major upgrade begins another history") {
     nodes.databases[1].up = false;
@@ -334,6 +344,21 @@ TEST_CASE("a primary that waits gives way as soon as the voters follow the promo
   nodes.pass(1s);
   CHECK(nodes.primary() == 2);
   CHECK(nodes.served[1] == 0s);
+}
+
+TEST_CASE("a primary that admits no new client overtakes no promotion") {
+  Overtaking_Cluster nodes;
+  nodes.databases[1].refuses_logins = true;
+  nodes.pass(10s);
+  REQUIRE(nodes.primary() == 1);
+  nodes.promote(2);
+  nodes.pass(2s);
+  nodes.served.clear();
+  nodes.pass(30s);
+  CHECK(nodes.served.empty());
+  nodes.databases[3].names = 2;
+  nodes.pass(1s);
+  CHECK(nodes.primary() == 2);
 }
 
 TEST_CASE(
