@@ -208,6 +208,7 @@ void Core_Step::note_return(const Decision& by_votes) {
                                ? now_.of_votes() < core_.decision.until
                                : now_.time < known.continues_until;
   const bool returns = by_votes.state == State::primary && core_.settings.asks_for_votes &&
+                       core_.settings.promotion_wait > Time::zero() &&
                        ((!is_unbroken && !core_.is_promoting()) || gives_way(core_));
   known.returns_since = returns ? known.returns_since.value_or(now_.time) : std::optional<Time>();
 }

@@ -12,7 +12,9 @@ void Simulation::start(std::size_t i) {
   if (broken_ == Broken::no_check_delay || broken_ == Broken::handed_back_at_once) {
     settings.check_delay = 0s;
   }
-  if (broken_ == Broken::returns_without_looking) settings.promotion_wait = 0s;
+  // The other rules must hold by themselves, and a primary that waits would hide their absence.
+  if (broken_ != Broken::nothing && broken_ != Broken::nobody_overtaken)
+    settings.promotion_wait = 0s;
   Grant_Store store;
   if (host.file) {
     store.load = [&host] { return host.kept; };
