@@ -227,9 +227,10 @@ void perform(const Host& host, const Start_Server& start) {
                     : run_program(host.postgres.owner, start.command, {}, longest_start);
   constexpr Time longest_segment = 1min;
   std::set<std::string> segments;
-  Time reached = boottime();
+  Time reached = boottime(), looked = reached;
   bool is_queued = started.has_timed_out;  // systemd may not have come to it yet
   const bool has_settled = holds_within(longest_start, [&] {
+    const Time before = std::exchange(looked, boottime());
     const int pid = find_postmaster(host);
     if (pid == 0) return !is_queued || boottime() - reached > 5min;
     is_queued = false;
@@ -238,7 +239,9 @@ void perform(const Host& host, const Start_Server& start) {
       reached = boottime();
       return false;
     }
-    if (boottime() - reached < longest_segment) return false;
+    // A segment is not known to be missing until the archive has answered.
+    if (waits_for_archive(host)) reached += looked - before;
+    if (looked - reached < longest_segment) return false;
     fall_back_to(Repair::clone,
                  "PostgreSQL has waited a minute for the WAL segment " + *segments.rbegin() +
                      ", without which it accepts no connections.",
