@@ -23,7 +23,7 @@ struct Prerequisite {
 constexpr std::string_view add_time_limits =
     "Add `keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=3000` to conninfo in "
     "repmgr.conf there, and run `repmgr primary register --force` or `repmgr standby register "
-    "--force`. Then restart repmgrd on every node.";
+    "--force`, on a cascading standby with --upstream-node-id. Then restart repmgrd on every node.";
 
 // Its repmgrd watches the upstream, so it is in no election. The daemon reads that every 2 s.
 bool has_stale_notice(const Node_Status& node) {

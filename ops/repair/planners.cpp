@@ -252,7 +252,7 @@ void plan_restart_repmgrd(const Repair_Context& context, Plan& plan) {
   if (host.repmgrd.unit.is_unknown) throw Plan_Error("Only root can restart the unit of repmgrd.");
   if (!host.repmgrd.unit.exists) {
     throw Plan_Error("repmgrd has no systemd unit on " + host.name() +
-                     ". primgr --setup creates one.");
+                     ". Restart repmgrd by hand, or let primgr --setup create the unit.");
   }
   plan.restart_repmgrd(true);
   plan.result = "repmgrd is running on " + host.name();

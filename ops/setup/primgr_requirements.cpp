@@ -85,7 +85,8 @@ std::string find_obstacle_to_own_user(const Inputs& inputs) {
            " has a login of its own. Remove that key, or its user and any TCP host.";
   }
   const User reader = find_user(primgr_name).value_or(user_with_id(nobody));
-  for (const std::string& path : {config.file, config.cluster_key_file, config.tls.key}) {
+  for (const std::string& path :
+       {config.file, config.cluster_key_file, config.tls.key, config.tls.cert, config.tls.ca}) {
     if (path.empty() || host.file(reader, path).text) continue;
     return "the user primgr cannot read " + path + ". Let the group primgr read that file.";
   }
