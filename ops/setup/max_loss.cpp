@@ -58,11 +58,12 @@ void note_opt_outs(const Inputs& inputs, Plan& plan) {
 void plan_validation(const Host& host, const Loss_Limit& limit, const std::string& description,
                      Plan& plan) {
   const Validation_Command wanted{limit, present_validation(host).operators_own};
-  plan.set_repmgr_keys(
-      description,
-      {{validation_key, wanted.print(quote_command(host.primgr_command({}, host.agent.program)))}});
-  if (!host.repmgr.conf.value("election_rerun_interval").empty()) return;
-  plan.set_repmgr_keys("Repeat the election soon after a veto", {{"election_rerun_interval", "2"}});
+  std::vector<std::pair<std::string, std::string>> settings = {
+      {validation_key, wanted.print(quote_command(host.primgr_command({}, host.agent.program)))}};
+  // After a veto, repmgrd sleeps for that long before it looks at the primary again.
+  if (host.repmgr.conf.value("election_rerun_interval").empty())
+    settings.emplace_back("election_rerun_interval", "2");
+  plan.set_repmgr_keys(description, settings);
 }
 
 }  // namespace
