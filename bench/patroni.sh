@@ -29,7 +29,7 @@ readonly CHECKPOINT_SECONDS=3
 
 postgres_version() { sed -n 's|^PGBIN=.*/\([^/]*\)/bin$|\1|p' <<<"${lab_env:?}"; }
 
-primgr_units() { echo "postgresql@$(postgres_version)-main repmgrd primgr"; }
+primgr_units() { echo "postgresql@$(postgres_version)-main repmgrd primgr primgr-watch"; }
 
 watches_primary() {
   [[ $(lab psql "$1" -Atc "SELECT repmgr.get_upstream_node_id() = ${2#n} AND repmgr.get_upstream_last_seen() BETWEEN 0 AND 2") == t ]]

@@ -1,5 +1,6 @@
 #include "cli/watch_repmgrd.hpp"
 
+#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -97,6 +98,8 @@ int run_repmgrd_watch(const Options& options) {
   const ops::User owner = ops::inspect_configuration(options.config_file).postgres.owner;
   if (geteuid() != owner.uid)
     throw std::runtime_error("--look --watch: run this command as " + owner.name);
+  // So that `pgrep -x primgr` still finds only the daemon.
+  prctl(PR_SET_NAME, "primgr-watch");
   Repmgrd_Watch watch(options.config_file);
   while (!is_program_replaced()) std::this_thread::sleep_for(watch.tick());
   return 0;
