@@ -81,6 +81,7 @@ Advices win_quorum(const Cluster_View& view, const Node_Status& writer) {
   for (const Node_Status* voter : view.up_first) {
     const Voter* missing = find_missing_vote(writer, voter->row.name);
     if (!missing || voter == &writer) continue;
+    if (missing->why.cause() == Cause::overtaken) continue;  // it names the writer already
     if (!voter->answered) silent.push_back(voter->row.name);
     const Node_Status* named = view.find(voter->primary);
     const bool names_newer = writer.reigned() && named && !named->answered &&
@@ -132,7 +133,7 @@ Advices keep_overtaken_promotion(const Cluster_View& view, const Node_Status& wr
                      : Advices{{Repair::forget_timeline, *voter, writer,
                                 "Let {node} vote for {other}, although its promotion is void."}};
   for (Advice& advice : keep) {
-    advice.warning = "All commits that were acknowledged after the promotion of {other} are lost.";
+    advice.warning = "Any commits that were acknowledged after the promotion of {other} are lost.";
   }
   return keep;
 }
@@ -142,21 +143,25 @@ Advices undo_overtaken_promotion(const Cluster_View& view, const Node_Status& wr
   const Advice undo =
       better ? step_back(view, writer, *better)
              : Advice(Repair::by_hand, *find_overtaker(view, writer), writer,
-                      "Bring {node} back, or repair the network to it. It was the primary after "
-                      "the promotion of {other}, and has acknowledged commits that {other} lacks.");
+                      "Bring {node} back, or repair the network to it. The promotion of {other} "
+                      "counts as overtaken by {node}, so {other} may lack acknowledged commits.");
   return or_else({undo}, if_commits_are_gone, keep_overtaken_promotion(view, writer));
 }
 
-}  // namespace
-
-Advice register_as_primary(const Node_Status& node) {
-  return {Repair::register_node, node,
-          "Register {node}: it accepts writes, but repmgr.nodes does not name it as the primary."};
+// A voter that was down while the writer rejoined may refuse it because of an outdated record.
+Advices overrule_refusal(const Cluster_View& view, const Node_Status& writer) {
+  for (const Voter& voter : writer.voters) {
+    const Node_Status* node = view.find(voter.name);
+    if (!node || voter.counts || voter.why.cause() != Cause::overtaken) continue;
+    return {Advice(Repair::forget_timeline, *node, writer,
+                   "Let {node} vote for {other}, which it refuses as overtaken.")
+                .with_warning("If another node was the primary after {other}, {other} may lack its "
+                              "commits, and they are lost.")};
+  }
+  return {};
 }
 
-Advices no_quorum(const Cluster_View& view) {
-  if (view.primary || view.writers.size() != 1) return {};
-  const Node_Status& writer = *view.writers.front();
+Advices keep_or_replace(const Cluster_View& view, const Node_Status& writer) {
   const Node_Status* later = view.former_primary;
   if (later && later != &writer && writer.reigned()) {
     return {stop_in_favour_of(writer, *later,
@@ -178,6 +183,22 @@ Advices no_quorum(const Cluster_View& view) {
   const Advices back =
       or_else({step_back(view, writer, *better)}, if_commits_are_gone, win_quorum(view, writer));
   return better->is_standby() ? back : after_replay(view, writer, back);
+}
+
+}  // namespace
+
+Advice register_as_primary(const Node_Status& node) {
+  return {Repair::register_node, node,
+          "Register {node}: it accepts writes, but repmgr.nodes does not name it as the primary."};
+}
+
+Advices no_quorum(const Cluster_View& view) {
+  if (view.primary || view.writers.size() != 1) return {};
+  const Node_Status& writer = *view.writers.front();
+  Advices advices = keep_or_replace(view, writer);
+  if (std::ranges::count(advices, Repair::forget_timeline, &Advice::repair) > 0) return advices;
+  return or_else(advices, "Only if no other node was the primary after {other}",
+                 overrule_refusal(view, writer));
 }
 
 }  // namespace primgr::situations

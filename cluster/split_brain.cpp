@@ -97,7 +97,7 @@ Advice stop_in_favour_of(const Node_Status& node, const Node_Status& other, std:
 Advice stop_promoted(const Cluster_View& view, const Node_Status& node, const Node_Status& other) {
   return {Repair::stop, node, other,
           is_overtaken(view, node)
-              ? "Stop {node}: its promotion was overtaken, so it lacks the commits that the "
+              ? "Stop {node}: its promotion counts as overtaken, so it may lack commits that the "
                 "primary has acknowledged since."
               : "Stop {node}: it was promoted but never had a quorum, and it may lack commits that "
                 "{other} has."};

@@ -185,6 +185,15 @@ TEST_CASE("a void promotion is kept only as an alternative, which tells of the l
   CHECK(says(step_number(nodes, 2).risk, "acknowledged after the promotion of n2 are lost"));
 }
 
+TEST_CASE("a voter that refuses the last primary because of an outdated record can be overruled") {
+  Nodes nodes;
+  nodes.writes(1, "Unknown", 1);
+  nodes.at(1)["history"] = Json::array({state_change("Primary", "Unknown", 100)});
+  nodes.at(1)["votes"]["voters"][2].update({{"error", "refuses"}, {"cause", "overtaken"}});
+  nodes.gone(2);
+  CHECK(nodes.steps().back() == "root@n3 primgr --forget-timeline");
+}
+
 TEST_CASE("a standby that has followed a void node is rewound, also if that node is unreachable") {
   Nodes nodes = overtaken_promotion();
   nodes.gone(2);
