@@ -47,7 +47,8 @@ std::optional<bool> includes_root(std::string_view users) {
 // The defaults come first, and then the entries, of which the last one that matches counts.
 std::optional<bool> sudo_needs_password(const std::string& listing, const std::string& command) {
   constexpr std::string_view run_as = "RunAsUsers:";
-  std::optional<bool> found, is_for_root;
+  std::optional<bool> is_for_root;
+  bool is_known = false, by_last_rule = false;
   bool is_entry = false, by_default = true, by_entry = true;
   for (const std::string& line : split(listing, '\n')) {
     const std::string_view text = trimmed(line);
@@ -58,14 +59,16 @@ std::optional<bool> sudo_needs_password(const std::string& listing, const std::s
     } else if (text.starts_with(run_as)) {
       is_for_root = includes_root(text.substr(run_as.size()));
     } else if (is_entry && line.starts_with('\t')) {
-      if (is_for_root != false && rule_allows(std::string(text), command))
-        found = is_for_root ? std::optional(by_entry) : std::nullopt;
+      if (is_for_root == false || !rule_allows(std::string(text), command)) continue;
+      is_known = is_for_root.has_value();
+      by_last_rule = by_entry;
     } else if (const auto authenticates = read_authenticate(line)) {
       if (text.starts_with("Defaults")) return std::nullopt;  // for some commands or users only
       (is_entry ? by_entry : by_default) = *authenticates;
     }
   }
-  return found;
+  if (!is_known) return std::nullopt;
+  return by_last_rule;
 }
 
 }  // namespace primgr::ops
