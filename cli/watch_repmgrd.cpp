@@ -13,7 +13,7 @@
 #include "ops/host/plan_error.hpp"
 #include "ops/host/repmgrd_memory.hpp"
 #include "ops/host/server.hpp"
-#include "ops/repair/stranded_standby.hpp"
+#include "ops/host/stranded_standby.hpp"
 
 namespace primgr {
 

@@ -1,4 +1,4 @@
-#include "ops/repair/stranded_standby.hpp"
+#include "ops/host/stranded_standby.hpp"
 
 #include <algorithm>
 #include <filesystem>
