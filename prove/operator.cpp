@@ -78,6 +78,8 @@ std::string judge_step(const Cluster& cluster, const Advice& advice, const Step&
       advice.repair != Repair::wait) {
     return "it does not wait with the old primary";
   }
+  if (cluster.primary() < 0 && advice.repair == Repair::follow && host.has_backlog && !host.paused)
+    return "it does not wait for a voter that is replaying";
   if (advice.repair != Repair::stop) return "";
   const Host& kept = cluster.hosts[advice.other->row.id - 1];
   if (host.took_over != 0 && host.rows & ~kept.rows && words.risk.empty()) {
