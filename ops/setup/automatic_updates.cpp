@@ -106,7 +106,8 @@ void check_dnf_automatic(const Host& host, Plan& plan) {
   };
   const auto is_on = [](const std::string& word) {
     const auto is_spelled = [&](const char* name) { return strcasecmp(word.c_str(), name) == 0; };
-    return std::ranges::any_of(std::initializer_list{"yes", "true", "1", "on"}, is_spelled);
+    constexpr const char* spellings[] = {"yes", "true", "1", "on"};
+    return std::ranges::any_of(spellings, is_spelled);
   };
   const bool installs = is_enabled("dnf-automatic-install") ||
                         (is_enabled("dnf-automatic") &&

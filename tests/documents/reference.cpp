@@ -350,6 +350,7 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
     told.failed_repair = Failed_Repair{"rejoin", target, "The login failed."};
     told.conf.max_loss = 0;
     told.overtaken = {"n3"};
+    told.notes.end.earlier_crashes = {8s};
     told.overtaken_by = target;
     told.history.emplace_back().lost = {"n2", 4096};
     told.history.back().from = told.history.back().to = State::standby;
@@ -364,9 +365,9 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
     Json written;
     Fields writer(written);
     fields(writer, told);
-    for (const char* key :
-         {"repair", "replication", "repmgr", "discarded", "archiveGap", "history",
-          "primaryPosition", "rehearsal", "problemDetails", "overtaken", "overtakenBy"})
+    for (const char* key : {"repair", "replication", "repmgr", "discarded", "archiveGap", "history",
+                            "primaryPosition", "rehearsal", "problemDetails", "overtaken",
+                            "overtakenBy", "earlierCrashSeconds"})
       after_failure[key] = written[key];
     reference.check("/node", after_failure);
   }
