@@ -202,6 +202,8 @@ TEST_CASE("--setup shows what it does, misses each right, and --remove leads bac
   // The repmgrd of a witness fills its list anew, again and again: here until somebody waits for
   // it.
   lab.sql("n1", "REVOKE SELECT ON primgr.cluster_keys FROM primgr");
+  // Its query would wait for the lock too, and end the transaction before --setup has begun.
+  hosts.run("n1", "root", "systemctl stop primgr-watch");
   std::jthread filling([&] {
     CHECK(lab.attempt(
                  "psql n1 -X -q -v ON_ERROR_STOP=1 -c BEGIN"
