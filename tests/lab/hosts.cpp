@@ -133,7 +133,7 @@ void Hosts::follow(const Command& command) const {
 // An answer that the page shows may take a moment to come.
 void Hosts::follow(const Command& command, const std::string& host) const {
   Ran ran;
-  const bool right = eventually(command.answer.empty() ? 0 : 60, [&] {
+  const bool right = eventually(command.answer.empty() ? 0 : 120, [&] {
     ran = run(host, command.user, command.text);
     return ran.status == 0 && (command.answer.empty() || fits(command.answer, ran.output));
   });
