@@ -20,7 +20,8 @@ void Simulation::lose_power(std::size_t i, double seconds) {
   });
 }
 
-void Simulation::when(std::function<bool()> is_possible, std::function<void()> event) {
+void Simulation::when(const std::function<bool()>& is_possible,
+                      const std::function<void()>& event) {
   if (is_possible()) return event();
   step_after(0.1, [=, this] { when(is_possible, event); });
 }

@@ -230,7 +230,7 @@ class Simulation {
   // Like at(), and the faults do not end before.
   void step_after(double seconds, const std::function<void()>& event);
   void lose_power(std::size_t i, double seconds);
-  void when(std::function<bool()> is_possible, std::function<void()> event);
+  void when(const std::function<bool()>& is_possible, const std::function<void()>& event);
   void promote_in_steps(std::size_t successor);
   void begin_failover();
   // How the commits that the Primary i lacks exceed the guarantee; empty: they do not.
