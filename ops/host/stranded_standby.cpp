@@ -54,7 +54,7 @@ std::string follow_without_repmgrd(const Host& host, const Login& own) {
   if (conf.value("failover") != "automatic" || is_being_repaired(host)) return {};
   const std::optional<Registered_Node> primary = find_promoted_standby(host, own);
   if (!primary) return {};
-  const Unit unit = inspect_host(host.agent.config_path, true).repmgrd.unit;
+  const Unit unit = inspect_host(host.agent.config.file, true).repmgrd.unit;
   if (!unit.active && !unit.is_failing && !unit.is_unknown) return {};
   const std::string command = follow_command_for(conf.value("follow_command"), primary->id);
   const Program_Result result =
@@ -65,7 +65,7 @@ std::string follow_without_repmgrd(const Host& host, const Login& own) {
 
 std::string start_after_timeline_switch(const Host& host) {
   if (!has_new_timeline(host) || is_being_repaired(host)) return {};
-  const Host whole = inspect_host(host.agent.config_path);
+  const Host whole = inspect_host(host.agent.config.file);
   if (!whole.postgres.has_standby_signal || !whole.postgres.data.has_crashed) return {};
   const Program_Result result =
       run_program(whole.postgres.owner, whole.repmgr_command({"node", "service", "--action=start"}),

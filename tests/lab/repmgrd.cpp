@@ -4,8 +4,7 @@
 
 TEST_SUITE_BEGIN("lab");
 
-TEST_CASE(
-    "a restart causes no failover, a stale notice is withdrawn, and the next crash fails over") {
+TEST_CASE("a restart causes no failover, and the next crash does although repmgrd cannot start") {
   if (!hosts_possible("a restart of the primary")) return;
   // The veto then waits for 21 s, which is enough for a restart on a busy machine.
   const Repair_Lab cluster(
@@ -22,6 +21,12 @@ TEST_CASE(
                    "SELECT repmgr.get_new_primary() = -1 AND "
                    "repmgr.get_upstream_last_seen() BETWEEN 0 AND 1") == "t";
   };
+  const auto story = [&] {
+    const std::string logs =
+        "grep '^\\[' /var/log/postgresql/repmgrd.log | tail -n 60; journalctl -u primgr-watch";
+    return cluster.status().output + hosts.run("n2", "root", logs).output +
+           hosts.run("n3", "root", logs).output;
+  };
   REQUIRE(eventually(30, [&] { return is_ready("n2") && is_ready("n3"); }));
 
   const std::string checkpointer =
@@ -33,20 +38,25 @@ TEST_CASE(
   hosts.must("n1", "root", "kill -CONT " + checkpointer);
   REQUIRE(eventually(
       30, [&] { return on_a_standby("grep -q 'primgr vetoes' /var/log/postgresql/repmgrd.log"); }));
-  REQUIRE(eventually(60, [&] { return is_ready("n2") && is_ready("n3"); }));
+  REQUIRE_MESSAGE(eventually(60, [&] { return is_ready("n2") && is_ready("n3"); }), story());
   // Whether the veto leaves a notice behind depends on a race, so the test leaves one itself.
   lab.sql("n3", "SELECT repmgr.notify_follow_primary(1)");
   REQUIRE(eventually(30, [&] { return is_ready("n3"); }));
   REQUIRE(lab.answers("n1", 200, "/state", 30));
 
+  // n3 is then behind, which follow_command has to cope with.
+  const std::string sender = "SELECT pid FROM pg_stat_replication WHERE application_name = 'n3'";
   const std::string streaming =
       "SELECT count(*) FROM pg_stat_replication WHERE state = 'streaming'";
   REQUIRE(eventually(30, [&] { return lab.sql("n1", streaming) == "2"; }));
+  hosts.must("n1", "root", "kill -STOP " + lab.sql("n1", sender));
+  lab.sql("n1", "CREATE TABLE lagged ()");
+  REQUIRE(
+      eventually(30, [&] { return lab.sql("n2", "SELECT to_regclass('lagged')") == "lagged"; }));
+  hosts.must("n3", "root", "systemctl stop repmgrd");
   lab.run("kill n1");
-  const auto has_successor = [&] {
-    return lab.ask("n2").status == 200 || lab.ask("n3").status == 200;
-  };
-  CHECK_MESSAGE(eventually(90, has_successor), cluster.status().output);
+  hosts.run("n3", "root", "systemctl start repmgrd");
+  CHECK_MESSAGE(lab.answers("n2", 200, "/state", 90), story());
   CHECK(primgr::at(lab.node_document("n1"), "shutDown") == false);
 }
 
