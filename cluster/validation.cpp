@@ -31,6 +31,12 @@ bool primary_serves_clients(const Election_Evidence& evidence, const Repmgrd_Tim
   return seeing > 0 && 2 * (seeing + 1) > evidence.registered;
 }
 
+// Whether the node's server is down, but should be back soon, according to its daemon.
+bool is_restarting(const Node_Status& node) {
+  return node.server == Server::starting || node.server == Server::stopping ||
+         node.notes.end.was_shut_down;
+}
+
 // A node that has taken the primary's place; empty: none. repmgrd ignores such a node if it takes
 // a partial record on this standby for WAL that the node lacks. A node that does lack commits of
 // this standby counts only if it has a quorum.
@@ -60,11 +66,6 @@ std::string find_sibling_ahead(const Election_Evidence& evidence) {
 
 }  // namespace
 
-bool is_restarting(const Node_Status& node) {
-  return node.server == Server::starting || node.server == Server::stopping ||
-         (node.server == Server::stopped && node.notes.end.was_shut_down);
-}
-
 bool keeps_crashing(const Node_Status& node, Time patience) {
   const std::vector<Time>& earlier = node.notes.end.earlier_crashes;
   return (!earlier.empty() && earlier[0] < patience) || (earlier.size() > 1 && earlier[1] < 10min);
@@ -82,10 +83,13 @@ bool Election_Judge::awaits_restart(const Election_Evidence& evidence, Time now)
   const Time patience = times_.restart_patience();
   if (is_host_silent(evidence.reports, name) || (report && keeps_crashing(*report, patience)))
     return false;
-  // No server listens between the stop and the start, so only the daemon can tell a dead one.
+  // No server listens between the stop and the start, so only the daemon can tell a dead one. A
+  // login that meets the server's exit or a busy start can fail in any way, which ends no wait.
   const bool is_down = report && report->is(State::down);
+  const bool is_gone = is_down && report->server == Server::stopped;
   const bool is_under_way = evidence.primary == Primary_Answer::rejects ||
-                            (is_down ? is_restarting(*report) : has_awaited_restart_);
+                            (is_down && is_restarting(*report)) ||
+                            (has_awaited_restart_ && !is_gone);
   last_seen_ = std::min(last_seen_, now - evidence.self.time_without_upstream());
   if (is_down) last_seen_ = std::min(last_seen_, now - report->time_in_state);
   return is_under_way && now < last_seen_ + patience;

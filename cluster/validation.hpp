@@ -55,9 +55,8 @@ class Election_Judge {
   bool has_awaited_restart_ = false;
 };
 
-// Whether the node's server is down, but should be back soon, according to its daemon.
-bool is_restarting(const Node_Status& node);
-// Whether its crash has come within `patience` of the one before, or is the third in ten minutes.
+// Whether the node's crash has come within `patience` of the one before, or is the third in ten
+// minutes.
 bool keeps_crashing(const Node_Status& node, Time patience);
 
 // Whether the node's host does not answer at all, so that a login there would only cost time.

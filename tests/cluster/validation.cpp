@@ -63,6 +63,20 @@ TEST_CASE("the veto waits through all phases of a restart, and vetoes when the p
   CHECK(election.at(12s) == "n1 is running");
 }
 
+TEST_CASE("a login that fails in another way during a restart does not end the wait") {
+  for (const char* server : {"refuses", "silent"}) {
+    for (const bool was_shut_down : {false, true}) {
+      Won_Election election;
+      election.primary_is("starting", was_shut_down);
+      CHECK(election.at(2s) == "pending");
+      election.primary_is(server, was_shut_down);
+      election.evidence.primary = Primary_Answer::none;
+      CHECK(election.at(5s) == "pending");
+      CHECK(election.at(12500ms) == "approved");
+    }
+  }
+}
+
 TEST_CASE("a restart that does not end fails over as soon as the loss of the host would") {
   for (const char* server : {"stopping", "stopped", "starting"}) {
     Won_Election election;
