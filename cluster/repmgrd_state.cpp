@@ -1,5 +1,7 @@
 #include "cluster/repmgrd_state.hpp"
 
+#include <algorithm>
+
 namespace primgr {
 
 Assistance find_assistance(const Repmgrd_State& state, const Repmgrd_Times& times,
@@ -16,6 +18,11 @@ Assistance find_assistance(const Repmgrd_State& state, const Repmgrd_Times& time
   const bool is_overdue =
       !state.notice && state.time_without_upstream() >= times.longest_failover();
   return is_overdue && times.asks_primgr ? Assistance::rerun_election : Assistance::none;
+}
+
+bool can_hold_election(const std::vector<Repmgrd_State>& answering, std::size_t registered) {
+  return std::ranges::any_of(answering, &Repmgrd_State::writes) ||
+         2 * (answering.size() + 1) >= registered;
 }
 
 }  // namespace primgr

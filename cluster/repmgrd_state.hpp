@@ -9,6 +9,7 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/text.hpp"
 #include "config/repmgrd_times.hpp"
@@ -61,5 +62,10 @@ enum class Assistance {
 
 // `notice_age`: for how long the present notice is known to have been there.
 Assistance find_assistance(const Repmgrd_State& state, const Repmgrd_Times& times, Time notice_age);
+
+// Whether a repeated election would have a result. repmgrd cancels one in which it reaches no
+// majority of the nodes beside the primary, and holds no other while the primary is down. So it had
+// better go on waiting. `answering`: the other nodes that answer; `registered`: all active nodes.
+bool can_hold_election(const std::vector<Repmgrd_State>& answering, std::size_t registered);
 
 }  // namespace primgr

@@ -90,6 +90,8 @@ bool withdraw_notice(const Host& host, const Login& own, int notice) {
 }
 
 bool send_rerun_notice(const Host& host, const Login& own) {
+  const std::vector<Registered_Node> others = read_other_nodes(host, own);
+  if (!can_hold_election(read_repmgrd_states(host, others), others.size() + 1)) return false;
   const Query query{own,
                     "SELECT repmgr.notify_follow_primary($1) WHERE repmgr.get_new_primary() = -1",
                     {std::to_string(rerun_notice)}};

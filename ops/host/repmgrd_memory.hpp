@@ -24,7 +24,8 @@ std::vector<Repmgrd_State> read_repmgrd_states(const Host& host,
 // Does nothing unless the notice is still that one, and repmgrd still sees its upstream. Returns
 // whether it was withdrawn.
 bool withdraw_notice(const Host& host, const Login& own, int notice);
-// Does nothing if there is a notice by now. Returns whether it was sent.
+// Does nothing if there is a notice by now, or if repmgrd would cancel that election. Returns
+// whether it was sent.
 bool send_rerun_notice(const Host& host, const Login& own);
 
 }  // namespace primgr::ops

@@ -68,6 +68,17 @@ TEST_CASE("an election is repeated only when its result is overdue, and primgr v
   CHECK(find_assistance(state, validated_times(), 0s) == Assistance::none);
 }
 
+TEST_CASE("an election is not repeated while repmgrd would cancel it for lack of a majority") {
+  const Repmgrd_State standby{.in_recovery = true}, witness{.is_witness = true}, primary;
+  CHECK(can_hold_election({}, 2));
+  CHECK_FALSE(can_hold_election({}, 3));
+  CHECK(can_hold_election({witness}, 3));
+  CHECK(can_hold_election({standby}, 4));
+  CHECK_FALSE(can_hold_election({standby}, 5));
+  CHECK(can_hold_election({standby, standby}, 5));
+  CHECK(can_hold_election({primary}, 5));
+}
+
 TEST_CASE("a standby without repmgrd follows only if it has lost the primary and is not paused") {
   Repmgrd_State state{.in_recovery = true, .unseen = 5s, .uptime = 1min};
   CHECK(find_assistance(state, validated_times(), 0s) == Assistance::follow);

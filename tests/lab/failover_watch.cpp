@@ -23,7 +23,8 @@ constexpr std::pair<const char*, Failover_Step> step_messages[] = {
     {"received promote request", Failover_Step::promotes},
     {"followers to notify", Failover_Step::notifies},
     {"attempting to follow new primary", Failover_Step::follows},
-    {"now following new primary", Failover_Step::follows}};
+    {"now following new primary", Failover_Step::follows},
+    {"unable to reach a qualified majority", Failover_Step::cancels}};
 
 // The root directory of a host, as this machine sees it. It changes with each boot.
 std::string root_of_host(const std::string& name) {
@@ -40,8 +41,8 @@ std::string find_postgres_log(const std::string& host) {
 }  // namespace
 
 const char* describe(Failover_Step step) {
-  constexpr const char* words[] = {"notices",  "gives up", "elects", "checks",
-                                   "promotes", "notifies", "follows"};
+  constexpr const char* words[] = {"notices",  "gives up", "elects",  "checks",
+                                   "promotes", "notifies", "follows", "cancels"};
   return words[static_cast<int>(step)];
 }
 

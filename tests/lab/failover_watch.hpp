@@ -10,8 +10,17 @@
 #include <thread>
 #include <vector>
 
-// In the order in which repmgrd takes them.
-enum class Failover_Step { notices, gives_up, elects, checks, promotes, notifies, follows };
+// In the order in which repmgrd takes them. The last one ends a failover early.
+enum class Failover_Step {
+  notices,
+  gives_up,
+  elects,
+  checks,
+  promotes,
+  notifies,
+  follows,
+  cancels
+};
 
 // What repmgrd does in that step, such as "gives up".
 const char* describe(Failover_Step step);

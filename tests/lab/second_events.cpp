@@ -1,7 +1,8 @@
 // `make second-events`: a second event inside a failover, while a client writes without a pause.
 //
 // A round passes if all of this holds:
-// - With --setup, writes resume without an operator, unless a guarantee demands one.
+// - With --setup, writes resume without an operator, unless a guarantee demands one or repmgrd
+//   cannot hold an election.
 // - The steps of --status make the cluster HEALTHY.
 // - No commit is lost beyond the guarantee, and primgr has counted those that are lost.
 // - The next crash of the primary ends in a failover.
@@ -239,7 +240,28 @@ class Player {
       if (has_limit() && !site.failover.veto.empty())
         return "of --max-loss (" + site.failover.veto + ")";
     }
-    return round_.setup.empty() ? "--setup was not run" : "";
+    return round_.setup.empty() ? "--setup was not run" : find_missing_election(status, rows);
+  }
+
+  // Only repmgrd promotes. While the primary is down, it neither starts nor repeats an election
+  // that it has cancelled. Empty: there has been a promotion, or there can still be one.
+  std::string find_missing_election(const primgr::Cluster_Status& status,
+                                    const std::vector<Row>& rows) const {
+    const auto is_since_writes = [&](const Seen_Step& seen) {
+      return rows.empty() || seen.time > rows.back().acknowledged;
+    };
+    if (std::ranges::any_of(watch_->seen(Failover_Step::promotes), is_since_writes)) return {};
+    bool has_candidate = false;
+    for (const primgr::Cluster_Node* node : status.nodes()) {
+      if (node->row.type == "primary" && node->is_up()) return {};
+      if (node->row.type != "standby") continue;
+      if (!node->is_up()) return {};
+      has_candidate = has_candidate || node->notes.repmgrd_runs != false;
+    }
+    for (const Seen_Step& seen : watch_->seen(Failover_Step::cancels)) {
+      if (is_since_writes(seen)) return "repmgrd on " + seen.node + " has reached no majority";
+    }
+    return has_candidate ? "" : "no standby's repmgrd can start";
   }
 
   bool has_limit(const std::string& limit = "") const {
