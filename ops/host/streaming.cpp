@@ -21,6 +21,7 @@ struct Standby_State {
   // A delayed standby starts no WAL receiver until it has replayed the WAL that it has.
   bool holds_wal_back = false;
   bool waits_to_retry = false;
+  std::optional<int> idle_receiver;  // the process ID of a WAL receiver that is between two streams
 };
 
 Standby_State read_standby_state(const Host& host) {
@@ -30,12 +31,13 @@ Standby_State read_standby_state(const Host& host) {
       " current_setting('recovery_min_apply_delay') <> '0' OR pg_is_wal_replay_paused(),"
       " current_setting('primary_slot_name'), (SELECT max(modification) FROM pg_ls_waldir()),"
       " EXISTS (SELECT FROM pg_stat_activity WHERE wait_event = 'RecoveryApplyDelay'), " +
-      std::string(waits_to_retry_sql);
+      std::string(waits_to_retry_sql) +
+      ", (SELECT pid FROM pg_stat_wal_receiver WHERE status = 'waiting')";
   const Rows rows = run_queries({{local_login(host), sql}}).front().rows;
   if (rows.empty()) return {};
   const Strings& row = rows.front();
-  return {parse_lsn(row.at(0)), row.at(1) == "t", row.at(2) == "t", row.at(3), row.at(4),
-          row.at(5) == "t",     row.at(6) == "t"};
+  return {parse_lsn(row.at(0)), row.at(1) == "t", row.at(2) == "t",       row.at(3), row.at(4),
+          row.at(5) == "t",     row.at(6) == "t", whole_number(row.at(7))};
 }
 
 void create_missing_slot(const Wait_For_Streaming& wait, const std::string& slot) {
@@ -58,6 +60,13 @@ bool is_attached_to(const Host& host, const Login& upstream) {
                      "SELECT 1 FROM pg_stat_replication WHERE application_name = $1",
                      {host.name()}})
               .empty();
+}
+
+// A WAL receiver that has reached the end of a timeline keeps its connection, and PostgreSQL does
+// not restart it for a new primary_conninfo. It would ask its former upstream for ever.
+void end_misdirected_receiver(const Host& host, const Login& upstream, int pid) {
+  if (pid <= 1 || is_attached_to(host, upstream)) return;
+  run_program(host.postgres.owner, {"sh", "-c", "kill " + std::to_string(pid)}, {}, 5s);
 }
 
 [[noreturn]] void fail_as_diverged(const Host& host, const std::string& upstream, Lsn replayed) {
@@ -107,6 +116,7 @@ void perform(const Host& host, const Wait_For_Streaming& wait) {
     const bool has_advanced = holds_within(longest_standstill, [&] {
       state = read_standby_state(host);
       is_archive_slow = is_archive_slow || waits_for_archive(host);
+      if (state.idle_receiver) end_misdirected_receiver(host, wait.login, *state.idle_receiver);
       if (state.waits_to_retry && reloads_left-- > 0)
         run_queries({{local_login(host), "SELECT pg_reload_conf()"}});
       return has_caught_up() || (successes == 0 && state.replayed > before.replayed);
