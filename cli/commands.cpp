@@ -46,7 +46,7 @@ int run_look(const Options& options) {
 
 // If this standby needs no such follow, that is no error: repmgr's own comes next.
 int run_prepare_follow(const Options& options) {
-  const ops::Host host = ops::inspect_configuration(options.config_file);
+  const ops::Host host = inspect_for_repmgrd(options);
   try {
     if (ops::may_restore_partial_record(host, options.followed_node)) follow_for_repmgrd(options);
   } catch (const std::runtime_error& error) {

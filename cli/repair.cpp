@@ -16,6 +16,7 @@
 #include "cluster/steps.hpp"
 #include "daemon/state/failed_repair.hpp"
 #include "ops/host/lock.hpp"
+#include "ops/host/server_environment.hpp"
 #include "ops/repair/gather.hpp"
 #include "ops/repair/planners.hpp"
 #include "ops/repair/snapshot.hpp"
@@ -282,6 +283,12 @@ class Repair_Command : Reporter {
 
 int run_repair(const Options& options) {
   return Repair_Command(options, ops::inspect_config(options.config_file)).run();
+}
+
+ops::Host inspect_for_repmgrd(const Options& options) {
+  ops::Host host = ops::inspect_configuration(options.config_file);
+  host.repmgrd.environment = ops::read_process_environment(host.postgres.owner, getpid());
+  return host;
 }
 
 int follow_for_repmgrd(const Options& options) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "cli/options.hpp"
+#include "ops/host/host.hpp"
 
 namespace primgr {
 
@@ -12,5 +13,9 @@ int run_repair(const Options& options);
 
 // Runs `--repair follow --unattended` for the cluster of these options.
 int follow_for_repmgrd(const Options& options);
+
+// For a command that repmgrd runs: inspect_configuration(), and the environment that it has
+// inherited. Its logins need what repmgrd's need, such as PGSSLROOTCERT. Throws Input_Error.
+ops::Host inspect_for_repmgrd(const Options& options);
 
 }  // namespace primgr

@@ -52,8 +52,9 @@ std::string judge_loss(const ops::Host& host, Lsn limit, const std::vector<Node_
 }
 
 Validation judge_failure(const Loss_Limit& limit, const std::exception& error) {
-  if (!limit) return {};
-  return {Result::vetoed, "the loss cannot be determined: " + std::string(error.what())};
+  if (limit) return {Result::vetoed, "the loss cannot be determined: " + std::string(error.what())};
+  std::cerr << "primgr cannot judge this promotion: " << printable(error.what()) << '\n';
+  return {};
 }
 
 Validation judge_once(const ops::Host& host, const Loss_Limit& limit, Election_Judge& judge) try {
@@ -114,7 +115,7 @@ int run_validate_failover(const Options& options) {
   alarm(longest_seconds);
   ops::Host host;
   try {
-    host = ops::inspect_configuration(options.config_file);
+    host = inspect_for_repmgrd(options);
   } catch (const std::exception& error) {
     return announce(judge_failure(limit, error));
   }

@@ -57,6 +57,13 @@ class Repmgrd_Watch {
     if (!event.empty()) std::cerr << printable(event) << '\n';
   }
 
+  // Logins to other nodes need repmgrd's. It takes a full inspection, too much for every tick.
+  ops::Host with_environment(ops::Host host) {
+    if (!environment_) environment_ = ops::inspect_host(config_file_, true).repmgrd.environment;
+    host.repmgrd.environment = *environment_;
+    return host;
+  }
+
   Time assist(const ops::Host& host, const ops::Login& own, const Repmgrd_State& state) {
     was_cascading_ = state.is_cascading;
     if (std::exchange(notice_, state.notice) != state.notice) notice_seen_ = boottime();
@@ -67,25 +74,28 @@ class Repmgrd_Watch {
           report("Withdrew a notice that an earlier election had left for repmgrd.");
         break;
       case Assistance::rerun_election:
-        if (ops::send_rerun_notice(host, own)) {
+        if (ops::send_rerun_notice(with_environment(host), own)) {
           report("Told repmgrd to repeat its election, because it has not seen the primary for " +
                  describe_duration(state.time_without_upstream()) + ".");
         }
         break;
       case Assistance::follow:
-        if (const std::string done = ops::follow_without_repmgrd(host, own); !done.empty()) {
+        if (const std::string done = ops::follow_without_repmgrd(with_environment(host), own);
+            !done.empty()) {
           report(done);
           return pause_after_command;
         }
         break;
       case Assistance::none:
+        environment_.reset();
         break;
     }
     return state.writes() ? primary_watch_interval : repmgrd_watch_interval;
   }
 
   const std::string config_file_;
-  std::optional<ops::Login> login_;  // the one that worked last
+  std::optional<ops::Login> login_;              // the one that worked last
+  std::optional<ops::Environment> environment_;  // kept while repmgrd needs help
   std::optional<int> notice_;
   Time notice_seen_{};  // for the first time
   bool was_cascading_ = false;

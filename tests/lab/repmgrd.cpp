@@ -29,6 +29,12 @@ TEST_CASE("a restart causes no failover, and the next crash does although repmgr
   };
   REQUIRE(eventually(30, [&] { return is_ready("n2") && is_ready("n3"); }));
 
+  // The veto logs in with repmgrd's environment. This variable makes a login to a standby fail.
+  const std::string veto = "primgr --validate-failover 0";
+  CHECK(mentions(hosts.run("n2", "postgres", veto), "n1 is running"));
+  CHECK(mentions(hosts.run("n2", "postgres", "PGTARGETSESSIONATTRS=read-write " + veto),
+                 "cannot be determined"));
+
   const std::string checkpointer =
       lab.sql("n1", "SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'");
   hosts.must("n1", "root",
