@@ -13,7 +13,8 @@ constexpr Time memory_query_limit = 2s;
 // $1: the node_id. An election skips a node only if its repmgrd was stopped cleanly.
 constexpr const char* repmgrd_state_sql = R"(
 SELECT n.node_name, p.node_name, pg_is_in_recovery(), n.type = 'witness',
-  n.type = 'standby' AND n.upstream_node_id <> p.node_id,
+  n.type = 'standby' AND n.upstream_node_id IN
+    (SELECT node_id FROM repmgr.nodes WHERE type = 'standby'),
   pg_is_in_recovery() AND n.priority > 0 AND n.upstream_node_id = p.node_id
     AND repmgr.get_repmgrd_pid() > 0,
   repmgr.repmgrd_is_running(), repmgr.repmgrd_is_paused(),

@@ -28,8 +28,12 @@ std::optional<Registered_Node> find_promoted_standby(const Host& host, const Log
   std::erase_if(writers, [](const Repmgrd_State& state) { return !state.writes(); });
   if (writers.size() != 1 || writers[0].primary != writers[0].name) return std::nullopt;
   const auto node = std::ranges::find(nodes, writers[0].name, &Registered_Node::name);
-  if (node == nodes.end() || node->type != "standby") return std::nullopt;
-  return *node;
+  if (node == nodes.end()) return std::nullopt;
+  // Its type does not tell, because this standby may have replayed the promotion from an archive.
+  const Query is_new{own,
+                     "SELECT upstream_node_id <> $2 FROM repmgr.nodes WHERE node_id = $1",
+                     {std::to_string(host.repmgr.conf.node_id), std::to_string(node->id)}};
+  return host.try_query(is_new).rows == Rows{{"t"}} ? std::optional(*node) : std::nullopt;
 }
 
 std::string describe_result(const Program_Result& result) {
