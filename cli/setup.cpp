@@ -155,7 +155,9 @@ class Setup_Run : Reporter {
     const bool is_automatic =
         failover != plan.repmgr_settings().end() && failover->second == "automatic";
     if (is_automatic && !plan.actions().empty()) {
-      for (const std::string& line : split(describe_failover(plan.repmgr_settings()), '\n')) {
+      const bool is_witness = inputs_.host.row() && inputs_.is_witness();
+      const std::string text = describe_failover(plan.repmgr_settings(), is_witness);
+      for (const std::string& line : split(text, '\n')) {
         if (!line.empty()) plan.note(line);
       }
     }

@@ -422,15 +422,15 @@ std::string describe_downtime(const Repmgrd_Times& times, bool uses_setup) {
          "` on each node reduces that to " + whole_seconds(suggested_outage) + ".";
 }
 
-std::string describe_failover(const Repmgr_Settings& settings) {
+std::string describe_failover(const Repmgr_Settings& settings, bool is_witness) {
   const Repmgrd_Times times = read_times(settings);
   // The election begins if the probe and all attempts fail. An attempt sends its last SYN one
   // second before it gives up.
   const Time attempt = attempt_timeout(times);
   const Time interruption =
       attempt + until_election(times, attempt) - from_setting(times.failover_delay) - 1s;
-  return "If the primary fails: " + describe_downtime(times) + "\n" + describe_restart(times) +
-         "\n"
+  return "If the primary fails: " + describe_downtime(times) + "\n" +
+         (is_witness ? "" : describe_restart(times) + "\n") +
          "These settings need a network that is never interrupted for " +
          whole_seconds(interruption) +
          " or longer, with round trips of up to 50 ms and at most 1 % packet loss.\n"

@@ -118,8 +118,9 @@ Repmgr_Settings settings_for_outage(Time outage, const Repmgr_Settings& present)
 std::string describe_downtime(const Repmgrd_Times& times, bool uses_setup = true);
 
 // The last paragraph of --setup: the write downtime with these settings, what is enough to trigger
-// a failover, and which network they need. One sentence or two on each line.
-std::string describe_failover(const Repmgr_Settings& settings);
+// a failover, and which network they need. One sentence or two on each line. The settings of a
+// witness do not tell whether the standbys wait for a restart.
+std::string describe_failover(const Repmgr_Settings& settings, bool is_witness = false);
 
 // Whether a Boolean setting is there, and true.
 bool setting_is_on(const Repmgr_Settings& settings, const char* name);

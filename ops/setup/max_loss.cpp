@@ -55,13 +55,20 @@ void note_opt_outs(const Inputs& inputs, Plan& plan) {
   }
 }
 
+// The veto runs as the server's owner.
+bool is_config_hidden_from_veto(const Host& host) {
+  const File_State config = host.file(host.postgres.owner, host.agent.config_path);
+  return config.exists && !config.text;
+}
+
 void plan_validation(const Host& host, const Loss_Limit& limit, const std::string& description,
                      Plan& plan) {
   const Validation_Command wanted{limit, present_validation(host).operators_own};
   std::vector<std::pair<std::string, std::string>> settings = {
       {validation_key, wanted.print(quote_command(host.primgr_command({}, host.agent.program)))}};
-  // After a veto, repmgrd sleeps for that long before it looks at the primary again.
-  if (host.repmgr.conf.value("election_rerun_interval").empty())
+  // After a veto, repmgrd sleeps for that long before it looks at the primary again. Each election
+  // leaks a descriptor, and nothing spaces out the vetoes of an operator's command.
+  if (host.repmgr.conf.value("election_rerun_interval").empty() && wanted.operators_own.empty())
     settings.emplace_back("election_rerun_interval", "2");
   plan.set_repmgr_keys(description, settings);
 }
@@ -112,6 +119,13 @@ void compare_validation_command(const Inputs& inputs, Plan& plan) {
     return plan_veto_removal(host, plan);
   }
   if (wanted_limit(inputs)) return;  // see compare_loss_veto()
+  if (is_config_hidden_from_veto(host)) {
+    const std::string reason = host.postgres.owner.name + " cannot read " + host.agent.config_path;
+    plan.note("repmgrd cannot ask primgr to wait for a restarting primary, because " + reason +
+              ".");
+    plan.skip(reason);
+    return plan_veto_removal(host, plan);
+  }
   plan_validation(host, std::nullopt,
                   "Let primgr wait for a restarting primary, and veto a needless failover", plan);
 }
@@ -128,8 +142,7 @@ void compare_loss_veto(const Inputs& inputs, Plan& plan) {
                             ", and needs tls_key to ask the daemon. Let that user read " + tls.key,
                         plan);
   }
-  if (const File_State config = host.file(owner, host.agent.config_path);
-      config.exists && !config.text) {
+  if (is_config_hidden_from_veto(host)) {
     return refuse_limit(
         inputs, "the veto runs as " + owner.name + ". Let that user read " + host.agent.config_path,
         plan);

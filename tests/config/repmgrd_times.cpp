@@ -152,6 +152,7 @@ TEST_CASE("--setup says how long a failover takes, what triggers one, and which 
   CHECK(shortest.find("about 2 s after a crash, and for 8 s if") != std::string::npos);
   CHECK(shortest.find("Any restart of PostgreSQL") != std::string::npos);
   CHECK(shortest.find("never interrupted for 3 s or longer") != std::string::npos);
+  CHECK(describe_failover(set_up_with(8s), true).find("restart") == std::string::npos);
   const std::string defaults = describe_failover(set_up_with(69s));
   CHECK(defaults.find("about 52 s after a crash, and for 68 s if") != std::string::npos);
   CHECK(defaults.find("`primgr --setup --outage 15s`") != std::string::npos);
