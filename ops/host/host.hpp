@@ -127,7 +127,7 @@ struct Repmgrd {
   int pid = 0;               // 0: it does not run, or the server is not there to tell
   Time age{};
   bool is_stray = false;         // its unit does not know the process, and would not stop it
-  Environment environment = {};  // its PATH, PGPASSFILE and PGPASSWORD
+  Environment environment = {};  // of its process, or else of its unit
 };
 
 // primgr itself.

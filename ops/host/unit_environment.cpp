@@ -1,8 +1,10 @@
 #include "ops/host/unit_environment.hpp"
 
 #include <glob.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <span>
 
 #include "base/text.hpp"
@@ -118,6 +120,19 @@ Environment read_unit_environment(const Unit& unit) {
   }
   of_files.merge(of_unit);  // the files take precedence
   return of_files;
+}
+
+bool has_hidden_environment(const Unit& unit) {
+  if (!unit.exists) return false;
+  const Program_Result shown = ask_system(
+      {"systemctl", "show", "--property=EnvironmentFiles", "--value", full_unit_name(unit.name)});
+  const auto is_hidden = [](const std::string& path) {
+    return access(path.c_str(), R_OK) != 0 && errno == EACCES;
+  };
+  return std::ranges::any_of(split(shown.output, '\n'), [&](const std::string& line) {
+    const std::string pattern = line.substr(0, line.rfind(" ("));
+    return is_hidden(pattern) || std::ranges::any_of(expand_wildcards(pattern), is_hidden);
+  });
 }
 
 }  // namespace primgr::ops

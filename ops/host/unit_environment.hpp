@@ -19,4 +19,7 @@ Environment parse_environment_property(std::string_view value);
 // Without the files that this user cannot read. Empty if systemd cannot be asked.
 Environment read_unit_environment(const Unit& unit);
 
+// Whether the unit has an EnvironmentFile that this user may not read.
+bool has_hidden_environment(const Unit& unit);
+
 }  // namespace primgr::ops

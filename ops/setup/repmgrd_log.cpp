@@ -29,15 +29,16 @@ bool has_password_in_conninfo(const Inputs& inputs) {
          std::ranges::any_of(inputs.database().nodes, has_password, &Registered_Node::conninfo);
 }
 
-// logrotate keeps the mode of the file, but after a deletion repmgrd would create it again. UMask=
-// is no remedy: Debian's init script resets it, and the operator's commands would inherit it.
+// logrotate keeps the mode of the file, but after a deletion repmgrd would create it again, also at
+// a reload. It logs its conninfo at each start. UMask= is no remedy: Debian's init script resets
+// it, and the operator's commands would inherit it.
 void create_log_at_each_start(const Host& host, const std::string& log, Plan& plan) {
   const std::string &unit = host.repmgrd.unit.name, &owner = host.postgres.owner.name;
   if (!host.has_systemd || unit.empty() || !is_safe_user_name(owner) || !is_safe_path(log)) return;
   const std::string text =
       "# Written by primgr --setup. repmgrd would create its log readable for all users.\n"
       "[Service]\nExecStartPre=-+/sbin/runuser -u " +
-      owner + " -- /bin/sh -c 'umask 077 && : >>" + log + "'\n";
+      owner + " -- /bin/sh -c 'umask 077 && : >>" + log + " && chmod o= " + log + "'\n";
   plan.add(Action{"Keep the log private if repmgrd has to create it again",
                   {},
                   Write_File{"/etc/systemd/system/" + unit + ".service.d/primgr-log.conf", text},

@@ -74,8 +74,9 @@ Strings find_unwritable_paths(const Host& host, std::map<std::string, std::strin
       std::erase(entry, '"');
       const std::string_view directory = trimmed(entry);
       if (directory.empty() || directory.starts_with('@')) continue;  // an abstract socket
-      try_path("unix_socket_directories",
-               data / directory / (".s.PGSQL." + next["port"] + ".lock"));
+      // A start replaces the socket and its lock file. With the last slash, a missing directory
+      // is an error, too.
+      try_path("unix_socket_directories", data / directory / "");
     }
     return errors;
   };

@@ -89,7 +89,11 @@ Sudo_Probe probe_sudo(const Host& host, const Strings& words) {
   const std::string rules = describe_sudoers_files();
   if (const std::string marked = read_mark(host, mark); marked.starts_with(rules))
     return without_permission(marked.substr(rules.size()));
+  const Time began = boottime();
   Sudo_Probe probe = ask_sudo(host, words.front(), command);
+  // A call that was cut off is no refusal, and must not be remembered as one.
+  if (!probe.reason.empty() && boottime() - began >= inspection_limit)
+    return without_permission("needs sudo, which does not answer in time");
   if (!probe.reason.empty()) write_mark(host, mark, rules + probe.reason);
   return probe;
 }
