@@ -240,7 +240,31 @@ class Player {
       if (has_limit() && !site.failover.veto.empty())
         return "of --max-loss (" + site.failover.veto + ")";
     }
-    return round_.setup.empty() ? "--setup was not run" : find_missing_election(status, rows);
+    if (round_.setup.empty()) return "--setup was not run";
+    const std::string reason = find_two_histories(status);
+    return reason.empty() ? find_missing_election(status, rows) : reason;
+  }
+
+  // A standby that has received more of the old primary's WAL after a promotion cannot vote for the
+  // promoted node. If the old primary then fails again, only an operator may discard a history.
+  std::string find_two_histories(const primgr::Cluster_Status& status) const {
+    if (cluster_.lab().ask("n1").status != 503) return {};
+    const auto replayed_by = [&](const primgr::Cluster_Node* node) {
+      return primgr::parse_lsn(
+          cluster_.lab().sql(node->row.name, "SELECT pg_last_wal_replay_lsn()"));
+    };
+    for (const primgr::Cluster_Node* promoted : status.nodes()) {
+      if (!promoted->writes()) continue;
+      for (const primgr::Cluster_Node* standby : status.nodes()) {
+        const bool is_on_old_timeline =
+            standby->is_up() && standby->in_recovery &&
+            standby->replication.timeline < promoted->replication.timeline;
+        if (is_on_old_timeline && replayed_by(standby) > replayed_by(promoted))
+          return "n1 is down, and " + standby->row.name + " has commits that " +
+                 promoted->row.name + " lacks";
+      }
+    }
+    return {};
   }
 
   // Only repmgrd promotes. While the primary is down, it neither starts nor repeats an election
