@@ -1,4 +1,4 @@
-// The answer to /cluster as a value, and its one codec. doc/http.md describes the fields.
+// The answer to /cluster as a value, and its one codec. doc/status-fields.md describes the fields.
 
 #pragma once
 
@@ -65,7 +65,7 @@ Cluster_Node make_cluster_node(const Node& row, Json document, const Reason& err
 
 std::string print_cluster_status(Cluster_Status cluster);
 
-// The answer is not trusted: parts that do not match doc/http.md are ignored, and all texts are
+// The answer is not trusted: parts that do not match the manual are ignored, and all texts are
 // made printable().
 Cluster_Status read_cluster_status(const Json& json);
 // None: the text is no answer to /cluster.

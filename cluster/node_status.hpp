@@ -134,10 +134,10 @@ struct Node_Status : Report {
 void problem_fields(Fields& fields, Problems& problems);
 // Those of the object `repmgr` that come from repmgr.conf.
 void fields(Fields& fields, Conf_Notes& conf);
-// The one list of the fields of /node. doc/http.md describes each.
+// The one list of the fields of /node. doc/status-fields.md describes each.
 void fields(Fields& fields, Node_Status& status);
 
-// Reads an answer to /node. It is not trusted: parts that do not match doc/http.md are ignored.
+// Reads an answer to /node. It is not trusted: parts that do not match the manual are ignored.
 Node_Status read_node_status(const Node& row, const Json& document);
 
 // With less WAL than this between two standbys, location and priority decide which is promoted.
