@@ -104,6 +104,8 @@ void Core_Search::boot(State& state, int k) {
 void Core_Search::take_turns(State& state) {
   Story& story = state.story;
   const bool n1_was_primary = primary(state, n1);
+  // Until its first query, a daemon that has just started can tell no more than a stopped one.
+  const bool n2_can_tell = !(state.gone >> n2 & 1) && known(state, n2).host.core.facts.reachable;
   for (const int k : {n1, n2, n3}) {
     if (!(state.gone >> k & 1)) look(state, k, database_in_story(state, k));
   }
@@ -117,7 +119,7 @@ void Core_Search::take_turns(State& state) {
     rename_tokens(state);
   }
   const bool could_know =
-      story.stage != standby && !(state.gone >> n2 & 1) && !is_split(story.partition, n1, n2);
+      story.stage != standby && n2_can_tell && !is_split(story.partition, n1, n2);
   if (could_know && !n1_was_primary && primary(state, n1)) story.returned_knowing = true;
 }
 
