@@ -145,6 +145,9 @@ std::optional<Absentees> Core::absentees(Now now) const {
 bool Core::is_promoting() const {
   if (!facts.reachable) return false;
   if (facts.in_recovery) return facts.notes.promotion_pending == true;
+  // Until the next decision it still reports Standby, which hides its new timeline. A daemon that
+  // has started during the promotion has no other sign of it.
+  if (decision.state == State::standby) return true;
   const std::optional<Followed>& own = members[id].followed;
   return own && own->primary != id;
 }

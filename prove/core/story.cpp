@@ -104,8 +104,10 @@ void Core_Search::boot(State& state, int k) {
 void Core_Search::take_turns(State& state) {
   Story& story = state.story;
   const bool n1_was_primary = primary(state, n1);
-  // Until its first query, a daemon that has just started can tell no more than a stopped one.
-  const bool n2_can_tell = !(state.gone >> n2 & 1) && known(state, n2).host.core.facts.reachable;
+  // Until its first turn, a daemon that has just started says Down, which tells nothing.
+  const Host& second = known(state, n2).host;
+  const bool n2_can_tell = !(state.gone >> n2 & 1) &&
+                           second.core.state_at({second.now, second.missed}) != primgr::State::down;
   for (const int k : {n1, n2, n3}) {
     if (!(state.gone >> k & 1)) look(state, k, database_in_story(state, k));
   }
