@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "cluster/succession.hpp"
+
 namespace primgr {
 
 namespace {
@@ -100,6 +102,14 @@ std::optional<Objection> find_objection(const Cluster_View& view, const Advice& 
   if (repair == Repair::follow) return against_follow(advice, evidence, *source);
   if (repair == Repair::rejoin) return against_rejoin(view, advice, evidence, *source);
   return std::nullopt;
+}
+
+std::string find_contradiction(const Cluster_View& view, const Advice& advice,
+                               const Evidence& evidence) {
+  const bool stops_void_node = advice.repair == Repair::stop &&
+                               evidence.self.role == Server_Role::writer &&
+                               !advice.on->is_primary() && is_overtaken(view, *advice.on);
+  return stops_void_node ? "" : find_contradiction(evidence, advice.repair, advice.other->row.name);
 }
 
 bool has_wal_past_fork(Lsn replayed, Lsn wal_end, Lsn fork) {

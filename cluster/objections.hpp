@@ -30,6 +30,12 @@ struct Objection {
 std::optional<Objection> find_objection(const Cluster_View& view, const Advice& advice,
                                         const Evidence& evidence);
 
+// find_contradiction() for that advice. The servers cannot show that a promotion is void, and a
+// majority of them may name that node. It may be stopped all the same, because its own daemon says
+// that it is not Primary, so no client loses its server.
+std::string find_contradiction(const Cluster_View& view, const Advice& advice,
+                               const Evidence& evidence);
+
 // Whether a standby has commits that a history which leaves its own at `fork` lacks. If its replay
 // lags, following that history would silently drop what it has only received. If replay stands at
 // the fork, the rest is either a part of a record, which is no commit, or is replayed next, and

@@ -637,7 +637,8 @@ std::string run(Cluster& cluster, const Advice& advice, const Invocation& invoca
     if (!judge_fallback(view, told[on], repair, target, invocation).approved) return {};
     if (!known.fallbacks_ask) agreed.named = repair;
   }
-  std::string contradiction = find_contradiction(evidence, repair, target);
+  std::string contradiction =
+      find_contradiction(view, {repair, told[on], told[other], ""}, evidence);
   Loss loss = replaces_data(repair) ? Loss::last_commits : Loss::none;
   if (loss != Loss::none && known.older_histories && has_own_timeline(evidence, target)) {
     loss = Loss::own_timeline;

@@ -632,7 +632,7 @@ Plan plan_repair(const Repair_Context& context) {
   if (!plan.general_risk.empty()) plan.warnings.insert(plan.warnings.begin(), plan.general_risk);
 
   const std::string& other = advice.other->row.name;
-  const std::string contradiction = find_contradiction(context.evidence, advice.repair, other);
+  const std::string contradiction = find_contradiction(context.view, advice, context.evidence);
   if (!contradiction.empty()) {
     throw Plan_Error("The PostgreSQL servers do not confirm what primgr reports: " + contradiction +
                      ".");

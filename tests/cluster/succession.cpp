@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "cluster/failover_loss.hpp"
+#include "cluster/objections.hpp"
 #include "tests/nodes.hpp"
 
 TEST_SUITE_BEGIN("succession");
@@ -158,6 +159,19 @@ TEST_CASE(
   CHECK(nodes.next() == "root@n1 primgr --repair start");
   start_old_primary(nodes, "Unknown", 1);
   CHECK(nodes.next() == "root@n3 primgr --repair rejoin n1");
+}
+
+TEST_CASE("a void node may be stopped although a majority of the servers name it") {
+  const auto contradiction = [](const Nodes& nodes) {
+    const std::vector<Node_Status> told = nodes.told();
+    const Node n2{2, "n2", "default", "primary", true}, n3{3, "n3", "default", "standby", true};
+    const Evidence evidence{
+        .self = {.node = n2, .role = Server_Evidence::Role::writer, .rows = {n2, n3}},
+        .others = {{.node = n3, .role = Server_Evidence::Role::standby, .rows = {n2, n3}}}};
+    return find_contradiction(Cluster_View(told), {Repair::stop, told[1], told[0], ""}, evidence);
+  };
+  CHECK(contradiction(overtaken_promotion()).empty());
+  CHECK(says(contradiction(half_a_failover()), "a majority of the nodes name n2"));
 }
 
 TEST_CASE("an old primary that waits for a promoted node is waited for") {
