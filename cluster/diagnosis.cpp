@@ -27,8 +27,8 @@ constexpr Situation by_urgency[] = {
     situations::no_writer,                // start the last primary, or promote a standby
     situations::clients_cannot_write,     // from here on, there is a primary
     situations::primary_is_unreachable,   // no standby could follow it
-    situations::checks_are_too_slow,      // a failover could cause split brain
     situations::detached_node,            // stop, start, follow, rejoin, clone
+    situations::checks_are_too_slow,      // a failover could cause split brain
     situations::lost_node_is_registered,  // its row would count again
     situations::no_reads,                 // replay is paused, or the node is drained
     situations::delayed_voter,            // a failover would lack its vote

@@ -82,6 +82,12 @@ TEST_CASE("an unsafe check interval is the first step") {
   CHECK(
       nodes.next().starts_with("Shorten the health check interval of the load balancer 10.0.0.9"));
   CHECK(count(nodes.screen(), "but a load balancer checks it too slowly") == 1);
+  SUBCASE("a script that polls the primary looks the same, and must not hide a repair") {
+    nodes.down(3, "stopped");
+    CHECK(count(nodes.next(), "--repair start") == 1);
+    return;
+  }
+  SUBCASE("it has stopped asking") {}
   balancers[0]["ageSeconds"] = 30;
   CHECK(count(nodes.next(), "tcp_user_timeout") > 0);
 }
