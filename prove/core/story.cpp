@@ -108,6 +108,11 @@ void Core_Search::take_turns(State& state) {
   const Host& second = known(state, n2).host;
   const bool n2_can_tell = !(state.gone >> n2 & 1) &&
                            second.core.state_at({second.now, second.missed}) != primgr::State::down;
+  // At the end of its wait n1 returns in any case, and a voter that has rebooted may not keep it.
+  const Host& first = known(state, n1).host;
+  const bool may_be_given_up =
+      story.forgot &&
+      first.now - first.core.overtaking.returns_since.value_or(first.now) >= scope_.promotion_wait;
   for (const int k : {n1, n2, n3}) {
     if (!(state.gone >> k & 1)) look(state, k, database_in_story(state, k));
   }
@@ -122,7 +127,8 @@ void Core_Search::take_turns(State& state) {
   }
   const bool could_know =
       story.stage != standby && n2_can_tell && !is_split(story.partition, n1, n2);
-  if (could_know && !n1_was_primary && primary(state, n1)) story.returned_knowing = true;
+  if (could_know && !may_be_given_up && !n1_was_primary && primary(state, n1))
+    story.returned_knowing = true;
 }
 
 void Core_Search::pass_in_story(State& state) {
