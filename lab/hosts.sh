@@ -295,7 +295,7 @@ end_host() {
   eventually grep -qx 'frozen 1' "$group/cgroup.events" || fail "poweroff: the processes of $1 do not stop"
   if [[ $OPT_EXT4 ]]; then : >"$DIR/hosts/$1.disk"; else save_host "$1" "$DIR/hosts/$1.disk" 2>>"$DIR/lab.log"; fi
   # All of them before they thaw. One that wrote WAL now could send it after the boot, although the disk lacks it.
-  find "$group" -name cgroup.procs -exec cat {} + | xargs kill -s KILL "$pid" 2>/dev/null || true
+  xargs kill -s KILL "$pid" < <(find "$group" -name cgroup.procs -exec cat {} +) 2>/dev/null || true
   echo 0 >"$group/cgroup.freeze"
   eventually remove_group "$1" || fail "poweroff: the processes of $1 do not end"
   [[ -z $OPT_EXT4 ]] || eventually has_free_disk "$1" || fail "poweroff: the disk of $1 is still in use"
