@@ -12,6 +12,9 @@ TEST_CASE("a restart causes no failover, and the next crash does although repmgr
       "--repmgr-set monitor_interval_secs=1");
   const Lab& lab = cluster.lab;
   const Hosts& hosts = cluster.hosts;
+  // Hosts that were copied from saved ones run only the daemons.
+  for (const std::string& node : lab.nodes())
+    hosts.must(node, "root", "systemctl start primgr-watch");
   const auto on_a_standby = [&](const std::string& command) {
     return hosts.run("n2", "root", command).status == 0 ||
            hosts.run("n3", "root", command).status == 0;
