@@ -11,6 +11,7 @@
 #include "cli/repair.hpp"
 #include "cluster/failover_loss.hpp"
 #include "ops/host/election_rerun.hpp"
+#include "ops/host/plan_error.hpp"
 #include "ops/repair/election.hpp"
 
 namespace primgr {
@@ -52,8 +53,9 @@ std::string judge_loss(const ops::Host& host, Lsn limit, const std::vector<Node_
 }
 
 Validation judge_failure(const Loss_Limit& limit, const std::exception& error) {
-  if (limit) return {Result::vetoed, "the loss cannot be determined: " + std::string(error.what())};
-  std::cerr << "primgr cannot judge this promotion: " << printable(error.what()) << '\n';
+  const std::string cause = ops::without_passwords(error.what());
+  if (limit) return {Result::vetoed, "the loss cannot be determined: " + cause};
+  std::cerr << "primgr cannot judge this promotion: " << printable(cause) << '\n';
   return {};
 }
 
@@ -105,7 +107,7 @@ void act_on_veto(const Options& options, const ops::Host& host, const Loss_Limit
     return judge_once(host, limit, judge).result != Result::approved;
   });
 } catch (const std::exception& error) {
-  std::cerr << "primgr: " << printable(error.what()) << '\n';
+  std::cerr << "primgr: " << printable(ops::without_passwords(error.what())) << '\n';
 }
 
 }  // namespace

@@ -38,6 +38,11 @@ Rows Host::query(const Query& asked) const {
   return result.rows;
 }
 
+bool Host::is_config_hidden_from_owner() const {
+  const File_State config = file(postgres.owner, agent.config_path);
+  return config.exists && !config.text;
+}
+
 Loss_Limit Host::loss_limit() const {
   return read_validation_command(repmgr.conf.value(validation_key)).limit;
 }

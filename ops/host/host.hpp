@@ -128,6 +128,7 @@ struct Repmgrd {
   Time age{};
   bool is_stray = false;         // its unit does not know the process, and would not stop it
   Environment environment = {};  // of its process, or else of its unit
+  bool is_environment_incomplete = false;  // this user may not read the unit's EnvironmentFile
 };
 
 // primgr itself.
@@ -187,6 +188,8 @@ struct Host {
   Wal_Segments own_wal() const {
     return segments(postgres.owner, postgres.data_directory + "/pg_wal");
   }
+  // Whether the server's owner cannot read primgr.conf, and so cannot run primgr.
+  bool is_config_hidden_from_owner() const;
   // The value of --max-loss.
   Loss_Limit loss_limit() const;
   // The path of one of PostgreSQL's programs. Throws Plan_Error if it is not installed.

@@ -166,7 +166,8 @@ bool starts_this_server(const Unit& unit, const Postgres& postgres) {
   const Strings words = split(unit.command, ' ');
   const auto option = std::ranges::find(words, "-D");
   const bool has_path = words.end() - option >= 2 && std::next(option)->starts_with('/');
-  const std::string data = has_path ? *std::next(option) : read_unit_environment(unit)["PGDATA"];
+  const std::string data =
+      has_path ? *std::next(option) : read_unit_environment(unit).variables["PGDATA"];
   std::error_code is_missing;
   return std::filesystem::equivalent(data, postgres.data_directory, is_missing);
 }

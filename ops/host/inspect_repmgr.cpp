@@ -99,16 +99,17 @@ void read_repmgrd_process(Host& host) {
 
 // What a stopped repmgrd would get, without the values that only a shell could work out.
 // `defaults`: the text of /etc/default/repmgrd.
-Environment find_configured_environment(const Repmgrd& repmgrd, const std::string& defaults) {
-  Environment environment = read_unit_environment(repmgrd.unit);
-  if (repmgrd.origin != Repmgrd::Origin::debian) return environment;
+void read_configured_environment(Repmgrd& repmgrd, const std::string& defaults) {
+  Unit_Environment of_unit = read_unit_environment(repmgrd.unit);
+  repmgrd.environment = std::move(of_unit.variables);
+  repmgrd.is_environment_incomplete = of_unit.is_incomplete;
+  if (repmgrd.origin != Repmgrd::Origin::debian) return;
   constexpr std::string_view keyword = "export ";
   for (const std::string& line : split(defaults, '\n')) {
     if (!line.starts_with(keyword)) continue;
     const std::string name(trimmed(line.substr(0, line.find('=')).substr(keyword.size())));
-    if (const auto value = shell_variable(defaults, name)) environment[name] = *value;
+    if (const auto value = shell_variable(defaults, name)) repmgrd.environment[name] = *value;
   }
-  return environment;
 }
 
 // A unit of the administrator's that starts repmgrd, with this repmgr.conf unless it names none.
@@ -242,7 +243,7 @@ void inspect_repmgrd(Host& host) {
   }
   repmgrd.unit = running.name == name ? running : inspect_unit(name);
   if (repmgrd.origin == Origin::none && repmgrd.unit.exists) repmgrd.origin = Origin::administrator;
-  if (repmgrd.pid == 0) repmgrd.environment = find_configured_environment(repmgrd, defaults);
+  if (repmgrd.pid == 0) read_configured_environment(repmgrd, defaults);
 
   // Debian's init script knows its process by a file.
   const bool is_in_pid_file =

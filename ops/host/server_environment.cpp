@@ -50,7 +50,7 @@ Environment read_process_environment(const User& user, int pid) {
 Environment find_server_environment(const Postgres& postgres) {
   if (postgres.pid != 0) return read_process_environment(postgres.owner, postgres.pid);
   if (!postgres.debian_cluster.empty()) return read_debian_environment(postgres);
-  return read_unit_environment(postgres.unit);
+  return read_unit_environment(postgres.unit).variables;
 }
 
 Strings server_command(const Postgres& postgres, const std::string& command,

@@ -3,7 +3,6 @@
 #include <glob.h>
 #include <unistd.h>
 
-#include <algorithm>
 #include <cerrno>
 #include <span>
 
@@ -76,6 +75,10 @@ Strings expand_wildcards(const std::string& pattern) {
   return expanded;
 }
 
+bool is_access_denied(const std::string& path) {
+  return access(path.c_str(), R_OK) != 0 && errno == EACCES;
+}
+
 }  // namespace
 
 Environment parse_environment_file(std::string_view text) {
@@ -102,37 +105,28 @@ Environment parse_environment_property(std::string_view value) {
   return environment;
 }
 
-Environment read_unit_environment(const Unit& unit) {
+Unit_Environment read_unit_environment(const Unit& unit) {
   if (!unit.exists) return {};
   const Program_Result shown = ask_system(
       {"systemctl", "show", "--property=Environment,EnvironmentFiles", full_unit_name(unit.name)});
   constexpr std::string_view variables = "Environment=", files = "EnvironmentFiles=";
   Environment of_unit, of_files;
+  bool is_incomplete = false;
   for (const std::string& line : split(shown.output, '\n')) {
     if (line.starts_with(variables))
       of_unit = parse_environment_property(std::string_view(line).substr(variables.size()));
     if (!line.starts_with(files)) continue;
     const std::string pattern = line.substr(0, line.rfind(" (")).substr(files.size());
+    // A pattern in a closed directory matches nothing.
+    if (is_access_denied(pattern)) is_incomplete = true;
     for (const std::string& path : expand_wildcards(pattern)) {
+      if (is_access_denied(path)) is_incomplete = true;
       const std::string text = inspect_file(controller_of(path), path).text.value_or("");
       for (const auto& [name, value] : parse_environment_file(text)) of_files[name] = value;
     }
   }
   of_files.merge(of_unit);  // the files take precedence
-  return of_files;
-}
-
-bool has_hidden_environment(const Unit& unit) {
-  if (!unit.exists) return false;
-  const Program_Result shown = ask_system(
-      {"systemctl", "show", "--property=EnvironmentFiles", "--value", full_unit_name(unit.name)});
-  const auto is_hidden = [](const std::string& path) {
-    return access(path.c_str(), R_OK) != 0 && errno == EACCES;
-  };
-  return std::ranges::any_of(split(shown.output, '\n'), [&](const std::string& line) {
-    const std::string pattern = line.substr(0, line.rfind(" ("));
-    return is_hidden(pattern) || std::ranges::any_of(expand_wildcards(pattern), is_hidden);
-  });
+  return {of_files, is_incomplete};
 }
 
 }  // namespace primgr::ops

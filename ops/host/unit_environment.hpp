@@ -16,10 +16,12 @@ Environment parse_environment_file(std::string_view text);
 // The variables in the property Environment, as `systemctl show` prints its value.
 Environment parse_environment_property(std::string_view value);
 
-// Without the files that this user cannot read. Empty if systemd cannot be asked.
-Environment read_unit_environment(const Unit& unit);
+struct Unit_Environment {
+  Environment variables = {};
+  bool is_incomplete = false;  // this user may not read an EnvironmentFile
+};
 
-// Whether the unit has an EnvironmentFile that this user may not read.
-bool has_hidden_environment(const Unit& unit);
+// Empty if systemd cannot be asked.
+Unit_Environment read_unit_environment(const Unit& unit);
 
 }  // namespace primgr::ops

@@ -39,6 +39,7 @@ void report_failed_login(const Inputs& inputs, const Node_Probe& probe, Plan& pl
 }
 
 void compare_node_logins(const Inputs& inputs, Plan& plan) {
+  if (!require_repmgrd_environment(inputs.host, plan)) return;
   for (const Node_Probe& probe : inputs.probes.nodes) {
     if (!probe.login_error.empty()) {
       report_failed_login(inputs, probe, plan);

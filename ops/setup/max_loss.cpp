@@ -55,12 +55,6 @@ void note_opt_outs(const Inputs& inputs, Plan& plan) {
   }
 }
 
-// The veto runs as the server's owner.
-bool is_config_hidden_from_veto(const Host& host) {
-  const File_State config = host.file(host.postgres.owner, host.agent.config_path);
-  return config.exists && !config.text;
-}
-
 void plan_validation(const Host& host, const Loss_Limit& limit, const std::string& description,
                      Plan& plan) {
   const Validation_Command wanted{limit, present_validation(host).operators_own};
@@ -119,7 +113,7 @@ void compare_validation_command(const Inputs& inputs, Plan& plan) {
     return plan_veto_removal(host, plan);
   }
   if (wanted_limit(inputs)) return;  // see compare_loss_veto()
-  if (is_config_hidden_from_veto(host)) {
+  if (host.is_config_hidden_from_owner()) {
     const std::string reason = host.postgres.owner.name + " cannot read " + host.agent.config_path;
     plan.note("repmgrd cannot ask primgr to wait for a restarting primary, because " + reason +
               ".");
@@ -142,7 +136,7 @@ void compare_loss_veto(const Inputs& inputs, Plan& plan) {
                             ", and needs tls_key to ask the daemon. Let that user read " + tls.key,
                         plan);
   }
-  if (is_config_hidden_from_veto(host)) {
+  if (host.is_config_hidden_from_owner()) {
     return refuse_limit(
         inputs, "the veto runs as " + owner.name + ". Let that user read " + host.agent.config_path,
         plan);

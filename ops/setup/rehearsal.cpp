@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/text.hpp"
-#include "ops/host/unit_environment.hpp"
 #include "ops/setup/timer_units.hpp"
 
 namespace primgr::ops {
@@ -90,17 +89,9 @@ void remove_results(const Host& host, Plan& plan) {
 
 Rehearsal judge_rehearsal(const Inputs& inputs, bool with_output) {
   Rehearsal rehearsal;
-  const Repmgrd& repmgrd = inputs.host.repmgrd;
-  const bool lacks_environment = repmgrd.pid == 0 && has_hidden_environment(repmgrd.unit);
   for (const Requirement& requirement : requirements()) {
-    if (requirement.severity != Severity::problem || !requirement.concerns(inputs)) continue;
-    const std::string_view name = requirement.name;
-    if (lacks_environment && (name == "node-logins" || name == "commands")) {
-      rehearsal.unchecked.push_back(describe_unchecked(
-          requirement, Unchecked{"repmgrd is stopped, and its EnvironmentFile cannot be read"}));
-    } else {
+    if (requirement.severity == Severity::problem && requirement.concerns(inputs))
       add_failures(requirement, inputs, with_output, rehearsal);
-    }
   }
   if (!inputs.running_nodes) {
     const bool needs_key = !inputs.host.agent.config.tls.ca.empty();

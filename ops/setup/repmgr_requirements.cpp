@@ -276,7 +276,8 @@ void compare_commands(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const Probes& probes = inputs.probes;
   const std::string& owner = host.postgres.owner.name;
-  if (!probes.repmgr_error.empty() && !has_action(plan, "failover-settings"))
+  const bool knows_environment = require_repmgrd_environment(host, plan);
+  if (knows_environment && !probes.repmgr_error.empty() && !has_action(plan, "failover-settings"))
     plan.add(Task{.description = "repmgr fails with " + host.repmgr.conf_path + ".",
                   .output = probes.repmgr_error});
   if (has_other_data_path(host)) {
@@ -294,6 +295,7 @@ void compare_commands(const Inputs& inputs, Plan& plan) {
         ", and let logrotate keep that owner. Then " +
         (inputs.lacks_setup ? "restart repmgrd." : "run `" + setup_command(inputs).text + "`.")});
   }
+  if (!knows_environment) return;
   if (has_action(plan, "sudo-rule")) return;        // the commands were tried without that rule
   std::map<std::string, Strings> failed, harmless;  // by reason
   for (const Command_Probe& probe : probes.commands) {

@@ -103,6 +103,12 @@ std::string describe_unchecked(const Requirement& requirement, const Unchecked& 
   return "whether " + (requirement.what + (": " + unchecked.reason));
 }
 
+bool require_repmgrd_environment(const Host& host, Plan& plan) {
+  if (!host.repmgrd.is_environment_incomplete) return true;
+  plan.add(Unchecked{"repmgrd is stopped, and its EnvironmentFile cannot be read"});
+  return false;
+}
+
 bool has_action(const Plan& plan, const std::string& requirement) {
   return std::ranges::count(plan.actions(), requirement, &Action::requirement) > 0;
 }

@@ -104,6 +104,10 @@ std::string describe_unchecked(const Requirement& requirement, const Unchecked& 
 // Adds what takes primgr off this host, and notes what stays.
 void plan_removal(const Host& host, Plan& plan);
 
+// For a row that tries what repmgrd will do. Returns whether this user knows repmgrd's environment,
+// and otherwise adds to the plan that the row cannot be checked.
+bool require_repmgrd_environment(const Host& host, Plan& plan);
+
 // Whether the plan has an action for that requirement.
 bool has_action(const Plan& plan, const std::string& requirement);
 

@@ -44,11 +44,16 @@ std::string describe_sudoers_files() {
   return line + "\n";
 }
 
-// With --list, sudo only says whether the command is allowed.
+struct Sudo_Timeout {};
+
+// With --list, sudo only says whether the command is allowed. Throws Sudo_Timeout.
 Sudo_Probe ask_sudo(const Host& host, const std::string& sudo, const Strings& command) {
   const auto ask = [&](Strings arguments) {
     arguments.insert(arguments.begin(), {sudo, "-n"});
-    return run_program(host.postgres.owner, arguments, {{"LC_ALL", "C"}});
+    Program_Result result =
+        host.run(host.postgres.owner, arguments, {{"LC_ALL", "C"}}, inspection_limit);
+    if (result.has_timed_out) throw Sudo_Timeout();
+    return result;
   };
   const Program_Result rules = ask({"-ll"});
   if (!rules.succeeded()) {
@@ -89,13 +94,14 @@ Sudo_Probe probe_sudo(const Host& host, const Strings& words) {
   const std::string rules = describe_sudoers_files();
   if (const std::string marked = read_mark(host, mark); marked.starts_with(rules))
     return without_permission(marked.substr(rules.size()));
-  const Time began = boottime();
-  Sudo_Probe probe = ask_sudo(host, words.front(), command);
-  // A call that was cut off is no refusal, and must not be remembered as one.
-  if (!probe.reason.empty() && boottime() - began >= inspection_limit)
+  try {
+    Sudo_Probe probe = ask_sudo(host, words.front(), command);
+    if (!probe.reason.empty()) write_mark(host, mark, rules + probe.reason);
+    return probe;
+  } catch (const Sudo_Timeout&) {
+    // This is no refusal, and must not be remembered as one.
     return without_permission("needs sudo, which does not answer in time");
-  if (!probe.reason.empty()) write_mark(host, mark, rules + probe.reason);
-  return probe;
+  }
 }
 
 }  // namespace primgr::ops

@@ -17,8 +17,8 @@ std::string find_obstacle_to_owners_unit(const Host& host) {
   const User& owner = host.postgres.owner;
   if (!host.has_systemd) return "this host has no systemd";
   if (!is_safe_user_name(owner.name)) return "a unit cannot name the user " + owner.name;
-  const File_State config = host.file(owner, host.agent.config_path);
-  if (config.exists && !config.text) return owner.name + " cannot read " + host.agent.config_path;
+  if (host.is_config_hidden_from_owner())
+    return owner.name + " cannot read " + host.agent.config_path;
   return {};
 }
 

@@ -6,6 +6,7 @@
 
 #include "cluster/assessment.hpp"
 #include "cluster/doubts.hpp"
+#include "ops/setup/sudo_probe.hpp"
 #include "tests/nodes.hpp"
 #include "tests/ops/example_host.hpp"
 
@@ -79,6 +80,18 @@ TEST_CASE_FIXTURE(Rehearsed_Standby, "without the daemon, a silent node is named
   CHECK(result().unchecked[1].ends_with("postgres cannot ask the daemon"));
 }
 
+TEST_CASE_FIXTURE(Rehearsed_Standby, "what was tried without repmgrd's environment does not fail") {
+  probes.nodes.at(0).login_error = "root certificate file does not exist";
+  probes.repmgr_error = "no password supplied";
+  REQUIRE(result().failures.size() == 2);
+  host.repmgrd.is_environment_incomplete = true;
+  CHECK(result().failures.empty());
+  REQUIRE(result().unchecked.size() == 2);
+  CHECK(result().unchecked[0].ends_with("its EnvironmentFile cannot be read"));
+  probes.log_error = "Permission denied";
+  CHECK(result().failures.size() == 1);
+}
+
 TEST_CASE_FIXTURE(Rehearsed_Standby, "nodes that are never promoted need no login to each other") {
   probes.nodes.at(1).login_error = "refused";
   probes.nodes.at(1).node.priority = 0;
@@ -118,6 +131,15 @@ TEST_CASE_FIXTURE(Rehearsed_Standby,
     CHECK_MESSAGE(on_host.find(secret) != std::string::npos, on_host);
     CHECK_MESSAGE(print_rehearsal(result(), 0s).find(secret) == std::string::npos, on_host);
   }
+}
+
+TEST_CASE_FIXTURE(Rehearsed_Standby, "a sudo that does not answer in time has not refused") {
+  ops::Program_Result answer{.error = "exit status 1"};
+  host.run = [&](const auto&...) { return answer; };
+  const auto verdict = [&] { return ops::probe_sudo(host, {"sudo", "-H", "/bin/true"}).verdict; };
+  CHECK(verdict() == ops::Command_Probe::Verdict::fails);
+  answer.has_timed_out = true;
+  CHECK(verdict() == ops::Command_Probe::Verdict::unknown);
 }
 
 TEST_CASE("the record of a rehearsal is not trusted, and does not pass when it is old") {
