@@ -192,6 +192,7 @@ start_saved_server() {
 
 start_saved_daemons() {
   must_on "$1" root "systemctl start primgr${OPT_REPMGRD:+ repmgrd}"
+  must_on "$1" root '[ ! -e /etc/systemd/system/primgr-watch.service ] || systemctl start primgr-watch'
   [[ -z $OPT_REPMGRD ]] || eventually runs_repmgrd "$1" || fail "repmgrd of $1 does not start"
 }
 
@@ -200,7 +201,7 @@ runs_repmgrd() { [[ $(psql_on "$1" -Atc 'SELECT repmgr.repmgrd_is_running()') ==
 # Nobody is promoted, since repmgrd ends first.
 stop_services() {
   local name
-  for name in "${NODES[@]}"; do on_host "$name" root 'systemctl stop repmgrd primgr' >>"$DIR/lab.log" 2>&1 || true; done
+  for name in "${NODES[@]}"; do on_host "$name" root 'systemctl stop primgr-watch; systemctl stop repmgrd primgr' >>"$DIR/lab.log" 2>&1 || true; done
   on_host lb root 'systemctl stop haproxy' >>"$DIR/lab.log" 2>&1 || true
 }
 

@@ -97,19 +97,19 @@ class Archiving_Cluster : public Repair_Lab {
   }
 };
 
-// The repository's path is then only in a variable of the stopped server.
+// The repository's path is then only in a variable of the stopped server. On Red Hat, so is the
+// data directory.
 void move_repository_to_environment(const Archiving_Cluster& cluster, const std::string& kind) {
-  const std::string variable = "PGBACKREST_REPO1_PATH";
+  const std::string debian = R"sh(
+    echo "PGBACKREST_REPO1_PATH = '/run/lab/repository'" >/etc/backup.env &&
+    echo "include '/etc/backup.env'" | tee -a /etc/postgresql/*/*/environment)sh";
+  const std::string redhat = R"sh(
+    printf '%s\n' PGBACKREST_REPO1_PATH=/run/lab/repository PGDATA=$(echo /var/lib/pgsql/*/data) >/etc/backup.env &&
+    sed -i -e '/^User=/a EnvironmentFile=/etc/backup.env' -e 's/ -D .*/ -D ${PGDATA}/' /lib/systemd/system/postgresql-*.service &&
+    systemctl daemon-reload)sh";
   cluster.hosts.must(
       "n1", "root",
-      "sed -i /repo1-path/d /etc/pgbackrest.conf && " +
-          (kind == "debian"
-               ? "echo \"" + variable +
-                     " = '/run/lab/repository'\" | tee -a /etc/postgresql/*/*/environment"
-               : "echo " + variable +
-                     "=/run/lab/repository >/etc/backup.env && sed -i '/^User=/a "
-                     "EnvironmentFile=/etc/backup.env' /lib/systemd/system/postgresql-*.service && "
-                     "systemctl daemon-reload"));
+      "sed -i /repo1-path/d /etc/pgbackrest.conf &&" + (kind == "debian" ? debian : redhat));
 }
 
 void check_rejoins_with_pgbackrest(const std::string& kind, const std::string& mode) {

@@ -64,16 +64,24 @@ std::vector<Routine_Change> routine_changes() {
        "the server's log"},
       {"n1", as_superuser("UPDATE pg_database SET datctype = 'xx_XX' WHERE datname = 'postgres'"),
        as_superuser("UPDATE pg_database SET datctype = datcollate"), "xx_XX"},
+      edit("n2", settings, "$a unix_socket_directories = '/var/run/postgresql, /usr'",
+           "(unix_socket_directories)"),
       edit("n2", settings, "$a max_locks_per_transaction = 10", "max_locks_per_transaction = 10")};
 }
 
 // The rehearsal must pass after each of these, and print `error`.
 std::vector<Routine_Change> harmless_changes() {
   const std::string settings = "/etc/postgresql/*/main/postgresql.conf";
+  const std::string drop_ins = "/etc/systemd/system/repmgrd.service.d";
   return {{"n1", "runuser -u postgres -- repmgr -q primary register --force", "true", "has passed"},
           edit("n2", "/etc/repmgr.conf", "$a service_restart_command = '/missing'", "has passed"),
           edit("n2", "/etc/repmgr.conf", "$a promote_command = '/bin/cat'", "runs a script"),
           edit("n2", "/etc/sudoers.d/repmgr", "$a Defaults listpw=always", "lists its rules"),
+          {"n2",
+           "mkdir -p " + drop_ins + " && printf '[Service]\\nEnvironmentFile=-/root/none' >" +
+               drop_ins + "/hidden.conf && systemctl daemon-reload && systemctl stop repmgrd",
+           "rm " + drop_ins + "/hidden.conf && systemctl daemon-reload && systemctl start repmgrd",
+           "EnvironmentFile cannot be read"},
           edit("n2", settings, "$a shared_buffers = '1TB'", "shared_buffers"),
           edit("n2", settings, "$a max_stack_depth = '16MB'", "has passed"),
           edit("n2", settings, "$a ssl = on\\nssl_passphrase_command = 'false'", "TLS is left out"),
@@ -99,6 +107,16 @@ void set_up_with_passwords(const Repair_Lab& cluster) {
 void await_verdict(const Repair_Lab& cluster, const std::string& text, double seconds) {
   const auto is_shown = [&] { return mentions(cluster.status(), text); };
   REQUIRE_MESSAGE(eventually(seconds, is_shown), cluster.status().output);
+}
+
+// `count` ends in `grep -c` on a log of n2. A first rehearsal must have added such a line, and a
+// later one must not.
+void check_silent_rehearsal(const Hosts& hosts, const std::string& count) {
+  hosts.must("n2", "root", "systemctl restart primgr-rehearsal");
+  const Ran before = hosts.run("n2", "root", count);
+  REQUIRE_MESSAGE(before.status == 0, before.output);
+  hosts.must("n2", "root", "systemctl restart primgr-rehearsal");
+  CHECK(hosts.run("n2", "root", count).output == before.output);
 }
 
 }  // namespace
@@ -134,10 +152,18 @@ TEST_CASE("the rehearsal meets the error of each routine change, and the timer r
   hosts.must("n2", "root", "mv /etc/sudoers.d/repmgr /root && systemctl restart primgr-rehearsal");
   await_verdict(cluster, "n2: the rehearsal failed", 75);
   CHECK(mentions(cluster.status(), "the failover may not work"));
+  check_silent_rehearsal(hosts, "journalctl --sync && journalctl -q -t sudo | grep -c .");
   CHECK(cluster.lab.metric("n2", "primgr_rehearsal_failed") == 1);
   CHECK(cluster.lab.ask("n2").status == 202);
   hosts.must("n2", "root", "primgr --setup");
   CHECK(cluster.lab.metric("n2", "primgr_rehearsal_failed") == 0);
+
+  cluster.lab.sql("n1",
+                  "CREATE EXTENSION hstore; UPDATE pg_proc SET probin = '$libdir/gone' WHERE "
+                  "proname = 'hstore_in'");
+  CHECK(eventually(20, [&] {
+    return mentions(hosts.run("n2", "root", "primgr --check-cluster"), "the extension hstore");
+  }));
 
   cluster.lab.run("poweroff n3");
   CHECK_MESSAGE(rehearse(), rehearsed.output);
@@ -155,6 +181,7 @@ TEST_CASE("the rehearsal keeps secrets, leaves no session, and can be turned off
   const std::string log = "/var/log/postgresql/repmgrd.log";
   const std::string is_private = " && test $(stat -c %a " + log + ") = 600";
   hosts.must("n2", "root", "chmod 644 " + log + " && primgr --setup" + is_private);
+  hosts.must("n2", "root", "chmod 604 " + log + " && systemctl restart repmgrd" + is_private);
   hosts.must("n2", "root", "rm " + log + " && systemctl restart repmgrd" + is_private);
 
   hosts.must("n2", "root", "chown root /etc/repmgr.conf && ! systemctl restart primgr-rehearsal");
@@ -181,6 +208,17 @@ TEST_CASE("the rehearsal keeps secrets, leaves no session, and can be turned off
   CHECK(eventually(20, [&] { return !is_waiting("relation"); }));
   cluster.lab.sql(
       "n1", "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE wait_event = 'PgSleep'");
+
+  // `sameuser` admits neither primgr nor postgres to repmgr's database.
+  const std::string rules = " /etc/postgresql/*/main/pg_hba.conf";
+  hosts.must("n2", "root",
+             "sed -i '/ primgr /d; /^local *all *postgres/d; s/^local *all *all/local sameuser "
+             "all/'" +
+                 rules +
+                 " && systemctl reload 'postgresql@*' && primgr --setup && grep ' primgr '" +
+                 rules);
+  check_silent_rehearsal(hosts,
+                         "cat /var/log/postgresql/postgresql-* | grep -c 'no pg_hba.conf entry'");
 
   hosts.must("n2", "root", "chmod 644 /etc/repmgr.conf");
   for (const Command& command : commands_of(primgr::read_file("doc/rehearsal.md")))

@@ -12,9 +12,6 @@ TEST_CASE("a restart causes no failover, and the next crash does although repmgr
       "--repmgr-set monitor_interval_secs=1");
   const Lab& lab = cluster.lab;
   const Hosts& hosts = cluster.hosts;
-  // Hosts that were copied from saved ones run only the daemons.
-  for (const std::string& node : lab.nodes())
-    hosts.must(node, "root", "systemctl start primgr-watch");
   const auto on_a_standby = [&](const std::string& command) {
     return hosts.run("n2", "root", command).status == 0 ||
            hosts.run("n3", "root", command).status == 0;
@@ -37,6 +34,11 @@ TEST_CASE("a restart causes no failover, and the next crash does although repmgr
   CHECK(mentions(hosts.run("n2", "postgres", veto), "n1 is running"));
   CHECK(mentions(hosts.run("n2", "postgres", "PGTARGETSESSIONATTRS=read-write " + veto),
                  "cannot be determined"));
+  // Without a limit, that failure is reported but is no veto.
+  const Ran unlimited =
+      hosts.run("n2", "postgres", "PGTARGETSESSIONATTRS=read-write primgr --validate-failover any");
+  CHECK(unlimited.status == 0);
+  CHECK(mentions(unlimited, "cannot judge this promotion"));
 
   const std::string checkpointer =
       lab.sql("n1", "SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'");
