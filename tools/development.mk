@@ -88,9 +88,10 @@ $(B)/prove-core: $(call objects,obj,prove/core_main prove/core/all node/core/all
 	$(call link,$@)
 
 MINUTES = 1
-prove: $(B)/prove $(B)/prove-core ## search every order of events in small clusters, and find each rule left out, twice: MINUTES=1 each
+prove: $(B)/prove $(B)/prove-core $(B)/tests ## search every order of events in small clusters, and find each rule left out, twice: MINUTES=1 each
 	$(B)/prove $(MINUTES)
 	$(B)/prove-core $(MINUTES)
+	PROVE_RULES=yes $(B)/tests --test-suite=prove --test-case='each rule*'
 
 FAULTS     = 100
 NODES      = 3

@@ -4,6 +4,7 @@
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <memory>
 #include <random>
 #include <string>
@@ -231,8 +232,7 @@ TEST_CASE("the search over step() exhausts small scopes, and finds what is left 
   CHECK(search(scope_named("takeover"), Left_Out::check_delay, exhausted) != "");
 }
 
-TEST_CASE(
-    "each rule is needed: without it the search over step() finds a violation; with all, none") {
+TEST_CASE("with all rules, the search over step() finds no violation") {
   bool exhausted = false;
   for (const char* name :
        {"takeover", "restart", "leases", "rates", "list", "list-old", "stranger", "history"}) {
@@ -240,6 +240,12 @@ TEST_CASE(
     CHECK(search(scope_named(name), Left_Out::nothing, exhausted).empty());
     CHECK(exhausted);
   }
+}
+
+// This takes minutes, so `make prove` runs it.
+TEST_CASE("each rule is needed: without it the search over step() finds a violation" *
+          doctest::skip(std::getenv("PROVE_RULES") == nullptr)) {
+  bool exhausted = false;
   CHECK(core_rules().size() >= 20);
   for (const Core_Rule& rule : core_rules()) {
     CAPTURE(std::string(rule.name));

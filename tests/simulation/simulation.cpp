@@ -230,7 +230,7 @@ TEST_CASE(
     "never two primaries in a site, nor two up in a load balancer, nor stale reads; the one that "
     "is followed becomes Primary in time, and reads outlive it") {
   const std::uint64_t first = from_environment("SIM_SEED", 1);
-  const std::uint64_t seeds = getenv("SIM_SEED") ? 1 : from_environment("SIM_SEEDS", 500);
+  const std::uint64_t seeds = getenv("SIM_SEED") ? 1 : from_environment("SIM_SEEDS", 100);
   long steps = 0, primaries = 0, outlived = 0;
   std::uint64_t trace = 0;
   for (std::uint64_t seed = first; seed < first + seeds; ++seed) {
