@@ -103,6 +103,12 @@ cluster_json() { lab exec curl -q -fs --max-time 10 "http://10.99.0.${1#n}:5999/
 
 is_healthy() { [[ $(cluster_json "$(current_primary)" .verdict.health) == healthy ]]; }
 
+# start_busy_loops SECONDS: BUSY_LOOPS processes that spin, until stop_all or a while after that time.
+start_busy_loops() {
+  local i
+  for ((i = 0; i < BUSY_LOOPS; i++)); do start "busy$i" -- timeout "$(($1 + 120))" bash -c 'while :; do :; done'; done
+}
+
 # The ticks of all processors so far: those in which they worked, and all of them.
 processor_ticks() { awk '$1 == "cpu" { for (i = 2; i <= 9; i++) all += $i; print all - $5 - $6, all }' /proc/stat; }
 

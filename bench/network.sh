@@ -3,8 +3,7 @@
 # network, and through short interruptions, repmgrd must not give up a primary that is healthy, and
 # replication must stay connected.
 #
-# NETWORK_SECONDS: for how long. BUSY_LOOPS: how many processes spin meanwhile; one for each
-# processor unless it is set.
+# NETWORK_SECONDS: for how long.
 
 readonly LINK_DELAY_MS=20 LINK_JITTER_MS=5 LINK_LOSS_PERCENT=1
 readonly INTERRUPTIONS=10 INTERRUPTION_SECONDS=2
@@ -57,9 +56,8 @@ round_trip() {
 }
 
 part_network() {
-  local seconds=${NETWORK_SECONDS:-600} loops=${BUSY_LOOPS:-$(nproc)} host i trip
+  local seconds=${NETWORK_SECONDS:-600} host trip
   [[ $seconds =~ ^[1-9][0-9]{0,4}$ ]] || fail "NETWORK_SECONDS: \"$seconds\" is not a number of seconds"
-  [[ $loops =~ ^(0|[1-9][0-9]{0,2})$ ]] || fail "BUSY_LOOPS: \"$loops\" is not a number of processes"
   ((EUID == 0)) || fail 'network: the hosts need namespaces: run it as root'
   "$HERE/../tools/install-packages" systemd vde-switch vde-wirefilter
   primgr_hosts 8s
@@ -69,12 +67,12 @@ part_network() {
   wait_for 60 'the first commits' has_commits_since 0 ''
   primgr_settle
 
-  section network "Other software: repmgr $(version_of repmgr-common). In the second row, the link of each host delays packets by $LINK_DELAY_MS ± $LINK_JITTER_MS ms and loses $LINK_LOSS_PERCENT % in each direction. Busy loops started by the benchmark: $loops."
+  section network "Other software: repmgr $(version_of repmgr-common). In the second row, the link of each host delays packets by $LINK_DELAY_MS ± $LINK_JITTER_MS ms and loses $LINK_LOSS_PERCENT % in each direction. Busy loops started by the benchmark: $BUSY_LOOPS."
   table '' 'CPU use' 'failed probes' elections promotions 'new WAL receivers' 'longest write gap, s' ''
   observe "primary partitioned for $INTERRUPTION_SECONDS s, $INTERRUPTIONS times" interrupt_primary
 
   for host in "${HOSTS[@]}"; do lab degrade "$host" "$LINK_DELAY_MS" "$LINK_JITTER_MS" "$LINK_LOSS_PERCENT"; done
-  for ((i = 0; i < loops; i++)); do start "busy$i" -- timeout "$((seconds + 120))" bash -c 'while :; do :; done'; done
+  start_busy_loops "$seconds"
   trip=$(round_trip)
   ((trip >= 2 * LINK_DELAY_MS)) || fail "network: the links do not delay: a round trip takes $trip ms"
   observe "$seconds s with round trips of $trip ms, and loss" sleep "$seconds"

@@ -166,12 +166,15 @@ before_event() {
   sleep "$2"
 }
 
+has_no_primary() { [[ $(cluster_json "$1" .verdict.health) == noPrimary ]]; }
+
 # time_veto HOST: how long the veto takes there while the primary's host is lost, for 0 and for a size. repmgrd runs it when
-# the daemons have noticed the loss, too.
+# no daemon takes that host for the primary any more. Until then, the veto would ping it and wait. The pause lets the daemon's
+# cache of /cluster expire.
 time_veto() {
-  wait_for 10 "$1 misses the primary" lab on "$1" root "curl -s localhost:5999/node | grep -q '\"unanswered\":\\[{'"
+  wait_for 10 'all daemons miss the primary' has_no_primary "$1"
   # shellcheck disable=SC2016  # for the shell there
-  lab on "$1" postgres 'TIMEFORMAT=%R; for limit in 0 16MB; do time primgr --validate-failover $limit >/dev/null; done 2>&1 | xargs'
+  lab on "$1" postgres 'TIMEFORMAT=%R; for limit in 0 16MB; do sleep 0.3; time primgr --validate-failover $limit >/dev/null; done 2>&1 | xargs'
 }
 
 # restart_primary FILE SYSTEM: adds the downtime to FILE.restart, and 1 to FILE.replaced if a failover has followed, else 0.

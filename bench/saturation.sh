@@ -31,7 +31,7 @@ watch_verdicts() {
 }
 
 part_saturation() {
-  local seconds=${SATURATION_SECONDS:-1800} i changes ticks began before counts
+  local seconds=${SATURATION_SECONDS:-1800} changes ticks began before counts
   [[ $seconds =~ ^[1-9][0-9]{0,4}$ ]] || fail "SATURATION_SECONDS: \"$seconds\" is not a number of seconds"
   ((EUID == 0)) || fail 'saturation: the hosts need namespaces: run it as root'
   "$HERE/../tools/install-packages" systemd jq
@@ -41,13 +41,13 @@ part_saturation() {
 
   changes=$(state_changes) before=$(transactions_so_far) began=$EPOCHREALTIME
   read -r -a ticks < <(processor_ticks)
-  for ((i = 0; i < $(nproc); i++)); do start "busy$i" -- timeout "$((seconds + 120))" bash -c 'while :; do :; done'; done
+  start_busy_loops "$seconds"
   repeat_on filler n1 'dd if=/dev/zero of=filler bs=1M count=1024 conv=notrunc,fsync status=none'
   repeat_on checkpoint n1 'psql -Xqc CHECKPOINT && sleep 20'
   repeat_on backup n2 'rm -rf backup && pg_basebackup -h n1 -U repmgr -c fast -D backup'
   watch_verdicts "$seconds" >"$TMP/verdicts"
 
-  section saturation "The run lasted $seconds s, with $(fixed 0 "$(quotient "$(transactions_so_far) - $before" "$(seconds_since "$began")")") transactions a second, $(successes_of checkpoint) forced checkpoints, $(successes_of backup) base backups and $(successes_of filler) GB of other writes. The processors were $(busy_percent "${ticks[@]}") % busy."
+  section saturation "The run lasted $seconds s, with $(fixed 0 "$(quotient "$(transactions_so_far) - $before" "$(seconds_since "$began")")") transactions a second, $(successes_of checkpoint) forced checkpoints, $(successes_of backup) base backups and $(successes_of filler) GB of other writes. The processors were $(busy_percent "${ticks[@]}") % busy. Busy loops started by the benchmark: $BUSY_LOOPS."
   read -r -a counts < <(network_counts)
   table '' measured target ''
   target 'changes of state, on any node' "$(($(state_changes) - changes))" '==' 0 ''
