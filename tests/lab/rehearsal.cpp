@@ -181,8 +181,8 @@ TEST_CASE("the rehearsal keeps secrets, leaves no session, and can be turned off
   const std::string log = "/var/log/postgresql/repmgrd.log";
   const std::string is_private = " && test $(stat -c %a " + log + ") = 600";
   hosts.must("n2", "root", "chmod 644 " + log + " && primgr --setup" + is_private);
-  hosts.must("n2", "root", "chmod 604 " + log + " && systemctl restart repmgrd" + is_private);
   hosts.must("n2", "root", "rm " + log + " && systemctl restart repmgrd" + is_private);
+  hosts.must("n2", "root", "chmod 604 " + log + " && systemctl restart repmgrd" + is_private);
 
   hosts.must("n2", "root", "chown root /etc/repmgr.conf && ! systemctl restart primgr-rehearsal");
   await_verdict(cluster, "cannot use repmgr.conf", 20);
