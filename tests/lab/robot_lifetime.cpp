@@ -139,6 +139,7 @@ Life_Event replacement_of_primary(const std::string& setup) {
            "; for i in $(seq 60); do said=$(primgr --repair unregister @P) && break; sleep 1; "
            "done; "
            "grep 'Take a new base backup' <<<$said && "
+           "runuser -u postgres -- psql -Xqc CHECKPOINT && "
            "runuser -u postgres -- pgbackrest --stanza=main backup",
        "then write-off @P", "boot @P",
        "root@@P# rm " + units +
