@@ -135,7 +135,7 @@ class Campaign {
     const Lost_Rows lost = find_lost(rows);
     MESSAGE("rows acknowledged: ", rows.size(),
             ", lost in failovers: ", trouble_.empty() ? std::to_string(lost.count) : "unknown",
-            ", seconds from a promotion to the last of them: ", lost.seconds_after_promotion,
+            ", most seconds of them after a promotion: ", lost.further_seconds,
             ", accepted by a server that primgr refused: ", misrouted,
             ", sent to a standby: ", writers_->sent_to_standbys());
     const auto reads = reader_->reads();
@@ -147,7 +147,8 @@ class Campaign {
     const std::vector<std::pair<std::string, bool>> guarantees = {
         {"never two primaries", violations == 0},
         {"no acknowledged row is lost with --max-loss 0", lost.count == 0 || !promises_no_loss()},
-        {"no row is lost that was acknowledged long after a promotion", lost.is_within_guarantee()},
+        {"the rows of a few seconds at most are lost after a promotion",
+         lost.is_within_guarantee()},
         {"never two servers up for writes", overlaps == 0},
         {"no row on an old primary", stale == 0},
         {"no row on a server that primgr refused", misrouted == 0},
@@ -398,6 +399,8 @@ class Campaign {
     if (successor == old || !was_named) return;
     const auto first = watch_.first_200_after(successor, start);
     if (!first) return;
+    // An old primary that has started again meanwhile has new leases, which no sample shows.
+    if (watch_.writable_after(old, start).value_or(*first) < *first) return;
     const bool handed_back = timing_.hands_back && fault.could_hand_back;
     const double free =
         watch_.last_200_before(old, *first) + (handed_back ? timing_.check_delay : timing_.lease);

@@ -1,7 +1,9 @@
 #include "tests/lab/lost_commits.hpp"
 
 #include <algorithm>
+#include <cmath>
 #include <limits>
+#include <map>
 
 namespace {
 
@@ -26,6 +28,7 @@ double find_promotion_time(const Row& row, const std::vector<Row>& rows,
 Lost_Rows find_lost_rows(const std::vector<Row>& rows, const std::set<long>& present,
                          const std::vector<Seen_Promotion>& promotions) {
   Lost_Rows lost;
+  std::map<long, double> first_late_row;  // by the number of the next surviving row
   for (const Row& row : rows) {
     if (present.contains(row.number)) continue;
     ++lost.count;
@@ -33,9 +36,11 @@ Lost_Rows find_lost_rows(const std::vector<Row>& rows, const std::set<long>& pre
       return other.sent > row.acknowledged && present.contains(other.number);
     });
     if (next == rows.end()) continue;
-    lost.seconds_after_promotion =
-        std::max(lost.seconds_after_promotion,
-                 row.acknowledged - find_promotion_time(*next, rows, promotions));
+    const double promoted = find_promotion_time(*next, rows, promotions);
+    if (row.acknowledged <= promoted) continue;
+    const double first = first_late_row.try_emplace(next->number, row.acknowledged).first->second;
+    const double since = std::isinf(promoted) ? promoted : first;
+    lost.further_seconds = std::max(lost.further_seconds, row.acknowledged - since);
   }
   return lost;
 }

@@ -22,11 +22,13 @@ struct Seen_Promotion {
 
 struct Lost_Rows {
   std::size_t count = 0;
-  // How long after the promotion of the successor the last of them was acknowledged. 0: none was.
-  // Infinite: the successor was not promoted at all, but is an old primary that has returned.
-  double seconds_after_promotion = 0;
+  // From the first to the last of them that one change of primary lost after the promotion of the
+  // successor. An old primary may return long after that promotion, so the time until then does not
+  // count. Infinite: the successor was not promoted at all, but is an old primary that has
+  // returned.
+  double further_seconds = 0;
 
-  bool is_within_guarantee() const { return seconds_after_promotion <= most_seconds_lost; }
+  bool is_within_guarantee() const { return further_seconds <= most_seconds_lost; }
 };
 
 // `present`: the numbers of the rows that the primary has now. The successor of a lost row is the

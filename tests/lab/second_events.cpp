@@ -322,8 +322,8 @@ class Player {
     }
     std::string text = std::to_string(lost->count) + " of " +
                        std::to_string(writers_->rows().size()) + " commits are lost";
-    if (lost->seconds_after_promotion > 0)
-      text += ", until " + in_seconds(lost->seconds_after_promotion) + " after the promotion";
+    if (lost->further_seconds > 0)
+      text += ", including those of " + in_seconds(lost->further_seconds) + " after the promotion";
     story.push_back(text + (has_accepted_loss ? ", with the operator's consent" : ""));
     if (!has_accepted_loss && !lost->is_within_guarantee())
       failures.emplace_back("commits are lost beyond the guarantee");

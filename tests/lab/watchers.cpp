@@ -46,18 +46,20 @@ TEST_CASE("a lost row is judged by the promotion of the server that took the nex
   const auto row = [](long time, const char* server, const char* timeline) {
     return Row{time, static_cast<double>(time) - 0.5, static_cast<double>(time), server, timeline};
   };
-  const std::vector<Row> rows = {row(1, "a", "1"), row(2, "a", "1"), row(20, "a", "1"),
-                                 row(30, "b", "2")};
-  CHECK(find_lost_rows(rows, {1, 2, 20, 30}, {{"b", 3}}).count == 0);
+  const std::vector<Row> rows = {row(1, "a", "1"), row(2, "a", "1"), row(4, "a", "1"),
+                                 row(20, "a", "1"), row(30, "b", "2")};
+  CHECK(find_lost_rows(rows, {1, 2, 4, 20, 30}, {{"b", 3}}).count == 0);
 
   const Lost_Rows by_lag = find_lost_rows(rows, {1, 30}, {{"b", 25}});
-  CHECK(by_lag.count == 2);
-  CHECK(by_lag.seconds_after_promotion == 0);
+  CHECK(by_lag.count == 3);
+  CHECK(by_lag.further_seconds == 0);
   CHECK(find_lost_rows(rows, {1, 30}, {{"b", 19}}).is_within_guarantee());
+  // The old primary has returned late, and only for a moment.
+  CHECK(find_lost_rows(rows, {1, 30}, {{"b", 5}}).is_within_guarantee());
 
   const Lost_Rows by_old_promotion =
       find_lost_rows(rows, {1, 30}, {{"b", 3}, {"c", 25}, {"b", 40}});
-  CHECK(by_old_promotion.seconds_after_promotion == 17);
+  CHECK(by_old_promotion.further_seconds == 16);
   CHECK_FALSE(by_old_promotion.is_within_guarantee());
   // Its first promotion was undone by a rejoin.
   CHECK(find_lost_rows(rows, {1, 30}, {{"b", 3}, {"b", 25}}).is_within_guarantee());
