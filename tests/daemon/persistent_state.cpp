@@ -103,6 +103,9 @@ TEST_CASE("a history and a promise stay over an upgrade, and over the way back")
       CHECK(saved.environment().grants.save(grant, Steady::now() + 10s) == grant);
       saved.end(saved.environment().history);
     }
+    // The destructor waits only briefly for a slow disk.
+    REQUIRE(
+        eventually(30, [&] { return count(read_file(state.path(history_file)), "\"at\":") == 2; }));
     CHECK(log == "");
     std::string why;
     Grant stored = Grant_File(state.path(), owner).load(why).value();

@@ -189,6 +189,8 @@ TEST_CASE("standbys start in spite of an abandoned timeline in the archive, unti
   for (const char* node : {"n1", "n2"}) lab.sql(node, "CHECKPOINT");
   lab.run("stop n3");
   CHECK(lab.attempt("restart n2").status != 0);
+  // For a few seconds after n1 has lost its quorum, the next step is to wait.
+  REQUIRE(lab.answers("n1", 509));
   for (const char* node : {"n2", "n3"}) cluster.repair(node, "start");
   cluster.as_postgres("n2", "primgr --rehearse || true");
   CHECK(mentions(cluster.status(), "Move 00000002.history"));
