@@ -249,7 +249,7 @@ TEST_CASE(
   MESSAGE(seeds, " seeds, ", steps, " steps, in ", primaries, " of them a Primary; ", outlived,
           " standbys served without one; 0 violations");
   if (Simulation::is_traced) MESSAGE("hash of the traces: ", trace);
-  if (seeds >= 500) CHECK(steps >= 1'000'000);
+  if (seeds >= 100) CHECK(steps >= 2'000 * static_cast<long>(seeds));
   CHECK(primaries > steps / 20);  // without a Primary the test proves nothing
   CHECK(outlived > static_cast<long>(seeds) / 4);
 }
