@@ -8,9 +8,10 @@ readonly LOAD_SETTINGS=(shared_buffers=2GB max_wal_size=4GB wal_keep_size=1GB fs
 # pg_rewind set the time of a rejoin.
 readonly MAX_LOAD_RATIO=1.5
 
+# The names differ from those in patroni.sh, because both parts collect their figures in the same directory.
 # shellcheck disable=SC2016  # Markdown
 readonly LOAD_CONTENDERS='
-primgr-15s     primgr, `--outage 15s`
+primgr-readme  primgr, `--outage 15s`
 primgr-async   primgr, `--outage 8s`
 patroni-async  Patroni, shortest
 primgr-sync    primgr, `--outage 8s --max-loss 0`
@@ -103,8 +104,6 @@ primgr_setup() {
   for host in "${HOSTS[@]}"; do on "$host" root "primgr --setup $1"; done
 }
 
-patroni_has_synchronous_standby() { [[ $(lab write "SHOW synchronous_standby_names") == *n[1-3]* ]]; }
-
 # ---- the events ---------------------------------------------------------------------------------
 
 transactions_so_far() { sql_on "$(current_primary)" 'SELECT count(*) FROM pgbench_history'; }
@@ -116,7 +115,6 @@ run_load() {
   wait_for 300 'the standbys have caught up' have_replayed_all
   [[ $1 != primgr-* ]] || wait_for 120 'the cluster is healthy' is_healthy
   [[ $1 != patroni-* ]] || patroni_settle
-  [[ $1 != patroni-sync ]] || wait_for 60 'Patroni has a synchronous standby' patroni_has_synchronous_standby
   # So that a recovery has as much to do in both systems.
   sql_on "$(current_primary)" CHECKPOINT
   before=$(transactions_so_far) began=$EPOCHREALTIME
@@ -129,13 +127,6 @@ note_estimate() {
   [[ $1 != primgr-* ]] || cluster_json "$(current_primary)" ".sites[0].failover.$3" >>"$TMP/$1.$2-estimate"
 }
 
-# With synchronous_mode, only the synchronous standby may take over.
-switchover_target() {
-  local standby=''
-  [[ $1 != patroni-sync ]] || standby=$(sql_on "$2" "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'")
-  echo "${standby:-$(next_host "$2")}"
-}
-
 # load_round NAME PAUSE: adds a line to each of $TMP/NAME.EVENT.
 load_round() {
   local name=$1 system=${1%-*} old began units
@@ -144,7 +135,7 @@ load_round() {
 
   run_load "$name" "$2"
   old=$(current_primary) began=$EPOCHREALTIME
-  "${system}_switchover" "$old" "$(switchover_target "$name" "$old")"
+  "${system}_switchover" "$old"
   wait_for 120 'commits after the switchover' has_commits_since "$began" "$old"
   longest_gap "$began" >>"$TMP/$name.switchover"
 
@@ -181,7 +172,7 @@ measure_under_load() {
 # The greatest error of an estimate, as a share of its tolerance: a third of the measured time and one second.
 estimate_error() {
   local name event
-  for name in primgr-15s primgr-async primgr-sync; do
+  for name in primgr-readme primgr-async primgr-sync; do
     for event in crash lost; do paste "$TMP/$name.$event" "$TMP/$name.$event-estimate"; done
   done | awk '{ error = ($1 > $2 ? $1 - $2 : $2 - $1) / ($1 / 3 + 1); if (error > most) most = error } END { print most + 0 }'
 }
@@ -215,7 +206,7 @@ part_load() {
 
   loaded_primgr_hosts 15s
   primgr_setup --auto-rejoin
-  measure_under_load primgr-15s "$rounds"
+  measure_under_load primgr-readme "$rounds"
   primgr_setup '--outage 8s'
   measure_under_load primgr-async "$rounds"
   primgr_setup '--max-loss 0'

@@ -4,7 +4,7 @@
 #
 #   SYSTEM_hosts SETTINGS      new hosts that run it
 #   SYSTEM_settle              waits until it is ready for the next event
-#   SYSTEM_switchover OLD NEW
+#   SYSTEM_switchover OLD
 #   SYSTEM_restart HOST        restarts PostgreSQL as an operator would
 #   SYSTEM_units               the systemd units that run it on a database host
 #   SYSTEM_after_crash OLD     makes the cluster whole again
@@ -45,7 +45,7 @@ primgr_settle() {
   sleep 4  # a voter whose primgr has just started may abstain for one vote_lease
 }
 
-primgr_switchover() { on "$2" postgres 'repmgr standby switchover --siblings-follow'; }
+primgr_switchover() { on "$(next_host "$1")" postgres 'repmgr standby switchover --siblings-follow'; }
 
 primgr_restart() { on "$1" root "systemctl restart postgresql@$(postgres_version)-main"; }
 
@@ -139,9 +139,24 @@ patroni_has_two_replicas() {
     awk -F '\t' '$5 == "running" || $5 == "streaming" { timelines[$6]++ } END { for (t in timelines) print timelines[t] }') == 3 ]]
 }
 
-patroni_settle() { wait_for 120 'all members of Patroni are on one timeline' patroni_has_two_replicas; }
+patroni_is_synchronous() { lab on n1 root 'patronictl -c /etc/patroni/config.yml show-config | grep -qx "synchronous_mode: true"'; }
 
-patroni_switchover() { on "$2" root "patronictl -c /etc/patroni/config.yml switchover --force --leader $1 --candidate $2"; }
+patroni_synchronous_standby() { sql_on "$(current_primary)" "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'"; }
+
+patroni_has_synchronous_standby() { [[ -n $(patroni_synchronous_standby) ]]; }
+
+patroni_settle() {
+  wait_for 120 'all members of Patroni are on one timeline' patroni_has_two_replicas
+  ! patroni_is_synchronous || wait_for 60 'Patroni has a synchronous standby' patroni_has_synchronous_standby
+}
+
+# With synchronous_mode, Patroni refuses any other candidate than the synchronous standby.
+patroni_switchover() {
+  local new
+  new=$(patroni_synchronous_standby)
+  new=${new:-$(next_host "$1")}
+  on "$new" root "patronictl -c /etc/patroni/config.yml switchover --force --leader $1 --candidate $new"
+}
 
 patroni_restart() { on "$1" root "patronictl -c /etc/patroni/config.yml restart --force bench $1"; }
 
@@ -206,7 +221,7 @@ contender_round() {
 
   before_event "$system" "$pause"
   old=$(current_primary) began=$EPOCHREALTIME
-  "${system}_switchover" "$old" "$(next_host "$old")"
+  "${system}_switchover" "$old"
   wait_for 120 'commits after the switchover' has_commits_since "$began" "$old"
   longest_gap "$began" >>"$file.switchover"
 
