@@ -18,8 +18,10 @@ on() { lab/lab on "$@"; }
 step() { echo "$SECONDS s: $*"; }
 
 fail() {
+  local node
   echo "expected: $*"
   on n3 root 'primgr --status' || true
+  for node in "${nodes[@]}"; do on "$node" root 'pgrep -x repmgrd' >/dev/null || echo "repmgrd does not run on $node"; done
   exit 1
 }
 
@@ -107,6 +109,17 @@ check_once() {
   await "$1 is the real primary" says n3 'primgr --once real-primary' "$1"
 }
 
+starts_of_repmgrd() { on n1 postgres "psql -XAt -d repmgr -c \"SELECT count(*) FROM repmgr.events WHERE event = 'repmgrd_start'\""; }
+has_started_after() { (($(starts_of_repmgrd) > $1)); }
+
+# A repmgrd counts as running before it has connected to the primary, and exits if the primary fails in between.
+restart_repmgrd() {
+  local before
+  before=$(starts_of_repmgrd)
+  lab/lab repmgrd "$1" restart
+  await "repmgrd on $1 monitors the primary" has_started_after "$before"
+}
+
 add_time_limits() {
   local screen limits node role
   await 'the missing timeout is the next step' says n1 'primgr --status | grep ^Next' tcp_user_timeout
@@ -119,7 +132,7 @@ add_time_limits() {
     on "$node" root "sed -i \"/^conninfo/s/'$/ $limits'/\" $conf"
     on "$node" postgres "$pgbin/repmgr -f $conf -q $role register --force --wait-sync=30" 2>/dev/null
   done
-  for node in "${nodes[@]}"; do lab/lab repmgrd "$node" restart; done
+  for node in "${nodes[@]}"; do restart_repmgrd "$node"; done
   await 'the cluster is HEALTHY' says n1 'primgr --status' HEALTHY
   says n1 'primgr --status' 'not rehearsed' || fail 'the failover is said not to be rehearsed'
 }
