@@ -141,7 +141,10 @@ patroni_has_two_replicas() {
 
 patroni_is_synchronous() { lab on n1 root 'patronictl -c /etc/patroni/config.yml show-config | grep -qx "synchronous_mode: true"'; }
 
-patroni_synchronous_standby() { sql_on "$(current_primary)" "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'"; }
+# Prints only the name of a host, because it becomes part of a command of root.
+patroni_synchronous_standby() {
+  sql_on "$(current_primary)" "SELECT application_name FROM pg_stat_replication WHERE sync_state = 'sync'" | sed -n '/^n[1-3]$/p'
+}
 
 patroni_has_synchronous_standby() { [[ -n $(patroni_synchronous_standby) ]]; }
 

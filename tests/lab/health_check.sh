@@ -110,7 +110,7 @@ check_once() {
 }
 
 starts_of_repmgrd() { on n1 postgres "psql -XAt -d repmgr -c \"SELECT count(*) FROM repmgr.events WHERE event = 'repmgrd_start'\""; }
-has_started_after() { (($(starts_of_repmgrd) > $1)); }
+has_started_after() { test "$(starts_of_repmgrd)" -gt "$1"; }
 
 # A repmgrd counts as running before it has connected to the primary, and exits if the primary fails in between.
 restart_repmgrd() {
