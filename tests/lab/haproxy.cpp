@@ -44,11 +44,10 @@ struct Checked_Front : Front {
   }
 };
 
-// Whether HAProxy stood still for 0.4 s at its last start, as on a machine that is very busy. Then
-// all first checks begin at once, and the one that lets clients in is the first to end.
-bool stood_still(const Front& front) {
-  const std::string log = front.log(), start = log.substr(log.rfind("haproxy version is"));
-  return start.find("Server start/first_checks is DOWN") < start.find("postgres_read/n3 is DOWN");
+// Whether HAProxy stood still for 0.4 s at the start that has this log, as on a very busy machine.
+// Then all first checks begin at once, and the one that lets clients in is the first to end.
+bool stood_still(const std::string& log) {
+  return log.find("Server start/first_checks is DOWN") < log.find("postgres_read/n3 is DOWN");
 }
 
 // Starts HAProxy under clients of both ports, again and again, until some have reads. A start at
@@ -59,6 +58,7 @@ void check_starts(Fake_Cluster& cluster, bool has_primary, const std::string& re
   const std::string name = "n" + std::to_string(unusable);
   Front front;
   std::uint64_t repeated = 0;
+  std::size_t logged = 0;
   for (std::uint64_t checked = 0; checked < rounds(4);) {
     const Clients writers(writes, 20), readers(reads, 10);
     front.start();
@@ -66,10 +66,12 @@ void check_starts(Fake_Cluster& cluster, bool has_primary, const std::string& re
     front.stop();
     INFO("writers: " << writers.seen());
     INFO("readers: " << readers.seen());
-    INFO(front.log());
+    const std::string log = front.log().substr(logged);
+    logged += log.size();
+    INFO(log);
     // After a stall, an unchecked server takes writes if it is the only one that is up. That is
     // among the exceptions in doc/guarantees.md.
-    const bool stalled = stood_still(front);
+    const bool stalled = stood_still(log);
     if (has_primary || !stalled) {
       CHECK(writers.on("n2") == 0);
       CHECK(writers.on(name) == 0);
