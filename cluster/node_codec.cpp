@@ -169,7 +169,8 @@ void fields(Fields& f, Conf_Notes& conf) {
   f("notificationTimeout", conf.times.notification_timeout);
   f("disconnectTimeout", conf.times.disconnect_timeout)("commands", conf.times.commands);
   f("childNodes", conf.child_nodes)("asksPrimgr", conf.times.asks_primgr);
-  f("findsRewind", conf.finds_rewind)("changedSeconds", conf.changed);
+  f("findsRewind", conf.finds_rewind)("lacksPgCtl", conf.lacks_pg_ctl);
+  f("changedSeconds", conf.changed);
   f("refused", conf.refused)("noData", conf.no_data)("noSpace", conf.no_space);
   f("stalePidFile", conf.stale_pid_file)("maxLossBytes", conf.max_loss);
 }

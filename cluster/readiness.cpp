@@ -31,6 +31,13 @@ bool has_stale_notice(const Node_Status& node) {
          node.notes.upstream_seen.value_or(1e9) < node.conf.times.monitor + 4;
 }
 
+// Of two servers, the one that is left has nobody to follow.
+bool could_not_follow(const Node_Status& node) {
+  const auto is_server = [](const Node& row) { return row.type != "witness"; };
+  return node.conf.lacks_pg_ctl && !node.is_witness() &&
+         std::ranges::count_if(node.nodes, is_server) > 2;
+}
+
 // A new cause belongs into the rehearsal, not here. These rows have a repair of their own, or judge
 // a node that is not rehearsed.
 constexpr Prerequisite prerequisites[] = {
@@ -63,6 +70,10 @@ constexpr Prerequisite prerequisites[] = {
      true,
      "In repmgr.conf there, make (reconnect_attempts - 1) * reconnect_interval at least twice "
      "monitor_interval_secs, and restart repmgrd."},
+    {could_not_follow, Repair::set_up,
+     "A standby may fail to follow a new primary, because repmgr finds no pg_ctl on {node}.", true,
+     "In repmgr.conf there, set pg_bindir to the directory of the server's programs, and restart "
+     "repmgrd."},
     {[](const Node_Status& n) { return n.row.user_timeout == 0 && !n.is_witness(); },
      Repair::set_up,
      "repmgrd may wait 15 minutes for a lost host, because conninfo has no tcp_user_timeout on "

@@ -254,11 +254,18 @@ int Repmgr_Conf::number(const std::string& name, int otherwise) const {
   return number < 0 ? otherwise : number;
 }
 
-std::vector<std::string> Repmgr_Conf::rewind_programs() const {
+std::vector<std::string> Repmgr_Conf::paths_of(const std::string& program) const {
   if (const std::string bindir = value("pg_bindir"); !bindir.empty())
-    return {bindir + "/pg_rewind"};
+    return {bindir + "/" + program};
   // The PATH is that of systemd or of a login.
-  return {"/usr/local/bin/pg_rewind", "/usr/bin/pg_rewind", "/bin/pg_rewind"};
+  return {"/usr/local/bin/" + program, "/usr/bin/" + program, "/bin/" + program};
+}
+
+bool Repmgr_Conf::follows_with_pg_ctl() const {
+  const auto has = [&](const std::string& verb) {
+    return !value("service_" + verb + "_command").empty();
+  };
+  return !has("reload") && !has("restart") && !(has("stop") && has("start"));
 }
 
 std::string Repmgr_Conf::unit() const {

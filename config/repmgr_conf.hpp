@@ -28,8 +28,11 @@ struct Repmgr_Conf {
   // The systemd unit of the server, by the layout of Debian's and PostgreSQL's own packages. Empty:
   // repmgr has a command to start it, or the layout is another one.
   std::string unit() const;
-  // Where repmgr looks for pg_rewind. The daemon and --setup both judge by this list.
-  std::vector<std::string> rewind_programs() const;
+  // Where repmgr looks for a program of PostgreSQL. The daemon and --setup both judge by this list.
+  std::vector<std::string> paths_of(const std::string& program) const;
+  // Whether `repmgr standby follow` depends on pg_ctl. It reloads the server, or else restarts it,
+  // or else stops and starts it, each with pg_ctl unless there is a service_*_command for that.
+  bool follows_with_pg_ctl() const;
   // The user that owns the data directory; postgres if that cannot be seen.
   std::string owner() const;
   // The path of its postmaster.pid if that has the number of another process of this user: then the

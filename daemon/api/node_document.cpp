@@ -40,9 +40,13 @@ Conf_Notes read_notes(const std::string& path, const Repmgr_Conf& conf) {
     if (!value.empty() && !repmgr_number(value)) notes.refused = number;
   }
   std::error_code error;
-  notes.finds_rewind = std::ranges::any_of(conf.rewind_programs(), [&](const std::string& program) {
-    return std::filesystem::exists(program, error) || error;
-  });
+  const auto finds = [&](const std::string& program) {
+    return std::ranges::any_of(conf.paths_of(program), [&](const std::string& place) {
+      return std::filesystem::exists(place, error) || error;
+    });
+  };
+  notes.finds_rewind = finds("pg_rewind");
+  notes.lacks_pg_ctl = conf.follows_with_pg_ctl() && !finds("pg_ctl");
   struct stat status {};
   stat(path.c_str(), &status);
   const std::chrono::duration<double> changed =

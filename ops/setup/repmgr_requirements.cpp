@@ -130,7 +130,7 @@ void correct_bindir(const Host& host, Plan& plan) {
     return host.file(host.postgres.owner, path).exists;
   };
   const bool is_usable = !is_other_version(host, conf.value("pg_bindir")) &&
-                         std::ranges::any_of(conf.rewind_programs(), exists);
+                         std::ranges::any_of(conf.paths_of("pg_rewind"), exists);
   if (conf.value("pg_bindir").empty() || is_usable) return;
   if (exists(host.postgres.bindir + "/pg_rewind")) {
     plan.set_repmgr_keys("Correct pg_bindir, which lacks this version's pg_rewind",

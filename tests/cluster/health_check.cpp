@@ -11,7 +11,7 @@ TEST_SUITE_BEGIN("health-check");
 
 namespace {
 
-// As repmgr's quickstart leaves Debian's hosts, but for the timeouts in conninfo.
+// As repmgr's quickstart leaves Debian's hosts, but for the timeouts in conninfo and pg_ctl.
 struct Unmanaged_Nodes : Nodes {
   Unmanaged_Nodes() {
     for (const int id : {2, 3}) at(id)["failover"] = {{"counted", 2}, {"needed", 2}, {"of", 3}};
@@ -71,6 +71,16 @@ TEST_CASE("without --setup, a missing timeout is one step with the line to add")
   REQUIRE(nodes.steps().size() == 1);
   CHECK(count(nodes.next(), "on n1, n2 and n3. Add `") == 1);
   CHECK(count(nodes.next(), "tcp_user_timeout=3000") == 1);
+}
+
+TEST_CASE("a repmgr that finds no pg_ctl degrades a cluster in which a standby has to follow") {
+  Unmanaged_Nodes nodes;
+  for (const int id : {1, 3}) nodes.at(id)["repmgr"]["lacksPgCtl"] = true;
+  CHECK(nodes.screen().starts_with("DEGRADED"));
+  CHECK(count(nodes.next(), "finds no pg_ctl on n1 and n3. In repmgr.conf there, set") == 1);
+
+  for (Json& document : nodes.documents) document["nodes"][2]["type"] = "witness";
+  CHECK(count(nodes.screen(), "pg_ctl") == 0);
 }
 
 TEST_CASE("an unsafe check interval is the first step") {

@@ -201,6 +201,20 @@ TEST_CASE("conninfo and data_directory of a repmgr.conf; what repmgr refuses the
   CHECK(read("data_directory='/d'\nconninfo=\"x\"").data_directory == "/d");
 }
 
+TEST_CASE("repmgr follows without pg_ctl if it has a command to reload or to restart the server") {
+  const auto needs_pg_ctl = [](const std::vector<std::string>& verbs) {
+    Repmgr_Conf conf;
+    for (const std::string& verb : verbs) conf.settings["service_" + verb + "_command"] = "true";
+    return conf.follows_with_pg_ctl();
+  };
+  CHECK(needs_pg_ctl({}));
+  CHECK(needs_pg_ctl({"start", "promote"}));
+  CHECK(needs_pg_ctl({"stop"}));
+  CHECK_FALSE(needs_pg_ctl({"reload"}));
+  CHECK_FALSE(needs_pg_ctl({"restart"}));
+  CHECK_FALSE(needs_pg_ctl({"stop", "start"}));
+}
+
 TEST_CASE("a repmgr.conf is found where repmgr's packages look for it") {
   const State_Folder folder;
   CHECK(find_repmgr_confs(folder.folder).empty());

@@ -81,9 +81,11 @@ fingerprint() {
 }
 
 bring_up() {
-  local layout=()
+  local layout=() node
   ! is witness || layout=(--nodes 2 --witness --names "n1,n2,n3")
   lab/lab up --hosts "$kind" --bare "${layout[@]}" --repmgr-set 'reconnect_attempts = 2' --repmgr-set 'reconnect_interval = 2' >/dev/null
+  # No package puts pg_ctl into the PATH, but this machine may have it there.
+  for node in "${nodes[@]}"; do on "$node" root 'rm -f /usr/local/bin/pg_ctl'; done
   lab/lab run-own-services
   unit=$(lab/lab env | sed -n 's/^PG_UNIT=//p')
   pgbin=$(on n1 postgres "psql -XAtc \"SELECT setting FROM pg_config WHERE name = 'BINDIR'\"")
@@ -118,6 +120,13 @@ restart_repmgrd() {
   before=$(starts_of_repmgrd)
   lab/lab repmgrd "$1" restart
   await "repmgrd on $1 monitors the primary" has_started_after "$before"
+}
+
+add_bindir() {
+  local node
+  await 'the missing pg_bindir is the next step' says n1 'primgr --status | grep ^Next' 'set pg_bindir'
+  for node in "${nodes[@]}"; do on "$node" root "echo \"pg_bindir = '$pgbin'\" >>$conf"; done
+  for node in "${nodes[@]}"; do restart_repmgrd "$node"; done
 }
 
 add_time_limits() {
@@ -266,6 +275,7 @@ step 'the health check'
 install_health_check
 check_once n1
 step 'the changes that --status asks for'
+is witness || add_bindir
 add_time_limits
 if ! is short; then
   step 'a key, and the changes that --check-cluster asks for'
