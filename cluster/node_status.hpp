@@ -29,7 +29,7 @@ struct Conf_Notes {
   std::optional<double> changed;  // how many seconds ago
   std::string refused;            // a setting without a valid value, for which repmgrd ends
   bool no_data = false, no_space = false;  // the data directory is empty, its disk full
-  bool lacks_pg_ctl = false;               // and has no command that takes its place
+  bool lacks_pg_ctl = false;               // repmgr needs it to follow, and does not find it
   std::string stale_pid_file;              // as Repmgr_Conf::stale_pid_file()
   Loss_Limit max_loss;
 };

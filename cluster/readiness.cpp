@@ -72,8 +72,8 @@ constexpr Prerequisite prerequisites[] = {
      "monitor_interval_secs, and restart repmgrd."},
     {could_not_follow, Repair::set_up,
      "A standby may fail to follow a new primary, because repmgr finds no pg_ctl on {node}.", true,
-     "In repmgr.conf there, set pg_bindir to the directory of the server's programs, and restart "
-     "repmgrd."},
+     "In repmgr.conf there, set pg_bindir to the directory that contains the server's pg_ctl, such "
+     "as /usr/lib/postgresql/17/bin, and restart repmgrd."},
     {[](const Node_Status& n) { return n.row.user_timeout == 0 && !n.is_witness(); },
      Repair::set_up,
      "repmgrd may wait 15 minutes for a lost host, because conninfo has no tcp_user_timeout on "

@@ -17,6 +17,7 @@
 #include "base/file.hpp"
 #include "base/pid_file.hpp"
 #include "base/text.hpp"
+#include "config/repmgrd_times.hpp"
 #include "node/database/conninfo.hpp"
 
 namespace primgr {
@@ -265,7 +266,8 @@ bool Repmgr_Conf::follows_with_pg_ctl() const {
   const auto has = [&](const std::string& verb) {
     return !value("service_" + verb + "_command").empty();
   };
-  return !has("reload") && !has("restart") && !(has("stop") && has("start"));
+  const bool reloads = has("reload") && !setting_is_on(settings, "standby_follow_restart");
+  return !reloads && !has("restart") && !(has("stop") && has("start"));
 }
 
 std::string Repmgr_Conf::unit() const {

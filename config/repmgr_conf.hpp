@@ -30,8 +30,9 @@ struct Repmgr_Conf {
   std::string unit() const;
   // Where repmgr looks for a program of PostgreSQL. The daemon and --setup both judge by this list.
   std::vector<std::string> paths_of(const std::string& program) const;
-  // Whether `repmgr standby follow` depends on pg_ctl. It reloads the server, or else restarts it,
-  // or else stops and starts it, each with pg_ctl unless there is a service_*_command for that.
+  // Whether `repmgr standby follow` depends on pg_ctl. It reloads the server. If that fails, or
+  // with standby_follow_restart, it restarts the server, or stops and starts it. Each of these
+  // steps uses pg_ctl unless it has a service_*_command.
   bool follows_with_pg_ctl() const;
   // The user that owns the data directory; postgres if that cannot be seen.
   std::string owner() const;

@@ -213,6 +213,10 @@ TEST_CASE("repmgr follows without pg_ctl if it has a command to reload or to res
   CHECK_FALSE(needs_pg_ctl({"reload"}));
   CHECK_FALSE(needs_pg_ctl({"restart"}));
   CHECK_FALSE(needs_pg_ctl({"stop", "start"}));
+
+  Repmgr_Conf conf;
+  conf.settings = {{"service_reload_command", "true"}, {"standby_follow_restart", "on"}};
+  CHECK(conf.follows_with_pg_ctl());
 }
 
 TEST_CASE("a repmgr.conf is found where repmgr's packages look for it") {

@@ -84,7 +84,7 @@ bring_up() {
   local layout=() node
   ! is witness || layout=(--nodes 2 --witness --names "n1,n2,n3")
   lab/lab up --hosts "$kind" --bare "${layout[@]}" --repmgr-set 'reconnect_attempts = 2' --repmgr-set 'reconnect_interval = 2' >/dev/null
-  # No package puts pg_ctl into the PATH, but this machine may have it there.
+  # Debian's and PGDG's packages do not put pg_ctl into the PATH, but this machine may have it there.
   for node in "${nodes[@]}"; do on "$node" root 'rm -f /usr/local/bin/pg_ctl'; done
   lab/lab run-own-services
   unit=$(lab/lab env | sed -n 's/^PG_UNIT=//p')
