@@ -168,10 +168,11 @@ std::vector<Life_Event> life_faults() {
   };
   const std::string hold_senders =
       "postgres@@P$ kill -STOP $(psql -XAtc 'SELECT pid FROM pg_stat_replication') && sleep 1";
-  // The timer of --auto-rejoin may be faster.
+  // The old primary may not know its successor yet. The timer of --auto-rejoin may be faster.
   const std::string begin_rejoin =
-      "root@@P# rejoin=\"primgr --repair rejoin $(primgr --once real-primary)\"; "
-      "for i in $(seq 20); do $rejoin --dry-run && break; sleep 0.5; done; "
+      "root@@P# for i in $(seq 20); do "
+      "rejoin=\"primgr --repair rejoin $(primgr --once real-primary)\"; "
+      "$rejoin --dry-run && break; sleep 0.5; done; "
       "systemd-run -q --collect --unit=repair -p StandardOutput=truncate:/run/repair.log $rejoin "
       "--yes; "
       "until grep -qs \"^\\[$((@N % 7 + 1))/\" /run/repair.log || ! systemctl is-active -q repair; "
