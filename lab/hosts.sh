@@ -98,7 +98,8 @@ unit() { if [[ $OPT_HOSTS == redhat ]]; then say "postgresql-$(version)"; else s
 version() { basename "${PGBIN%/bin}"; }
 data_on_hosts() { if [[ $OPT_HOSTS == redhat ]]; then say "/var/lib/pgsql/$(version)/data"; else say "/var/lib/postgresql/$(version)/main"; fi; }
 conf_on_hosts() { if [[ $OPT_HOSTS == redhat ]]; then say "/etc/repmgr/$(version)/repmgr.conf"; else say /etc/repmgr.conf; fi; }
-repmgr_on_hosts() { if [[ $OPT_HOSTS == redhat ]]; then say "/usr/pgsql-$(version)/bin/repmgr -f $(conf_on_hosts)"; else say repmgr; fi; }
+bin_on_hosts() { if [[ $OPT_HOSTS == redhat ]]; then say "/usr/pgsql-$(version)/bin"; else say "/usr/lib/postgresql/$(version)/bin"; fi; }
+repmgr_on_hosts() { if [[ $OPT_HOSTS == redhat ]]; then say "$(bin_on_hosts)/repmgr -f $(conf_on_hosts)"; else say repmgr; fi; }
 
 # The directory of postgresql.conf and pg_hba.conf.
 settings_on_hosts() { if [[ $OPT_HOSTS == redhat ]]; then data_on_hosts; else say "/etc/postgresql/$(version)/main"; fi; }

@@ -88,8 +88,8 @@ bring_up() {
   for node in "${nodes[@]}"; do on "$node" root 'rm -f /usr/local/bin/pg_ctl'; done
   lab/lab run-own-services
   unit=$(lab/lab env | sed -n 's/^PG_UNIT=//p')
-  pgbin=$(on n1 postgres "psql -XAtc \"SELECT setting FROM pg_config WHERE name = 'BINDIR'\"")
-  conf=$(on n1 postgres "psql -XAt -d repmgr -c 'SELECT config_file FROM repmgr.nodes WHERE node_id = 1'")
+  pgbin=$(lab/lab env | sed -n 's/^HOST_PGBIN=//p')
+  conf=$(lab/lab env | sed -n 's/^REPMGR_CONF=//p')
 }
 
 install_health_check() {
