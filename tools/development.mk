@@ -1,7 +1,7 @@
 # What only developers need: the tests, the linters and the benchmarks. These targets install the packages that they
 # need, through sudo if necessary.
 
-.PHONY: need-root lab-deps test-deps check check-alone $(CROSS:%=check-%) check-build check-httplib check-deploy check-ansible \
+.PHONY: need-root lab-deps test-deps check check-long check-alone $(CROSS:%=check-%) check-build check-httplib check-deploy check-ansible \
         check-postgresql check-major-upgrade check-updates check-rehearsal check-health-check simulate prove faults robot repairs second-events lifetime forecasts harm fuzz sanitize sanitize-lab demo bench outage developer-programs \
         lint check-style tidy docs pictures format
 
@@ -74,9 +74,12 @@ PROMTOOL = $(TOP)/promtool/promtool
 
 # TESTS=… picks some: make check TESTS="-ts=rules".
 TESTS      =
-check: need-root primgr $(B)/tests test-deps $(PROMTOOL) ## run every test: units, endpoints, and a real cluster
+check: need-root primgr $(B)/tests test-deps $(PROMTOOL) ## run the tests: units, endpoints, and a real cluster
 	@tools/check-rooms $(B)/obj
 	PROMTOOL=$(PROMTOOL) $(if $(TESTS),$(B)/tests $(TESTS),tools/run-tests $(B)/tests)
+
+check-long: need-root primgr $(B)/tests test-deps ## run the cluster tests that `make check` leaves out because of their length
+	tools/run-tests $(B)/tests long
 
 SEEDS = 100000
 simulate: $(B)/tests ## simulate many clusters in virtual time: SEEDS=100000
@@ -161,16 +164,16 @@ fuzz: $(B)/fuzzer ## fuzz what reads bytes from outside, each for so long: SECON
 # With few seeds where an emulator runs them, which is slow.
 check-alone: $(B)/tests ## run the tests that need no cluster: a minute on two cores
 	@$(if $(EMULATOR),tools/install-packages qemu-user)
-	$(if $(EMULATOR),SIM_SEEDS=50 $(EMULATOR) $(B)/tests -tse=lab --test-case-exclude='each rule*',tools/run-tests $(B)/tests alone)
+	$(if $(EMULATOR),SIM_SEEDS=50 $(EMULATOR) $(B)/tests -tse=lab,lab-long --test-case-exclude='each rule*',tools/run-tests $(B)/tests alone)
 
 $(CROSS:%=check-%): check-%:
 	@$(MAKE) ARCH=$* all check-alone
 
 sanitize: $(B)/tests-asan $(B)/tests-tsan ## run the tests that need no cluster under the sanitizers
-	printf '%s\n' $(B)/tests-asan $(B)/tests-tsan | SIM_SEEDS=10 CURE_FAULTS=2 LOSS_EVENTS=5 xargs -I {} -P 2 env {} --test-suite-exclude=lab,prove --test-case-exclude='each rule*'
+	printf '%s\n' $(B)/tests-asan $(B)/tests-tsan | SIM_SEEDS=10 CURE_FAULTS=2 LOSS_EVENTS=5 xargs -I {} -P 2 env {} --test-suite-exclude=lab,lab-long,prove --test-case-exclude='each rule*'
 
 sanitize-lab: $(B)/tests $(B)/primgr-asan $(B)/primgr-tsan test-deps ## run the cluster tests against a sanitized primgr
-	for s in asan tsan; do PRIMGR=$(B)/primgr-$$s $(B)/tests --test-suite=lab || exit; done
+	for s in asan tsan; do PRIMGR=$(B)/primgr-$$s $(B)/tests --test-suite=lab,lab-long || exit; done
 
 demo: primgr lab-deps ## show a failover on a real cluster; KEEP=1 leaves it up
 	@KEEP='$(KEEP)' lab/demo

@@ -152,7 +152,8 @@ void check_rejoins_with_pgbackrest(const std::string& kind, const std::string& m
 
 TEST_SUITE_BEGIN("lab");
 
-TEST_CASE("with asynchronous pgBackRest, rejoins keep the discarded WAL and archive the rest") {
+TEST_CASE("with asynchronous pgBackRest, rejoins keep the discarded WAL and archive the rest" *
+          doctest::test_suite("lab-long")) {
   if (hosts_possible("asynchronous pgBackRest")) check_rejoins_with_pgbackrest("debian", "async");
 }
 
@@ -160,7 +161,8 @@ TEST_CASE("with synchronous pgBackRest on Red Hat, rejoins do the same") {
   if (hosts_possible("synchronous pgBackRest")) check_rejoins_with_pgbackrest("redhat", "");
 }
 
-TEST_CASE("standbys start in spite of an abandoned timeline in the archive, until it is removed") {
+TEST_CASE("standbys start in spite of an abandoned timeline in the archive, until it is removed" *
+          doctest::test_suite("lab-long")) {
   if (!hosts_possible("an abandoned timeline")) return;
   const Archiving_Cluster cluster("--hosts debian", "");
   const Lab& lab = cluster.lab;
@@ -207,7 +209,8 @@ TEST_CASE("standbys start in spite of an abandoned timeline in the archive, unti
   CHECK(lab.answers("n2", 202));
 }
 
-TEST_CASE("a damaged segment is not archived, and a rejoin that fails leaves no slot") {
+TEST_CASE("a damaged segment is not archived, and a rejoin that fails leaves no slot" *
+          doctest::test_suite("lab-long")) {
   if (!hosts_possible("damaged kept WAL")) return;
   const Archiving_Cluster cluster("--hosts debian", "");
   cluster.crash_with_backlog("n1");

@@ -57,7 +57,8 @@ TEST_CASE("--max-loss 0 vetoes the wrong standby after a restart of the right on
   lab.run("psql n2 -d postgres -c 'INSERT INTO kept SELECT 1 / count(*) FROM kept'");
 }
 
-TEST_CASE("a veto that lasts leaves neither descriptors nor notices behind in repmgrd") {
+TEST_CASE("a veto that lasts leaves neither descriptors nor notices behind in repmgrd" *
+          doctest::test_suite("lab-long")) {
   if (!hosts_possible("a veto that lasts")) return;
   const Repair_Lab cluster(hosts_with_quick_failover);
   const Lab& lab = cluster.lab;

@@ -129,7 +129,8 @@ TEST_CASE("each piece of a configuration file in a page is accepted by its progr
 
 // ---- commands -----------------------------------------------------------------------------------
 
-TEST_CASE("the commands of the guides and of Troubleshooting work as they stand") {
+TEST_CASE("the commands of the guides and of Troubleshooting work as they stand" *
+          doctest::test_suite("lab-long")) {
   if (!hosts_possible("doc/runbook.md")) return;
   const Lab lab("--hosts debian --ssh --no-repmgrd");
   const Hosts hosts(lab);
@@ -196,7 +197,8 @@ TEST_CASE("the commands of the guides and of Troubleshooting work as they stand"
   CHECK(eventually(20, [&] { return lab.metric("n3", "primgr_voters") == 1; }));
 }
 
-TEST_CASE("a site is lost and comes back, by the commands of doc/multisite.md") {
+TEST_CASE("a site is lost and comes back, by the commands of doc/multisite.md" *
+          doctest::test_suite("lab-long")) {
   if (!hosts_possible("doc/multisite.md")) return;
   const std::string page = read_file("doc/multisite.md");
   const Lab lab("--hosts debian --site east:2 --site west:2 --witness east --names e1,e2,w1,w2,e3");

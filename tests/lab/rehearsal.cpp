@@ -121,7 +121,8 @@ void check_silent_rehearsal(const Hosts& hosts, const std::string& count) {
 
 }  // namespace
 
-TEST_CASE("the rehearsal meets the error of each routine change, and the timer reports it") {
+TEST_CASE("the rehearsal meets the error of each routine change, and the timer reports it" *
+          doctest::test_suite("lab-long")) {
   if (!hosts_possible("the rehearsal")) return;
   const Repair_Lab cluster(hosts_with_quick_failover);
   const Hosts& hosts = cluster.hosts;
@@ -228,7 +229,8 @@ TEST_CASE("the rehearsal keeps secrets, leaves no session, and can be turned off
   await_verdict(cluster, "HEALTHY", 20);
 }
 
-TEST_CASE("--setup follows a moved data directory, and the failover then works") {
+TEST_CASE("--setup follows a moved data directory, and the failover then works" *
+          doctest::test_suite("lab-long")) {
   if (!hosts_possible("a moved data directory")) return;
   const Repair_Lab cluster(hosts_with_quick_failover);
   for (const std::string& node : cluster.lab.nodes())
@@ -252,7 +254,8 @@ TEST_CASE("--setup follows a moved data directory, and the failover then works")
   }));
 }
 
-TEST_CASE("--setup on a witness gets past old timeouts and passwords in its copy of repmgr.nodes") {
+TEST_CASE("--setup on a witness gets past old timeouts and passwords in its copy of repmgr.nodes" *
+          doctest::test_suite("lab-long")) {
   if (!hosts_possible("an old password on a witness")) return;
   const Repair_Lab cluster(
       "--hosts debian --nodes 2 --witness --names n1,n2,w --repmgr-set witness_sync_interval=3600");

@@ -116,7 +116,8 @@ TEST_CASE("repair: a rejoin that asks on a terminal and needs no daemon; then a 
   CHECK(lab.sql("n2", "SELECT pg_is_in_recovery()") == "t");
 }
 
-TEST_CASE("repair: settings and sessions that stop replay or writes") {
+TEST_CASE("repair: settings and sessions that stop replay or writes" *
+          doctest::test_suite("lab-long")) {
   if (!hosts_possible("repairs of settings")) return;
   const Repair_Lab cluster("--hosts debian");
   const Lab& lab = cluster.lab;
@@ -170,7 +171,8 @@ TEST_CASE("repair: settings and sessions that stop replay or writes") {
   cluster.await_health();
 }
 
-TEST_CASE("repair: the configuration of primgr and repmgr, limits and slots") {
+TEST_CASE("repair: the configuration of primgr and repmgr, limits and slots" *
+          doctest::test_suite("lab-long")) {
   if (!hosts_possible("repairs of configuration")) return;
   const Repair_Lab cluster("--hosts debian");
   const Lab& lab = cluster.lab;

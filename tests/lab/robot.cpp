@@ -190,11 +190,13 @@ TEST_CASE("who types what --status prints has a healthy cluster, after a crash")
   play_all(read_scenes(own_scenes, "primary-killed"), "--hosts debian");
 }
 
-TEST_CASE("who types what --status prints has a healthy cluster, after a manual promotion") {
+TEST_CASE("who types what --status prints has a healthy cluster, after a manual promotion" *
+          doctest::test_suite("lab-long")) {
   play_all(read_scenes(own_scenes, "promoted-without-repmgr"), "--hosts debian");
 }
 
-TEST_CASE("who types what --status prints has a healthy cluster, after a veto") {
+TEST_CASE("who types what --status prints has a healthy cluster, after a veto" *
+          doctest::test_suite("lab-long")) {
   play_all(read_scenes(own_scenes, "failover-vetoed"), "--hosts debian");
 }
 
@@ -202,7 +204,8 @@ TEST_CASE("--status names the error of a failed rehearsal, and advises to correc
   play_all(read_scenes(own_scenes, "rehearsal-fails"), "--hosts debian");
 }
 
-TEST_CASE("who types what --status prints has a healthy cluster, after two promotions at once") {
+TEST_CASE("who types what --status prints has a healthy cluster, after two promotions at once" *
+          doctest::test_suite("lab-long")) {
   play_all(read_scenes(own_scenes, "both-standbys-promoted"), "--hosts debian");
 }
 
@@ -210,8 +213,8 @@ TEST_CASE("who types what --status prints has a healthy cluster, after the prima
   play_all(read_scenes(own_scenes, "primary-lost-wal"), "--hosts debian");
 }
 
-TEST_CASE(
-    "who types what --status prints has a healthy cluster, after a failover and a full stop") {
+TEST_CASE("who types what --status prints has a healthy cluster, after a failover and a full stop" *
+          doctest::test_suite("lab-long")) {
   play_all(read_scenes(own_scenes, "all-stopped-after-failover"), "--hosts debian");
 }
 
@@ -223,7 +226,8 @@ TEST_CASE("a failover works although the standbys have a WAL record up to the en
   play_all(read_scenes(own_scenes, "failure-at-end-of-segment"), "--hosts debian");
 }
 
-TEST_CASE("a failover works although the archive ends in the middle of a WAL record") {
+TEST_CASE("a failover works although the archive ends in the middle of a WAL record" *
+          doctest::test_suite("lab-long")) {
   play_all(read_scenes(own_scenes, "archive-ends-within-record"), "--hosts debian");
 }
 
@@ -231,7 +235,7 @@ TEST_CASE("a failover works although the last WAL reaches the archive late") {
   play_all(read_scenes(own_scenes, "archive-gets-last-wal-late"), "--hosts debian");
 }
 
-TEST_CASE("a witness follows the failover after a switchover") {
+TEST_CASE("a witness follows the failover after a switchover" * doctest::test_suite("lab-long")) {
   play_all(read_scenes(own_scenes, "witness-has-old-notice"), "--hosts debian --ssh");
 }
 
@@ -239,7 +243,8 @@ TEST_CASE("a standby that notices the crash late follows past its partial record
   play_all(read_scenes(own_scenes, "standby-elects-late"), "--hosts debian");
 }
 
-TEST_CASE("--repair follow attaches a standby that waits for the rest of a long WAL record") {
+TEST_CASE("--repair follow attaches a standby that waits for the rest of a long WAL record" *
+          doctest::test_suite("lab-long")) {
   play_all(read_scenes(own_scenes, "archive-ends-within-long-record"), "--hosts debian");
 }
 

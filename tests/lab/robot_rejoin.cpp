@@ -144,7 +144,8 @@ class Rejoining_Cluster {
 TEST_SUITE_BEGIN("lab");
 
 // HOSTS=redhat runs it on the other kind of host.
-TEST_CASE("automatic rejoin follows a boot within 30 s; an operator's stop or pause holds it") {
+TEST_CASE("automatic rejoin follows a boot within 30 s; an operator's stop or pause holds it" *
+          doctest::test_suite("lab-long")) {
   if (!hosts_possible("automatic rejoin")) return;
   const char* const kind = std::getenv("HOSTS");
   const Rejoining_Cluster cluster(kind != nullptr ? kind : "debian");

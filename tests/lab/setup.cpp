@@ -159,7 +159,8 @@ void live_by_readme(const std::string& kind) {
 TEST_CASE("README's commands prepare Debian's hosts for a switchover, a crash and the way back") {
   if (hosts_possible("README's commands on Debian")) live_by_readme("debian");
 }
-TEST_CASE("README's commands do so where all of a server is in its data directory") {
+TEST_CASE("README's commands do so where all of a server is in its data directory" *
+          doctest::test_suite("lab-long")) {
   if (hosts_possible("README's commands on Red Hat's layout")) live_by_readme("redhat");
 }
 
@@ -236,7 +237,8 @@ TEST_CASE("--setup shows what it does, misses each right, and --remove leads bac
   }
 }
 
-TEST_CASE("--setup converges with the standbys first, and when it is killed at each step") {
+TEST_CASE("--setup converges with the standbys first, and when it is killed at each step" *
+          doctest::test_suite("lab-long")) {
   if (!hosts_possible("an interrupted --setup")) return;
   const Bare_Hosts bare("debian");
   const Hosts& hosts = bare.hosts;
@@ -391,7 +393,8 @@ void report_logical_slot(const Bare_Hosts& bare) {
 
 }  // namespace
 
-TEST_CASE("--setup works on all hosts at once, with --keep, a package and a second cluster") {
+TEST_CASE("--setup works on all hosts at once, with --keep, a package and a second cluster" *
+          doctest::test_suite("lab-long")) {
   if (!hosts_possible("--setup driven by programs")) return;
   const Bare_Hosts bare(
       "debian", "--nodes 3 --names n1,n2,n3,w --witness --postgres-set 'wal_level = logical'");
@@ -405,7 +408,8 @@ TEST_CASE("--setup works on all hosts at once, with --keep, a package and a seco
   report_logical_slot(bare);
 }
 
-TEST_CASE("every command of doc/setup.md works as it stands, in order, on hosts without primgr") {
+TEST_CASE("every command of doc/setup.md works as it stands, in order, on hosts without primgr" *
+          doctest::test_suite("lab-long")) {
   if (!hosts_possible("doc/setup.md")) return;
   std::vector<Command> commands = commands_of(primgr::read_file("doc/setup.md"));
   // The page links to this one before its check of the cluster.
