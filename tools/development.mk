@@ -79,7 +79,7 @@ check: need-root primgr $(B)/tests test-deps $(PROMTOOL) ## run the tests: units
 	PROMTOOL=$(PROMTOOL) $(if $(TESTS),$(B)/tests $(TESTS),tools/run-tests $(B)/tests)
 
 check-long: need-root primgr $(B)/tests test-deps ## run the cluster tests that `make check` leaves out because of their length
-	tools/run-tests $(B)/tests long
+	LAB_REQUIRED=1 tools/run-tests $(B)/tests long
 
 SEEDS = 100000
 simulate: $(B)/tests ## simulate many clusters in virtual time: SEEDS=100000
@@ -164,7 +164,7 @@ fuzz: $(B)/fuzzer ## fuzz what reads bytes from outside, each for so long: SECON
 # With few seeds where an emulator runs them, which is slow.
 check-alone: $(B)/tests ## run the tests that need no cluster: a minute on two cores
 	@$(if $(EMULATOR),tools/install-packages qemu-user)
-	$(if $(EMULATOR),SIM_SEEDS=50 $(EMULATOR) $(B)/tests -tse=lab,lab-long --test-case-exclude='each rule*',tools/run-tests $(B)/tests alone)
+	$(if $(EMULATOR),SIM_SEEDS=50 $(EMULATOR) $(B)/tests -tse='lab*' --test-case-exclude='each rule*',tools/run-tests $(B)/tests alone)
 
 $(CROSS:%=check-%): check-%:
 	@$(MAKE) ARCH=$* all check-alone
