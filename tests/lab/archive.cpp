@@ -157,7 +157,8 @@ TEST_CASE("with asynchronous pgBackRest, rejoins keep the discarded WAL and arch
   if (hosts_possible("asynchronous pgBackRest")) check_rejoins_with_pgbackrest("debian", "async");
 }
 
-TEST_CASE("with synchronous pgBackRest on Red Hat, rejoins do the same") {
+TEST_CASE("with synchronous pgBackRest on Red Hat, rejoins do the same" *
+          doctest::test_suite("lab-long")) {
   if (hosts_possible("synchronous pgBackRest")) check_rejoins_with_pgbackrest("redhat", "");
 }
 

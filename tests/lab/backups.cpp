@@ -4,7 +4,8 @@
 
 TEST_SUITE_BEGIN("lab");
 
-TEST_CASE("the manual's point-in-time recovery leads to a healthy cluster with the earlier data") {
+TEST_CASE("the manual's point-in-time recovery leads to a healthy cluster with the earlier data" *
+          doctest::test_suite("lab-long")) {
   if (!hosts_possible("a point-in-time recovery")) return;
   const Repair_Lab cluster("--hosts debian");
   const Lab& lab = cluster.lab;

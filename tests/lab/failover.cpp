@@ -40,7 +40,8 @@ void promote_by_hand(const Lab& lab) {
 
 }  // namespace
 
-TEST_CASE("what keeps a standby from taking over is known before the failover") {
+TEST_CASE("what keeps a standby from taking over is known before the failover" *
+          doctest::test_suite("lab-long")) {
   if (!lab_possible("the outlook of a failover")) return;
   const Lab lab("--no-repmgrd --state-file");
   promote_by_hand(lab);

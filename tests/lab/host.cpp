@@ -368,7 +368,8 @@ TEST_CASE("who may not read repmgr.conf asks the daemon of this host all the sam
   CHECK(ran.output.ends_with("--history: 0"));
 }
 
-TEST_CASE("an event notification of repmgrd makes a primgr of another user look at once") {
+TEST_CASE("an event notification of repmgrd makes a primgr of another user look at once" *
+          doctest::test_suite("lab-long")) {
   if (!lab_possible("event notification")) return;
   const Lab lab(
       "--nodes 2 --no-haproxy --no-wait --primgr-user nobody --set 'refresh_interval = 15s'"

@@ -170,7 +170,8 @@ TEST_CASE("the rehearsal meets the error of each routine change, and the timer r
   CHECK_MESSAGE(rehearse(), rehearsed.output);
 }
 
-TEST_CASE("the rehearsal keeps secrets, leaves no session, and can be turned off") {
+TEST_CASE("the rehearsal keeps secrets, leaves no session, and can be turned off" *
+          doctest::test_suite("lab-long")) {
   if (!hosts_possible("the limits of the rehearsal")) return;
   const Repair_Lab cluster(hosts_with_quick_failover);
   const Hosts& hosts = cluster.hosts;

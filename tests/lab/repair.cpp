@@ -9,7 +9,8 @@
 
 TEST_SUITE_BEGIN("lab");
 
-TEST_CASE("repair: a clone deletes nothing early and keeps links and the node's own files") {
+TEST_CASE("repair: a clone deletes nothing early and keeps links and the node's own files" *
+          doctest::test_suite("lab-long")) {
   if (!hosts_possible("a clone by --repair")) return;
   const Repair_Lab cluster("--hosts debian");
   const Lab& lab = cluster.lab;
@@ -79,7 +80,8 @@ TEST_CASE("repair: a clone deletes nothing early and keeps links and the node's 
   CHECK(mentions(hosts.run("n3", "root", clone.text), "n3 is already streaming from n1"));
 }
 
-TEST_CASE("repair: a rejoin that asks on a terminal and needs no daemon; then a switchover") {
+TEST_CASE("repair: a rejoin that asks on a terminal and needs no daemon; then a switchover" *
+          doctest::test_suite("lab-long")) {
   if (!hosts_possible("a rejoin by --repair")) return;
   const Repair_Lab cluster("--hosts redhat --ssh --no-repmgrd --repmgr-set failover=manual");
   const Lab& lab = cluster.lab;

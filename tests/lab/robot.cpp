@@ -209,7 +209,8 @@ TEST_CASE("who types what --status prints has a healthy cluster, after two promo
   play_all(read_scenes(own_scenes, "both-standbys-promoted"), "--hosts debian");
 }
 
-TEST_CASE("who types what --status prints has a healthy cluster, after the primary has lost WAL") {
+TEST_CASE("who types what --status prints has a healthy cluster, after the primary has lost WAL" *
+          doctest::test_suite("lab-long")) {
   play_all(read_scenes(own_scenes, "primary-lost-wal"), "--hosts debian");
 }
 
@@ -222,7 +223,8 @@ TEST_CASE("a failover works although the primary has failed in the middle of a W
   play_all(read_scenes(own_scenes, "failure-within-record"), "--hosts debian");
 }
 
-TEST_CASE("a failover works although the standbys have a WAL record up to the end of a segment") {
+TEST_CASE("a failover works although the standbys have a WAL record up to the end of a segment" *
+          doctest::test_suite("lab-long")) {
   play_all(read_scenes(own_scenes, "failure-at-end-of-segment"), "--hosts debian");
 }
 
@@ -231,7 +233,8 @@ TEST_CASE("a failover works although the archive ends in the middle of a WAL rec
   play_all(read_scenes(own_scenes, "archive-ends-within-record"), "--hosts debian");
 }
 
-TEST_CASE("a failover works although the last WAL reaches the archive late") {
+TEST_CASE("a failover works although the last WAL reaches the archive late" *
+          doctest::test_suite("lab-long")) {
   play_all(read_scenes(own_scenes, "archive-gets-last-wal-late"), "--hosts debian");
 }
 
@@ -239,7 +242,8 @@ TEST_CASE("a witness follows the failover after a switchover" * doctest::test_su
   play_all(read_scenes(own_scenes, "witness-has-old-notice"), "--hosts debian --ssh");
 }
 
-TEST_CASE("a standby that notices the crash late follows past its partial record") {
+TEST_CASE("a standby that notices the crash late follows past its partial record" *
+          doctest::test_suite("lab-long")) {
   play_all(read_scenes(own_scenes, "standby-elects-late"), "--hosts debian");
 }
 

@@ -164,7 +164,8 @@ TEST_CASE("README's commands do so where all of a server is in its data director
   if (hosts_possible("README's commands on Red Hat's layout")) live_by_readme("redhat");
 }
 
-TEST_CASE("--setup shows what it does, misses each right, and --remove leads back") {
+TEST_CASE("--setup shows what it does, misses each right, and --remove leads back" *
+          doctest::test_suite("lab-long")) {
   if (!hosts_possible("--setup and --remove")) return;
   const Bare_Hosts bare("debian");
   const Lab& lab = bare.lab;
