@@ -7,6 +7,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstdio>
+#include <fstream>
 #include <utility>
 
 #include "base/file.hpp"
@@ -28,6 +29,28 @@ dev_t device_of(const fs::path& path) {
   struct stat status {};
   stat(nearest_existing(path).c_str(), &status);
   return status.st_dev;
+}
+
+// The ID of the mount, as in proc(5). Empty: older kernels hide it from a process that has changed
+// its user.
+std::string mount_of(const fs::path& path) {
+  const Descriptor place(open(nearest_existing(path).c_str(), O_PATH | O_CLOEXEC));
+  std::ifstream facts("/proc/self/fdinfo/" + std::to_string(place.get()));
+  for (std::string line; std::getline(facts, line);) {
+    if (line.starts_with("mnt_id:")) return line;
+  }
+  return {};
+}
+
+// rename(2) compares the mounts before it looks for the file. It is the last resort, because it
+// waits while the file system is frozen.
+bool are_on_one_mount(const fs::path& path, const fs::path& other) {
+  const std::string mount = mount_of(path), other_mount = mount_of(other);
+  if (!mount.empty() && !other_mount.empty()) return mount == other_mount;
+  constexpr const char* missing = "primgr-no-such-file";
+  return std::rename((nearest_existing(path) / missing).c_str(),
+                     (nearest_existing(other) / missing).c_str()) == 0 ||
+         errno != EXDEV;
 }
 
 // The link by which a data directory reaches the area.
@@ -177,14 +200,9 @@ void move_entry(const fs::path& entry, const fs::path& directory) {
   fs::remove_all(removed);
 }
 
-// A bind mount has the device of what it shows, and yet no file can be moved out of it. rename(2)
-// compares the mounts before it looks for the file.
+// A bind mount has the device of what it shows, and yet no file can be moved out of it.
 bool are_on_one_file_system(const fs::path& path, const fs::path& other) {
-  constexpr const char* missing = "primgr-no-such-file";
-  const bool are_two_mounts = std::rename((nearest_existing(path) / missing).c_str(),
-                                          (nearest_existing(other) / missing).c_str()) != 0 &&
-                              errno == EXDEV;
-  return device_of(path) == device_of(other) && !are_two_mounts;
+  return device_of(path) == device_of(other) && are_on_one_mount(path, other);
 }
 
 bool is_mount_point(const fs::path& entry) {

@@ -83,7 +83,7 @@ void inspect_data_directory(Host& host) {
     const std::string path = find_program(name, false, directories);
     if (!path.empty()) postgres.programs[name] = path;
   }
-  if (postgres.data_directory.empty()) return;
+  if (postgres.data_directory.empty() || !postgres.data.error.empty()) return;
   // A server whose disk hangs can still be stopped.
   try {
     read_data_facts(host);

@@ -64,6 +64,33 @@ void mark_stop(const Host& host) {
   call_all({{host.postgres.owner, mark}}, 3s);
 }
 
+// Every process of a server has the data directory as its working directory, and the kernel tells
+// that without reading the disk. 0: there is none.
+int find_postmaster_without_files(const Postgres& postgres) {
+  namespace fs = std::filesystem;
+  const auto find = [&] {
+    const std::vector<int> processes = find_processes_of(postgres.owner, "post");
+    std::error_code error;
+    for (const int pid : processes) {
+      if (std::ranges::count(processes, inspect_process(pid).value_or(Process_Info()).parent) > 0)
+        continue;
+      const fs::path directory = fs::read_symlink("/proc/" + std::to_string(pid) + "/cwd", error);
+      if (error) continue;
+      if (directory == postgres.data_directory ||
+          directory == fs::canonical(postgres.data_directory, error)) {
+        return Strings{std::to_string(pid)};
+      }
+    }
+    return Strings();
+  };
+  const Strings found = call_all({{postgres.owner, find}}).front().values;
+  return found.empty() ? 0 : whole_number(found.front()).value_or(0);
+}
+
+File_State inspect_pid_file(const Host& host) {
+  return host.file(host.postgres.owner, host.postgres.data_directory + "/postmaster.pid");
+}
+
 std::string read_title(int pid) {
   std::string title;
   std::getline(std::ifstream("/proc/" + std::to_string(pid) + "/cmdline"), title, '\0');
@@ -134,13 +161,13 @@ std::optional<Control_Data> read_control_data(const Host& host) {
 }
 
 Pid_File read_pid_file(const Host& host) {
-  const Postgres& postgres = host.postgres;
-  return parse_pid_file(
-      host.file(postgres.owner, postgres.data_directory + "/postmaster.pid").text.value_or(""));
+  return parse_pid_file(inspect_pid_file(host).text.value_or(""));
 }
 
 int find_postmaster(const Host& host) {
-  const int pid = read_pid_file(host).pid;
+  const File_State file = inspect_pid_file(host);
+  if (!file.error.empty()) return find_postmaster_without_files(host.postgres);
+  const int pid = parse_pid_file(file.text.value_or("")).pid;
   return pid > 1 && is_postmaster(host.postgres.owner, pid) ? pid : 0;
 }
 

@@ -18,7 +18,7 @@ std::optional<Control_Data> read_control_data(const Host& host);
 
 Pid_File read_pid_file(const Host& host);
 
-// The process ID of the postmaster. 0: it does not run.
+// The process ID of the postmaster, also if postmaster.pid cannot be read. 0: it does not run.
 int find_postmaster(const Host& host);
 
 bool has_standby_signal(const Host& host);

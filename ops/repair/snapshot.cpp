@@ -14,13 +14,15 @@ Local_Server describe_local_server(const Host& host) {
   Local_Server server{.state = postgres.pid ? Server::starting : Server::stopped,
                       .has_standby_signal = postgres.has_standby_signal};
   if (!postgres.database) return server;
+  constexpr const char* receivers = "SELECT 1 FROM pg_stat_wal_receiver WHERE status = 'streaming'";
+  const Query_Result streaming = host.try_query({postgres.database->superuser, receivers});
+  if (!streaming.error.empty()) return server;
   server.state = Server::up;
+  server.is_streaming = !streaming.rows.empty();
   server.in_recovery = postgres.database->in_recovery;
   for (const Registered_Node& row : postgres.database->nodes) {
     if (row.type == "primary" && row.active) server.primary = row.name;
   }
-  constexpr const char* receivers = "SELECT 1 FROM pg_stat_wal_receiver WHERE status = 'streaming'";
-  server.is_streaming = !host.query({postgres.database->superuser, receivers}).empty();
   return server;
 }
 

@@ -2,12 +2,15 @@
 
 #include <doctest/doctest.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
+#include <csignal>
 #include <filesystem>
 #include <fstream>
 
 #include "ops/host/logins.hpp"
+#include "ops/host/server.hpp"
 #include "ops/host/unit_environment.hpp"
 #include "ops/setup/database_needs.hpp"
 #include "ops/setup/repmgrd_log.hpp"
@@ -145,6 +148,23 @@ TEST_CASE_FIXTURE(Own_Standby, "repmgrd's log and its copies are public only by 
   REQUIRE(logs.size() == 1);
   CHECK(logs[0].path == directory.path("repmgrd.log.2.gz"));
   CHECK(logs[0].is_owners);
+}
+
+TEST_CASE("the postmaster is found by its directory if postmaster.pid cannot be read") {
+  Own_Standby example;
+  const std::string data = example.host.postgres.data_directory = example.directory.folder;
+  example.files[data + "/postmaster.pid"] = {.exists = true, .error = "it did not finish in time"};
+  CHECK(ops::find_postmaster(example.host) == 0);
+  std::filesystem::copy_file("/bin/sleep", data + "/postgres");
+  const pid_t server = fork();
+  REQUIRE(server >= 0);
+  if (server == 0) {
+    if (chdir(data.c_str()) == 0) execl("./postgres", "sleep", "60", nullptr);
+    _exit(1);
+  }
+  CHECK(eventually(20, [&] { return ops::find_postmaster(example.host) == server; }));
+  kill(server, SIGKILL);
+  waitpid(server, nullptr, 0);
 }
 
 TEST_SUITE_END();
