@@ -99,6 +99,7 @@ struct Probes {
   bool may_update_nodes = true;  // repmgr's role may change repmgr.nodes
   // Empty if the disk takes new WAL, repmgr can open its log, and repmgr runs and finds the server.
   std::string disk_error = {}, log_error = {}, repmgr_error = {};
+  std::string temporary_error = {};   // the directory in which repmgrd can create no file, and why
   Strings unwritable_paths = {};      // see find_unwritable_paths()
   std::string untried_settings = {};  // those with a new value that the trial start overrides
   Host_Lacks locales = {}, libraries = {};

@@ -296,6 +296,11 @@ void compare_commands(const Inputs& inputs, Plan& plan) {
         (inputs.lacks_setup ? "restart repmgrd." : "run `" + setup_command(inputs).text + "`.")});
   }
   if (!knows_environment) return;
+  if (!probes.temporary_error.empty() && is_repmgrd_wanted(plan) && !inputs.is_witness()) {
+    plan.add(Task{"repmgrd cannot create a file in " + probes.temporary_error +
+                  ", so it would veto its own promotion, and could not follow a new primary. Let " +
+                  owner + " write there, or set TMPDIR for repmgrd and restart it."});
+  }
   if (has_action(plan, "sudo-rule")) return;        // the commands were tried without that rule
   std::map<std::string, Strings> failed, harmless;  // by reason
   for (const Command_Probe& probe : probes.commands) {

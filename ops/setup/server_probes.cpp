@@ -51,6 +51,16 @@ SELECT
    FROM pg_database, unnest(ARRAY[datcollate::text, datctype::text]) AS locale WHERE datallowconn)
 FROM (SELECT) AS always LEFT JOIN pg_available_extensions ON name = 'repmgr')";
 
+// A file without a name shows a read-only disk, a quota and a lack of inodes, and leaves nothing.
+// Returns the error; empty: there is none.
+std::string try_file(const std::string& directory, std::size_t size) {
+  const Descriptor file(open(directory.c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600));
+  const std::string bytes(size, '\0');
+  const bool takes_files = file ? write(file.get(), bytes.data(), size) >= 0
+                                : errno == EOPNOTSUPP && access(directory.c_str(), W_OK) == 0;
+  return takes_files ? "" : std::strerror(errno);
+}
+
 // The space is only looked at: taking it, even for a moment, could make the server itself run out.
 // Empty: the directory takes a file of that size.
 std::string find_write_error(const std::string& directory, std::uintmax_t size) {
@@ -59,12 +69,27 @@ std::string find_write_error(const std::string& directory, std::uintmax_t size) 
     return directory + " has room for " + describe_size(static_cast<double>(available)) + ", and " +
            describe_size(static_cast<double>(size)) + " are needed";
   }
-  // A file without a name shows a read-only disk, a quota and a lack of inodes, and leaves nothing.
-  const Descriptor file(open(directory.c_str(), O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600));
-  const std::array<char, 4096> block{};
-  const bool takes_files = file ? write(file.get(), block.data(), block.size()) > 0
-                                : errno == EOPNOTSUPP && access(directory.c_str(), W_OK) == 0;
-  return takes_files ? "" : "no file can be written in " + directory + ": " + std::strerror(errno);
+  constexpr std::size_t block = 4096;
+  const std::string error = try_file(directory, block);
+  return error.empty() ? "" : "no file can be written in " + directory + ": " + error;
+}
+
+// repmgr creates an empty file for the errors of failover_validation_command and of the service
+// commands, and takes the command for failed if it cannot. repmgrd's unit may have mounts of its
+// own, as with PrivateTmp or ProtectSystem.
+std::string probe_temporary_directory(const Host& host) {
+  const Repmgrd& repmgrd = host.repmgrd;
+  const auto variable = repmgrd.environment.find("TMPDIR");
+  std::string directory = variable == repmgrd.environment.end() ? "/tmp" : variable->second;
+  if (directory.empty()) directory = "/";
+  const auto try_directory = [&] {
+    const std::string view =
+        "/proc/" + std::to_string(repmgrd.pid) + (directory.starts_with('/') ? "/root" : "/cwd/");
+    return Strings{try_file((access(view.c_str(), F_OK) == 0 ? view : "") + directory, 0)};
+  };
+  const Call_Result result = call_all({{host.postgres.owner, try_directory}}).front();
+  const std::string error = result.values.empty() ? result.error : result.values.front();
+  return error.empty() ? "" : directory + " (" + error + ")";
 }
 
 // A promotion copies the current segment to the new timeline, and soon needs the next one.
@@ -135,6 +160,7 @@ void probe_own_server(const Host& host, Probes& probes) {
     probes.unwritable_paths = find_unwritable_paths(host, next);
   }
   probes.disk_error = probe_disk(host);
+  probes.temporary_error = probe_temporary_directory(host);
   probes.log_error = probe_log_file(host);
   probe_locales(host, split(facts.at(5), '\x1f'), probes);
   if (host.is_rehearsal) return;

@@ -49,6 +49,7 @@ std::vector<Routine_Change> routine_changes() {
            "/^service_restart/c standby_follow_restart = true\n$a service_start_command = "
            "'/missing'",
            "/missing"),
+      {"n2", "chmod 755 /tmp", "chmod 1777 /tmp", "cannot create a file in /tmp"},
       {"n2", "chmod 500 " + wal, "chmod 700 " + wal, "no file can be written"},
       {"n2", "cp /etc/hosts /root && sed '/ n3$/s/^[0-9.]*/10.99.0.77/' /root/hosts >/etc/hosts",
        "cat /root/hosts >/etc/hosts", "cannot log in to n3"},

@@ -1112,6 +1112,11 @@ Row_Cases rehearsed_cases() {
            },
            {.remark = "cannot run service_stop_command"}},
           {"commands",
+           "no temporary file",
+           on_standby,
+           [](auto& e) { e.probes.temporary_error = "/tmp (Read-only file system)"; },
+           {.task = "cannot create a file in /tmp (Read-only file system), so it would veto"}},
+          {"commands",
            "the operator's script",
            on_standby,
            [](auto& e) {
