@@ -3,6 +3,7 @@
 #include <stdexcept>
 
 #include "base/text.hpp"
+#include "config/loss_limit.hpp"
 #include "ops/host/auto_conf.hpp"
 #include "ops/host/pg_hba.hpp"
 #include "ops/host/shell_words.hpp"
@@ -28,10 +29,24 @@ std::string print_sudo_rule(const Allow_Unit_Control& allow) {
   return allow.user + " ALL = NOPASSWD: " + joined(commands);
 }
 
-// A connection string with a secret is printed anew, with stars in place of the secret.
+// The operator's own part is any program, and any of its arguments may be a secret. So only its
+// name, paths and repmgr's placeholders are shown.
+std::string shown_validation(const std::string& command) {
+  const std::string own = read_validation_command(command).operators_own;
+  Strings shown;
+  for (const std::string& word : split(own, ' ')) {
+    const bool is_harmless = word.starts_with('/') || word.starts_with('%') || shown.empty();
+    shown.push_back(word.empty() || (is_harmless && is_word(word, "/%._-")) ? word : "********");
+  }
+  return command.substr(0, command.rfind(own)) + joined(shown, " ");
+}
+
+// A connection string with a secret is printed anew, with stars in place of the secret. Any other
+// value may contain a command of the operator's.
 std::string shown_value(const std::string& key, const std::string& value) {
-  const bool has_secret = key == "conninfo" && print_conninfo(value) != print_conninfo(value, true);
-  return has_secret ? print_conninfo(value) : value;
+  if (key == validation_key) return shown_validation(value);
+  if (key != "conninfo") return mask_secrets(value);
+  return print_conninfo(value) != print_conninfo(value, true) ? print_conninfo(value) : value;
 }
 
 Operation_Summary describe(const Set_Keys& set) {
@@ -98,7 +113,7 @@ Operation_Summary describe(const Copy_Value& copy) {
 Operation_Summary describe(const Alter_System& alter) {
   return {"alter-system",
           auto_conf_path(alter.data_directory),
-          {print_setting(Syntax::repmgr, alter.name, alter.value)}};
+          {print_setting(Syntax::repmgr, alter.name, shown_value(alter.name, alter.value))}};
 }
 
 Operation_Summary describe(const Wait_For_Sql& /*wait*/) {

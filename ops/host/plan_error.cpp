@@ -1,5 +1,7 @@
 #include "ops/host/plan_error.hpp"
 
+#include <algorithm>
+#include <cctype>
 #include <utility>
 
 #include "base/json.hpp"
@@ -24,11 +26,15 @@ void fall_back_to(Repair instead, const std::string& cause, std::string log) {
 std::string without_passwords(const std::string& output) {
   Strings lines = split(output, '\n');
   for (std::string& line : lines) {
+    std::string lowered = line;
+    std::ranges::transform(line, lowered.begin(), [](unsigned char c) { return std::tolower(c); });
+    std::size_t end = line.npos;
     for (const std::string_view mark :
          {"password=", "password =", "postgresql://", "postgres://"}) {
-      const std::size_t at = line.find(mark);
-      if (at != line.npos) line.replace(at + mark.size(), line.npos, "********");
+      const std::size_t at = lowered.find(mark);
+      if (at != line.npos) end = std::min(end, at + mark.size());
     }
+    if (end != line.npos) line.replace(end, line.npos, "********");
   }
   return joined(lines, "\n");
 }

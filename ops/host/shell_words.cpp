@@ -39,7 +39,61 @@ std::optional<std::string> take_word(std::string_view& rest) {
   return quote ? std::nullopt : std::optional(word);
 }
 
+// Whether the name at the end of the text is that of a secret, as PGPASSWORD and --api-token are.
+bool ends_with_secret_name(std::string_view text) {
+  std::string name;
+  for (; !text.empty() && !is_among(text.back(), " \t;&|'\"=?/"); text.remove_suffix(1))
+    name.insert(name.begin(), static_cast<char>(std::tolower(text.back() & 0xff)));
+  const auto has = [&](std::string_view part) { return name.find(part) != name.npos; };
+  if (name.ends_with("file") || name.starts_with("--no-")) return false;
+  return has("pass") || has("secret") || has("token") || name.ends_with("key");
+}
+
+// The length of the word at the beginning of the text. An open quote extends to the end.
+std::size_t measure_word(std::string_view text) {
+  char quote = 0;
+  std::size_t size = 0;
+  for (; size < text.size() && (quote != 0 || !is_among(text[size], " \t;&|")); ++size) {
+    const char c = text[size];
+    if (c == '\\' && quote != '\'') {
+      ++size;
+    } else if (c == quote) {
+      quote = 0;
+    } else if (quote == 0 && is_among(c, "'\"")) {
+      quote = c;
+    }
+  }
+  return std::min(size, text.size());
+}
+
+// The length of the secret with which `rest` begins, if it follows `before`. 0: there is none.
+std::size_t measure_secret(std::string_view before, std::string_view rest) {
+  const std::string_view word = before.substr(before.find_last_of(" \t") + 1);
+  const std::size_t scheme = word.rfind("://");
+  if (before.ends_with(':') && scheme != word.npos && word.find('/', scheme + 3) == word.npos) {
+    const std::size_t at = rest.substr(0, rest.find_first_of(" \t/")).rfind('@');
+    return at == rest.npos ? 0 : at;
+  }
+  std::string_view name = trimmed(before);
+  if (name.ends_with('=')) {
+    name = trimmed(name.substr(0, name.size() - 1));
+  } else if (!word.empty() || !name.substr(name.find_last_of(" \t") + 1).starts_with("--")) {
+    return 0;
+  }
+  return ends_with_secret_name(name) ? measure_word(rest) : 0;
+}
+
 }  // namespace
+
+std::string mask_secrets(const std::string& line) {
+  std::string masked;
+  for (std::string_view rest = line; !rest.empty();) {
+    const std::size_t size = rest.front() == '=' ? 0 : measure_secret(masked, rest);
+    masked += size == 0 ? rest.substr(0, 1) : "********";
+    rest.remove_prefix(std::max<std::size_t>(size, 1));
+  }
+  return masked;
+}
 
 std::string quote_word(const std::string& text) {
   const auto is_plain = [](char c) {

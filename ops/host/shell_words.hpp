@@ -16,6 +16,10 @@ std::string quote_word(const std::string& text);
 // A command line that has these arguments.
 std::string quote_command(const std::vector<std::string>& arguments);
 
+// A command line of the operator's, with stars in place of what looks like a secret: the value of a
+// variable, keyword or long option with such a name, and the password in a URL.
+std::string mask_secrets(const std::string& line);
+
 // The simple commands of a command line, each as its words without quotes and redirections. None if
 // only a shell can tell what it runs, because of a variable, a substitution or a subshell.
 std::optional<std::vector<std::vector<std::string>>> split_commands(std::string_view line);
