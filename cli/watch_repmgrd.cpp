@@ -9,10 +9,10 @@
 #include <utility>
 
 #include "base/text.hpp"
-#include "ops/host/logins.hpp"
 #include "ops/host/plan_error.hpp"
 #include "ops/host/repmgrd_memory.hpp"
 #include "ops/host/server.hpp"
+#include "ops/host/server_environment.hpp"
 #include "ops/host/stranded_standby.hpp"
 
 namespace primgr {
@@ -20,8 +20,6 @@ namespace primgr {
 namespace {
 
 constexpr Time repmgrd_watch_interval = 2s;
-// A primary has no use for notices, and becomes a standby only by a restart.
-constexpr Time primary_watch_interval = 10s;
 // A command that has failed will probably fail again.
 constexpr Time pause_after_command = 10s;
 
@@ -37,15 +35,17 @@ class Repmgrd_Watch {
   // Returns how long to sleep until the next one.
   Time tick() try {
     const ops::Host host = ops::inspect_configuration(config_file_);
-    if (ops::find_postmaster(host) == 0) {
-      if (std::exchange(was_cascading_, false)) report(ops::start_after_timeline_switch(host));
+    const int postmaster = ops::find_postmaster(host);
+    if (postmaster == 0 && std::exchange(was_cascading_, false))
+      report(ops::start_after_timeline_switch(with_environment(host)));
+    if (!needs_watching(host, postmaster)) {
+      reader_.close();
       return repmgrd_watch_interval;
     }
-    if (!login_) login_ = ops::local_login(host);
-    const std::optional<Repmgrd_State> state = ops::read_repmgrd_state(host, *login_);
-    if (state) return assist(host, *login_, *state);
-    login_.reset();
-    return repmgrd_watch_interval;
+    const std::optional<Repmgrd_State> state = reader_.read(host);
+    if (!state) return repmgrd_watch_interval;
+    primary_postmaster_ = state->writes() ? postmaster : 0;
+    return assist(host, reader_.login(), *state);
   } catch (const std::runtime_error& error) {
     if (std::exchange(last_error_, error.what()) != error.what())
       report(ops::without_passwords(error.what()));
@@ -57,15 +57,35 @@ class Repmgrd_Watch {
     if (!event.empty()) std::cerr << printable(event) << '\n';
   }
 
-  // Logins to other nodes need repmgrd's. It takes a full inspection, too much for every tick.
+  // A primary has no use for notices, and becomes a standby only by a restart. A smart shutdown
+  // waits for every session.
+  bool needs_watching(const ops::Host& host, int postmaster) const {
+    if (postmaster == 0) return false;
+    if (postmaster == primary_postmaster_ && !ops::has_standby_signal(host)) return false;
+    const std::string status = ops::read_pid_file(host).status;
+    return status == "ready" || status == "standby";
+  }
+
+  // A start script may set variables that no file of the unit shows, so they are noted while
+  // repmgrd runs.
+  void note_environment(const ops::Host& host, const Repmgrd_State& state) {
+    if (state.runs && !has_run_)
+      last_environment_ = ops::find_repmgrd_environment(host.postgres.owner, host.repmgr.conf_path);
+    has_run_ = state.runs;
+  }
+
+  // Commands and logins to other nodes need repmgrd's. It takes a full inspection, too much for
+  // every tick.
   ops::Host with_environment(ops::Host host) {
     if (!environment_) environment_ = ops::inspect_host(config_file_, true).repmgrd.environment;
     host.repmgrd.environment = *environment_;
+    host.repmgrd.environment.insert(last_environment_.begin(), last_environment_.end());
     return host;
   }
 
   Time assist(const ops::Host& host, const ops::Login& own, const Repmgrd_State& state) {
     was_cascading_ = state.is_cascading;
+    note_environment(host, state);
     if (std::exchange(notice_, state.notice) != state.notice) notice_seen_ = boottime();
     const Repmgrd_Times times = read_times(host.repmgr.conf.settings);
     switch (find_assistance(state, times, boottime() - notice_seen_)) {
@@ -90,12 +110,15 @@ class Repmgrd_Watch {
         environment_.reset();
         break;
     }
-    return state.writes() ? primary_watch_interval : repmgrd_watch_interval;
+    return repmgrd_watch_interval;
   }
 
   const std::string config_file_;
-  std::optional<ops::Login> login_;              // the one that worked last
+  ops::Repmgrd_Reader reader_;
+  int primary_postmaster_ = 0;                   // its process ID, if the server is the primary
   std::optional<ops::Environment> environment_;  // kept while repmgrd needs help
+  ops::Environment last_environment_;            // of the repmgrd that ran last
+  bool has_run_ = false;                         // repmgrd, at the last tick
   std::optional<int> notice_;
   Time notice_seen_{};  // for the first time
   bool was_cascading_ = false;

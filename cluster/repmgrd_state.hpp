@@ -29,10 +29,9 @@ struct Repmgrd_State {
   bool runs = false, is_paused = false;
   bool has_wal_receiver = false;
   std::optional<int> notice = {};
-  // Whole seconds, rounded down, since repmgrd saw its upstream. None: not since the server
-  // started.
+  // Whole seconds, rounded down, since repmgrd saw its upstream. None: not within `uptime`.
   std::optional<Time> unseen = {};
-  Time uptime{};                   // of the server
+  Time uptime{};                   // since the server started, or recovered from a crash
   Lsn received = 0, replayed = 0;  // after a promotion, `replayed` is where that took place
 
   bool writes() const { return !in_recovery && !is_witness; }

@@ -301,10 +301,13 @@ DECLARE
   item record;
 BEGIN
   FOR item IN
-    SELECT p.oid::regprocedure AS signature, coalesce(
-      (SELECT min(proowner) FROM pg_proc WHERE pronamespace = 'repmgr'::regnamespace AND proname = p.proname),
-      (SELECT relowner FROM pg_class WHERE oid = 'repmgr.nodes'::regclass AND relname = p.proname),
-      10)::regrole AS owner
+    SELECT p.oid::regprocedure AS signature, coalesce(CASE
+      WHEN p.proname = 'nodes' THEN (SELECT relowner FROM pg_class WHERE oid = 'repmgr.nodes'::regclass)
+      -- repmgr's role could create a function with the name of any other one here.
+      WHEN p.proname IN ('repmgrd_is_running', 'repmgrd_is_paused', 'get_repmgrd_pid',
+                         'get_upstream_last_seen', 'get_new_primary')
+      THEN (SELECT proowner FROM pg_proc WHERE oid = format('repmgr.%s()', p.proname)::regprocedure)
+      END, 10)::regrole AS owner
     FROM pg_proc AS p WHERE p.oid = ANY ('{primgr.next_keys(), primgr.without_secrets(text),
       primgr.nodes(), primgr.repmgrd_is_running(), primgr.repmgrd_is_paused(),
       primgr.get_repmgrd_pid(), primgr.get_upstream_last_seen(), primgr.get_new_primary(),

@@ -85,7 +85,8 @@ constexpr Time statement_limit = 1min;
 struct Run_Sql {
   Query query;
   Time limit = statement_limit;
-  std::string script = {};  // the name that is shown in place of a long text
+  // The name that is shown in place of a long text. A script runs as Query::only_defines.
+  std::string script = {};
 };
 
 // Runs `to` with the one value that `from` returns as its parameter. The value may be a secret: it

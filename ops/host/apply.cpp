@@ -74,7 +74,9 @@ void perform(const User& user, const Unshare_Kept_Wal& unshare) {
 }
 
 void perform(const User& /*of the login*/, const Run_Sql& run) {
-  run_query(run.query, run.limit);
+  Query query = run.query;
+  query.only_defines = !run.script.empty();
+  run_query(query, run.limit);
 }
 
 void perform(const User& /*of the logins*/, const Copy_Value& copy) {

@@ -57,6 +57,7 @@ struct Database_Facts {
   std::map<std::string, Server_Setting> settings = {};
   std::vector<Registered_Node> nodes = {};  // by node_id
   Hba hba = {};                             // for the role primgr
+  int repmgrd_pid = 0;                      // as repmgrd has registered it; 0: it does not run
 
   // Empty if this version of PostgreSQL has no such setting.
   std::string setting(const std::string& name) const;
@@ -96,6 +97,7 @@ struct Postgres {
   Unit unit = {};
   std::optional<Database_Facts> database = {};
   std::string database_error = {};  // why there is no `database`
+  bool refuses_repmgr = false;      // that is because a login with repmgr's role has failed
   User hba_editor = {};             // on whose behalf pg_hba.conf is changed
   Data_Facts data = {};
   std::map<std::string, std::string> programs = {};  // the paths of those that repairs run

@@ -9,6 +9,7 @@
 
 #include "base/error.hpp"
 #include "base/text.hpp"
+#include "ops/host/logins.hpp"
 #include "ops/host/saved_nodes.hpp"
 
 namespace primgr::ops {
@@ -180,6 +181,12 @@ Host inspect_host(const std::string& config_file, bool is_rehearsal) {
   inspect_repmgr_programs(host);
   inspect_agent(host);
   inspect_repmgrd(host);
+  // While repmgrd is stopped, the password of its role may be only in its unit.
+  if (host.postgres.refuses_repmgr && repmgr_environment(host) != host.passwords) {
+    host.postgres.refuses_repmgr = false;
+    inspect_postgres(host);
+    inspect_repmgrd(host);
+  }
   return host;
 }
 

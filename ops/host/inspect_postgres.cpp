@@ -11,6 +11,7 @@
 #include "ops/host/rewind_files.hpp"
 #include "ops/host/server.hpp"
 #include "ops/host/server_environment.hpp"
+#include "ops/host/session.hpp"
 #include "ops/host/unit_environment.hpp"
 
 namespace primgr::ops {
@@ -52,6 +53,21 @@ void read_last_command_line(Postgres& postgres) {
   for (const std::string& part : parts) {
     if (part.starts_with(config_option)) postgres.config_file = part.substr(config_option.size());
   }
+}
+
+// A server whose disk hangs must still be found, so that it can be stopped.
+void read_data_directory(Postgres& postgres) {
+  try {
+    read_links(postgres);
+  } catch (const std::runtime_error& error) {
+    postgres.data.error = error.what();
+    return;
+  }
+  const Strings version = data_file_lines(postgres, "PG_VERSION");
+  if (!version.empty()) postgres.version = parse_pg_version(version.front());
+  postgres.has_standby_signal =
+      inspect_file(postgres.owner, postgres.data_directory + "/standby.signal").text.has_value();
+  read_last_command_line(postgres);
 }
 
 // An empty, rewound or cloned data directory has no postmaster.opts. The packages' layouts still
@@ -111,6 +127,9 @@ Database_Facts read_database(const Host& host) {
        {login,
         "SELECT node_id, node_name, type, location, conninfo, repluser, upstream_node_id, active, "
         "priority FROM repmgr.nodes ORDER BY node_id"}});
+  if (results[1].error.empty() && !results[2].logged_in) {
+    throw Login_Error("cannot read repmgr.nodes: " + results[2].error);
+  }
   for (const Query_Result& result : results) {
     if (!result.error.empty()) throw std::runtime_error("cannot query the server: " + result.error);
   }
@@ -135,6 +154,11 @@ Database_Facts read_database(const Host& host) {
                                         : facts.setting("hba_file") + " does not exist");
   }
   facts.hba = read_hba(run_query(hba_query(login, primgr_name, host.is_rehearsal)), primgr_name);
+  if (facts.preloads_repmgr()) {
+    const Rows rows =
+        run_query({login, "SELECT repmgr.get_repmgrd_pid() WHERE repmgr.repmgrd_is_running()"});
+    facts.repmgrd_pid = rows.empty() ? 0 : whole_number(rows[0].at(0)).value_or(0);
+  }
   return facts;
 }
 
@@ -197,17 +221,15 @@ void inspect_postgres(Host& host) {
   while (postgres.data_directory.size() > 1 && postgres.data_directory.ends_with('/')) {
     postgres.data_directory.pop_back();
   }
-  const Strings version = data_file_lines(postgres, "PG_VERSION");
-  if (!version.empty()) postgres.version = parse_pg_version(version.front());
-  postgres.has_standby_signal =
-      inspect_file(postgres.owner, postgres.data_directory + "/standby.signal").text.has_value();
-  read_links(postgres);
-  read_last_command_line(postgres);
+  read_data_directory(postgres);
   complete_from_layout(postgres);
   postgres.pid = find_postmaster(host);
-  if (postgres.pid != 0) postgres.socket = find_socket(host);
+  if (postgres.pid != 0 && postgres.data.error.empty()) postgres.socket = find_socket(host);
 
-  if (postgres.pid == 0) {
+  if (!postgres.data.error.empty()) {
+    postgres.database_error =
+        "the data directory " + postgres.data_directory + " cannot be read: " + postgres.data.error;
+  } else if (postgres.pid == 0) {
     postgres.database_error = "no PostgreSQL runs in the data_directory of " +
                               host.repmgr.conf_path + " (" + postgres.data_directory + ")";
   } else if (postgres.socket.empty()) {
@@ -216,6 +238,9 @@ void inspect_postgres(Host& host) {
     try {
       postgres.database = read_database(host);
       postgres.config_file = postgres.database->setting("config_file");
+    } catch (const Login_Error& error) {
+      postgres.database_error = error.what();
+      postgres.refuses_repmgr = true;
     } catch (const std::runtime_error& error) {
       postgres.database_error = error.what();
     }

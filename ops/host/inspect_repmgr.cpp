@@ -85,10 +85,8 @@ std::string pgdg_bindir(const Host& host) {
 
 void read_repmgrd_process(Host& host) {
   const std::optional<Database_Facts>& database = host.postgres.database;
-  if (!database || !database->preloads_repmgr()) return;
-  const Rows rows = run_query(
-      {database->superuser, "SELECT repmgr.get_repmgrd_pid() WHERE repmgr.repmgrd_is_running()"});
-  const int pid = rows.empty() ? 0 : whole_number(rows[0].at(0)).value_or(0);
+  if (!database) return;
+  const int pid = database->repmgrd_pid;
   const auto process = inspect_process_of(host.postgres.owner, pid);
   if (!process || process->name != "repmgrd") return;
   Repmgrd& repmgrd = host.repmgrd;

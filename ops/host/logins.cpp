@@ -2,14 +2,28 @@
 
 #include "base/text.hpp"
 #include "ops/host/server.hpp"
+#include "ops/host/server_environment.hpp"
 
 namespace primgr::ops {
 
-Environment repmgr_environment(const Host& host) {
-  Environment environment = host.passwords;
-  for (const auto& variable : host.repmgrd.environment) {
+namespace {
+
+// Keeps the values that `environment` has already.
+void add_libpq_variables(const Environment& source, Environment& environment) {
+  for (const auto& variable : source) {
     if (variable.first.starts_with("PG")) environment.insert(variable);
   }
+}
+
+bool names_same_role(Conninfo_Values one, Conninfo_Values other) {
+  return one["user"] == other["user"] && one["service"] == other["service"];
+}
+
+}  // namespace
+
+Environment repmgr_environment(const Host& host) {
+  Environment environment = host.passwords;
+  add_libpq_variables(host.repmgrd.environment, environment);
   return environment;
 }
 
@@ -18,9 +32,22 @@ std::vector<Login> socket_logins(const Host& host, const Conninfo_Values& socket
   as_owner.conninfo["dbname"] = host.repmgr.database;
   Login as_repmgr = as_owner;
   as_owner.conninfo["user"] = host.postgres.owner.name;
-  for (const auto& [keyword, value] : conninfo_values(host.repmgr.conf.conninfo)) {
+  const Login by_conninfo = login_by(host, host.repmgr.conf.conninfo);
+  for (const auto& [keyword, value] : by_conninfo.conninfo) {
     if (keyword == "user" || keyword.starts_with("pass")) as_repmgr.conninfo[keyword] = value;
   }
+  as_repmgr.has_repmgrs_role = as_repmgr.conninfo.contains("user");
+
+  // pg_hba.conf must admit the conninfo, but may refuse that role on the socket, and log that.
+  std::vector<Login> substitutes = {by_conninfo};
+  if (as_repmgr.has_repmgrs_role) substitutes.push_back(as_repmgr);
+  // The password may be in repmgrd's environment, and its process ID takes such a login.
+  as_owner.substitutes = as_repmgr.substitutes = [substitutes, path = host.repmgr.conf_path] {
+    std::vector<Login> logins = substitutes;
+    const Environment of_repmgrd = find_repmgrd_environment(logins.front().user, path);
+    for (Login& login : logins) add_libpq_variables(of_repmgrd, login.environment);
+    return logins;
+  };
   return {as_owner, as_repmgr};
 }
 
@@ -36,6 +63,8 @@ Login local_login(const Host& host) {
 
 Login login_by(const Host& host, const std::string& conninfo) {
   Login login{host.postgres.owner, conninfo_values(conninfo), repmgr_environment(host)};
+  login.has_repmgrs_role =
+      names_same_role(login.conninfo, conninfo_values(host.repmgr.conf.conninfo));
   // Without these, a client that waits for data from a lost host waits for two hours.
   login.conninfo.insert({{"keepalives_idle", "10"}, {"keepalives_interval", "2"}});
   return login;

@@ -13,6 +13,7 @@ namespace primgr::ops {
 Environment repmgr_environment(const Host& host);
 
 // To repmgr's database over a Unix socket: as the role of the server's owner, then as repmgr's.
+// Both have substitutes.
 std::vector<Login> socket_logins(const Host& host, const Conninfo_Values& socket);
 
 // A superuser's login to repmgr's database, also if the server was started after the inspection.

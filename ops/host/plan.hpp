@@ -127,7 +127,8 @@ class Plan {
   Strings notes_;
 };
 
-// The psql command with which the server's owner runs a statement in repmgr's database.
+// The psql command with which the server's owner runs a statement in repmgr's database. The
+// owner of that database chooses its search_path, so name the schema of each function.
 Typed_Command psql_command(const Host& host, const std::string& statement);
 
 }  // namespace primgr::ops

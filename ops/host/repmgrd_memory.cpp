@@ -10,7 +10,9 @@ namespace {
 // repmgrd's own limit for a login.
 constexpr Time memory_query_limit = 2s;
 
-// $1: the node_id. An election skips a node only if its repmgrd was stopped cleanly.
+// $1: the node_id. An election skips a node only if its repmgrd was stopped cleanly. After the
+// crash of a backend, the postmaster creates the shared memory and the checkpointer anew. A role
+// without pg_read_all_stats sees neither the checkpointer nor the status of the WAL receiver.
 constexpr const char* repmgrd_state_sql = R"(
 SELECT n.node_name, p.node_name, pg_is_in_recovery(), n.type = 'witness',
   n.type = 'standby' AND n.upstream_node_id IN
@@ -18,9 +20,10 @@ SELECT n.node_name, p.node_name, pg_is_in_recovery(), n.type = 'witness',
   pg_is_in_recovery() AND n.priority > 0 AND n.upstream_node_id = p.node_id
     AND repmgr.get_repmgrd_pid() > 0,
   repmgr.repmgrd_is_running(), repmgr.repmgrd_is_paused(),
-  EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'),
+  EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming' OR status IS NULL),
   nullif(repmgr.get_new_primary(), -1), nullif(repmgr.get_upstream_last_seen(), -1),
-  extract(epoch FROM now() - pg_postmaster_start_time())::int,
+  extract(epoch FROM now() - greatest(pg_postmaster_start_time(),
+    (SELECT max(backend_start) FROM pg_stat_activity WHERE backend_type = 'checkpointer')))::int,
   pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()
 FROM repmgr.nodes AS n LEFT JOIN repmgr.nodes AS p ON p.type = 'primary' AND p.active
 WHERE n.node_id = $1)";
@@ -65,6 +68,21 @@ std::vector<Registered_Node> read_other_nodes(const Host& host, const Login& own
 std::optional<Repmgrd_State> read_repmgrd_state(const Host& host, const Login& own) {
   const Query query{own, repmgrd_state_sql, {std::to_string(host.repmgr.conf.node_id)}};
   return parse_repmgrd_state(host.try_query(query, memory_query_limit).rows);
+}
+
+std::optional<Repmgrd_State> Repmgrd_Reader::read(const Host& host) try {
+  // No timeout cancels a query that waits for a hanging disk, so each new attempt would leave one
+  // more session behind.
+  constexpr Time patience = 1min;
+  if (!session_ || session_->has_ended()) {
+    login_ = local_login(host);
+    session_.emplace(login_, [] { return memory_query_limit; });
+  }
+  return parse_repmgrd_state(
+      session_->run({{}, repmgrd_state_sql, {std::to_string(host.repmgr.conf.node_id)}}, patience));
+} catch (const std::runtime_error&) {
+  close();
+  return std::nullopt;
 }
 
 std::vector<Repmgrd_State> read_repmgrd_states(const Host& host,

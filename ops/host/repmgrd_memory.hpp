@@ -9,6 +9,7 @@
 
 #include "cluster/repmgrd_state.hpp"
 #include "ops/host/host.hpp"
+#include "ops/host/session.hpp"
 
 namespace primgr::ops {
 
@@ -20,6 +21,20 @@ std::optional<Repmgrd_State> read_repmgrd_state(const Host& host, const Login& o
 // Of those nodes that answer.
 std::vector<Repmgrd_State> read_repmgrd_states(const Host& host,
                                                const std::vector<Registered_Node>& nodes);
+
+// Reads this node's state again and again in one session. Use it as the server's owner.
+class Repmgrd_Reader {
+ public:
+  // As read_repmgrd_state(). It logs in only if the last session has ended.
+  std::optional<Repmgrd_State> read(const Host& host);
+  void close() { session_.reset(); }
+  // The one with which read() has succeeded.
+  const Login& login() const { return login_; }
+
+ private:
+  Login login_;
+  std::optional<Session> session_;
+};
 
 // Does nothing unless the notice is still that one, and repmgrd still sees its upstream. Returns
 // whether it was withdrawn.

@@ -1,94 +1,26 @@
 #include "ops/host/sql.hpp"
 
-#include <libpq-fe.h>
-
-#include <memory>
 #include <stdexcept>
 
 #include "base/text.hpp"
+#include "ops/host/session.hpp"
 
 namespace primgr::ops {
 
 namespace {
 
-using Connection = std::unique_ptr<PGconn, decltype(&PQfinish)>;
-using Result = std::unique_ptr<PGresult, decltype(&PQclear)>;
-
-// These override what ALTER DATABASE or ALTER ROLE have set.
-constexpr const char* session_settings =
-    "SET search_path = pg_catalog, pg_temp; SET default_transaction_read_only = off; "
-    "SET standard_conforming_strings = on; SET jit = off";
-
-// Calls PQconnectdbParams() or PQpingParams().
-template <class Function>
-auto call_with(Conninfo_Values values, Function function) {
-  values.insert({{"connect_timeout", "3"}, {"fallback_application_name", "primgr command"}});
-  std::vector<const char*> keywords, settings;
-  for (const auto& [keyword, value] : values) {
-    keywords.push_back(keyword.c_str());
-    settings.push_back(value.c_str());
-  }
-  keywords.push_back(nullptr);
-  settings.push_back(nullptr);
-  return function(keywords.data(), settings.data(), 0);
-}
-
-Rows execute(PGconn* connection, const std::string& sql, const Strings& parameters = {}) {
-  std::vector<const char*> values;
-  for (const std::string& parameter : parameters) values.push_back(parameter.c_str());
-  const Result result(values.empty()
-                          ? PQexec(connection, sql.c_str())
-                          : PQexecParams(connection, sql.c_str(), static_cast<int>(values.size()),
-                                         nullptr, values.data(), nullptr, nullptr, 0),
-                      PQclear);
-  const ExecStatusType status = PQresultStatus(result.get());
-  if (status != PGRES_TUPLES_OK && status != PGRES_COMMAND_OK && status != PGRES_EMPTY_QUERY) {
-    // The other fields may quote a parameter, which may be a secret.
-    const char* const message = PQresultErrorField(result.get(), PG_DIAG_MESSAGE_PRIMARY);
-    throw std::runtime_error(message ? message : PQerrorMessage(connection));
-  }
-  Rows rows(static_cast<std::size_t>(PQntuples(result.get())));
-  for (std::size_t row = 0; row < rows.size(); ++row) {
-    for (int column = 0; column < PQnfields(result.get()); ++column) {
-      rows[row].emplace_back(PQgetvalue(result.get(), static_cast<int>(row), column));
-    }
-  }
-  return rows;
-}
-
-Rows execute_script(PGconn* connection, std::string script) {
-  constexpr std::string_view gexec = "\\gexec";
-  for (std::size_t at; (at = script.find(gexec)) != script.npos;) {
-    for (const Strings& row : execute(connection, script.substr(0, at))) {
-      for (const std::string& statement : row) execute(connection, statement);
-    }
-    script.erase(0, at + gexec.size());
-  }
-  return execute(connection, script);
-}
-
 // Runs in the child. Returns the error of the query, the number of columns, and the values. Throws
-// std::runtime_error if the login fails.
+// Login_Error.
 Strings answer_query(const Query& query, Time limit) {
-  const Time began = boottime();
-  const Connection connection(call_with(query.login.conninfo, PQconnectdbParams), PQfinish);
-  if (PQstatus(connection.get()) != CONNECTION_OK) {
-    throw std::runtime_error(PQerrorMessage(connection.get()));
-  }
+  // A server that waits for a lock does not notice that this process has ended, so it must give up
+  // first.
+  const Time end = boottime() + limit - std::min<Time>(limit / 5, 1s);
+  Session session(query.login, [end] { return end - boottime(); });
   Rows rows;
   try {
-    if (!query.sql.empty()) {
-      // The replication protocol has no SQL. A server that waits for a lock does not notice that
-      // this process has ended, so it must give up first.
-      const Time left = limit - (boottime() - began) - std::min<Time>(limit / 5, 1s);
-      const auto timeout = std::max<Time>(left, 1ms) / 1ms;
-      if (!query.login.conninfo.contains("replication")) {
-        execute(connection.get(),
-                session_settings + ("; SET statement_timeout = " + std::to_string(timeout)));
-      }
-      rows = query.parameters.empty() ? execute_script(connection.get(), query.sql)
-                                      : execute(connection.get(), query.sql, query.parameters);
-    }
+    if (!query.sql.empty()) rows = session.run(query, 2 * limit);
+  } catch (const Login_Error&) {
+    throw;
   } catch (const std::runtime_error& error) {
     return {error.what(), "0"};
   }
@@ -112,17 +44,14 @@ Query_Result read_answer(const Call_Result& answer) {
 // The login must outlive the call.
 Call ping_call(const Login& login) {
   const auto ping = [&login] {
-    Conninfo_Values values = login.conninfo;
-    values["connect_timeout"] = "2";
-    return Strings{std::to_string(call_with(values, PQpingParams))};
+    return Strings{std::to_string(static_cast<int>(ping_in_this_process(login)))};
   };
   return {login.user, ping, login.environment};
 }
 
 Ping read_ping(const Call_Result& result) {
-  const auto is = [&](PGPing ping) { return result.values == Strings{std::to_string(ping)}; };
-  if (is(PQPING_OK)) return Ping::accepts;
-  return is(PQPING_REJECT) ? Ping::rejects : Ping::no_answer;
+  const auto number = result.values.empty() ? std::nullopt : whole_number(result.values.front());
+  return number ? static_cast<Ping>(*number) : Ping::no_answer;
 }
 
 }  // namespace

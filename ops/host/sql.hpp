@@ -1,10 +1,11 @@
 // Logins and SQL for the commands of operators. They run in a child process of the login's
 // operating system user, so root neither talks to a server nor opens the files that a connection
 // string names. Every session has the search_path `pg_catalog, pg_temp`, so no function or operator
-// of another role is called.
+// of another role is called. ops/host/session.hpp has the rule for the objects of repmgr.
 
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -17,6 +18,10 @@ struct Login {
   User user;
   Conninfo_Values conninfo;  // may contain a password, so it is never shown
   Environment environment = {};
+  bool has_repmgrs_role = false;  // it names the same role as the conninfo in repmgr.conf
+  // The logins of that role to the same server, in the order in which to try them. It is called as
+  // `user`, and only if a statement must not run with this login.
+  std::function<std::vector<Login>()> substitutes = {};
 };
 
 // The values of a row are text. NULL is empty, and a boolean is "t" or "f".
@@ -28,6 +33,7 @@ struct Query {
   // in.
   std::string sql = {};
   Strings parameters = {};
+  bool only_defines = false;  // it neither reads nor calls the objects of repmgr that it names
 };
 
 struct Query_Result {

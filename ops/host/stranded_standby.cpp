@@ -5,7 +5,6 @@
 
 #include "base/text.hpp"
 #include "ops/host/lock.hpp"
-#include "ops/host/logins.hpp"
 #include "ops/host/plan_error.hpp"
 #include "ops/host/repmgrd_memory.hpp"
 
@@ -36,6 +35,13 @@ std::optional<Registered_Node> find_promoted_standby(const Host& host, const Log
   return host.try_query(is_new).rows == Rows{{"t"}} ? std::optional(*node) : std::nullopt;
 }
 
+// That of repmgrd, whose PATH and other variables the operator's commands may rely on.
+Environment command_environment(const Host& host) {
+  Environment environment = host.passwords;
+  environment.insert(host.repmgrd.environment.begin(), host.repmgrd.environment.end());
+  return environment;
+}
+
 std::string describe_result(const Program_Result& result) {
   if (result.succeeded()) return {};
   return " That failed (" + result.error + "): " + one_line(last_lines(result.output));
@@ -62,7 +68,7 @@ std::string follow_without_repmgrd(const Host& host, const Login& own) {
   if (!unit.active && !unit.is_failing && !unit.is_unknown) return {};
   const std::string command = follow_command_for(conf.value("follow_command"), primary->id);
   const Program_Result result =
-      run_program(host.postgres.owner, {"sh", "-c", command}, repmgr_environment(host), 10min);
+      run_program(host.postgres.owner, {"sh", "-c", command}, command_environment(host), 10min);
   return "Ran follow_command for the new primary " + primary->name + " in place of repmgrd." +
          describe_result(result);
 }
@@ -73,7 +79,7 @@ std::string start_after_timeline_switch(const Host& host) {
   if (!whole.postgres.has_standby_signal || !whole.postgres.data.has_crashed) return {};
   const Program_Result result =
       run_program(whole.postgres.owner, whole.repmgr_command({"node", "service", "--action=start"}),
-                  repmgr_environment(whole), 10min);
+                  command_environment(host), 10min);
   return "Started PostgreSQL, which had crashed at the switch to a new timeline." +
          describe_result(result);
 }

@@ -1,8 +1,8 @@
 // Standbys that a failover leaves behind, because no repmgrd runs follow_command for them.
 //
-// Call these as the server's owner. They need only inspect_configuration(), and leave a host alone
-// on which a repair is running. Each returns what it has done, as sentences; empty: nothing. They
-// throw std::runtime_error if the host cannot be inspected.
+// Call these as the server's owner. They need only inspect_configuration() and repmgrd's
+// environment, and leave a host alone on which a repair is running. Each returns what it has done,
+// as sentences; empty: nothing. They throw std::runtime_error if the host cannot be inspected.
 
 #pragma once
 

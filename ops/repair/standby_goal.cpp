@@ -23,13 +23,11 @@ void add_registration(const Standby_Goal& goal, Plan& plan) {
 }
 
 // Drops the inactive physical slots that meet the condition.
-void add_slot_drop(const std::string& description, const Login& login, const std::string& condition,
-                   Plan& plan) {
-  plan.add(Action{description, login.user,
-                  Run_Sql{{login,
-                           "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots "
-                           "AS s\nWHERE slot_type = 'physical' AND NOT active AND " +
-                               condition}}});
+Query slot_drop(const Login& login, const std::string& condition) {
+  return {login,
+          "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots "
+          "AS s\nWHERE slot_type = 'physical' AND NOT active AND " +
+              condition};
 }
 
 bool has_slot(const Host& host, const Login& login, const std::string& condition) {
@@ -53,8 +51,11 @@ bool uses_slots(const Host& host) {
 void add_own_slot_drop(const Standby_Goal& goal, const std::string& description, const Node& server,
                        Plan& plan) {
   const Host& host = goal.context.host;
-  if (goal.upstream.may_manage_slots)
-    return add_slot_drop(description, login_at(host, server), is_own_slot(host), plan);
+  if (goal.upstream.may_manage_slots) {
+    const Login login = login_at(host, server);
+    plan.add(Action{description, login.user, Run_Sql{slot_drop(login, is_own_slot(host))}});
+    return;
+  }
   const Login replication = redirected(goal.upstream.replication, server);
   plan.add(Action{description, replication.user,
                   Run_Sql{{replication, "DROP_REPLICATION_SLOT " + own_slot(host) + " WAIT"}}});
@@ -209,11 +210,16 @@ void ensure_no_stale_slots(const Standby_Goal& goal, Plan& plan) {
     add_own_slot_drop(goal, "Drop this node's slot on " + other.node.name, other.node, plan);
   }
   if (!uses_slots(host)) return;
-  add_slot_drop("Drop the slots of nodes that no longer follow this one", local_login(host),
-                "slot_name ~ '^repmgr_slot_[0-9]+$'\nAND NOT EXISTS (SELECT FROM repmgr.nodes AS n "
-                "WHERE n.slot_name = s.slot_name\nAND n.type = 'standby' AND upstream_node_id = " +
-                    std::to_string(host.repmgr.conf.node_id) + ")",
-                plan);
+  // repmgr's role may lack REPLICATION, and a superuser may not be fit to read repmgr.nodes.
+  const Login login = local_login(host);
+  const Query in_use{login,
+                     "SELECT coalesce(array_agg(slot_name), '{}') FROM repmgr.nodes WHERE "
+                     "slot_name <> '' AND type = 'standby' AND upstream_node_id = " +
+                         std::to_string(host.repmgr.conf.node_id)};
+  const Query drop =
+      slot_drop(login, "slot_name ~ '^repmgr_slot_[0-9]+$' AND slot_name <> ALL ($1::text[])");
+  plan.add(Action{"Drop the slots of nodes that no longer follow this one", login.user,
+                  Copy_Value{in_use, drop}});
 }
 
 // repmgrd ends if its server is down when it starts, and may still be watching the old primary.

@@ -177,8 +177,8 @@ Task drop_own_slot(const Inputs& inputs, const std::string& slot, const Register
                          " is this node's own, not a copy of the primary's. It prevents the "
                          "synchronization, and is outdated after a failover. Drop it.",
           .nodes = {standby.name},
-          .commands = {psql_command(
-              inputs.host, "SELECT pg_drop_replication_slot(" + quote_literal(slot) + ")")}};
+          .commands = {psql_command(inputs.host, "SELECT pg_catalog.pg_drop_replication_slot(" +
+                                                     quote_literal(slot) + ")")}};
 }
 
 // A base backup leaves slots out, and streaming replication does not copy them. So a slot survives

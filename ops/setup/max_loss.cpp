@@ -79,7 +79,7 @@ void compare_synchronous_replication(const Inputs& inputs, Plan& plan) {
     plan.add(Task{
         .description = "Commits still wait for standbys. If they should not, clear the setting.",
         .commands = {psql_command(host, "ALTER SYSTEM SET synchronous_standby_names = ''"),
-                     psql_command(host, "SELECT pg_reload_conf()")}});
+                     psql_command(host, "SELECT pg_catalog.pg_reload_conf()")}});
     return;
   }
   const Commit_Quorum quorum = commit_quorum_of(inputs);
