@@ -54,6 +54,10 @@ int run_check_config(const Config& config, const Stderr_Log& log) {
     text += "# conninfo is not configured: primgr logs in as primgr, else as " +
             joined(config.node.other_users, ", else as ") + ". Its log says as whom.\n";
   }
+  if (config.lacks_repmgr_conf)
+    text += "# No repmgr.conf was found, so node_name is the host name. Set repmgr_conf.\n";
+  if (!config.peers.is_port_set && config.listen.port != config.peers.port)
+    text += "# peer_port is not configured, and is not the port of listen.\n";
   return print_result(text);
 }
 

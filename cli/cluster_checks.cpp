@@ -92,12 +92,17 @@ void check_failover(const Site_Status& site, bool several, std::optional<bool> i
   add_prefixed(problems, texts_of(failover.problems), prefix);
   if (unread.empty() || !problems.empty()) add_check(findings, "failover", summary, problems);
   if (unread.empty()) return;
+  const bool is_missing = std::ranges::any_of(site.nodes, [](const Cluster_Node& node) {
+    return node.guesses.lacks_repmgr_conf && !node.conf.automatic;
+  });
+  const char* const cause =
+      is_missing ? " has found no repmgr.conf. Set repmgr_conf in primgr's configuration."
+                 : " cannot read repmgr.conf. Move any passwords to ~/.pgpass, and make the file "
+                   "readable for the group primgr.";
   findings.push_back(
       {Level::unchecked, "failover",
        prefix + "could not check whether repmgrd would promote a standby, because primgr on " +
-           joined(unread) +
-           " cannot read repmgr.conf. Move any passwords to ~/.pgpass, and make the file readable "
-           "for the group primgr."});
+           joined(unread) + cause});
 }
 
 // Load balancers whose file lacks a node: they check other nodes of its site. The daemons report
@@ -127,6 +132,10 @@ void check_balancers(const Cluster_Status& before, const Cluster_Status& cluster
     problems.emplace_back(
         "no load balancer reports its health checks. HAProxy reports them with `http-check "
         "send-state`, as in the configuration that each node serves at /haproxy.cfg.");
+  }
+  if (const std::string unreported = describe_unreported(cluster.balancers);
+      reports && !unreported.empty()) {
+    findings.push_back({Level::warning, "load-balancers", unreported});
   }
   // A node that has just started does not know its load balancers yet.
   const std::set<std::string> earlier = describe_left_out(before);

@@ -7,6 +7,7 @@
 
 #include "cli/client.hpp"
 #include "cli/output.hpp"
+#include "cluster/guesses.hpp"
 #include "cluster/node_status.hpp"
 #include "daemon/api/endpoints.hpp"
 #include "daemon/run/daemon.hpp"
@@ -41,19 +42,24 @@ std::optional<Answer> ask_own_daemon(const Own_Daemon& daemon, const Config& con
 }
 
 // The answer to --once from this process's own look at the database.
-Answer look(Repmgr_Node& node, const std::string& subject) {
+Answer look(Repmgr_Node& node, const std::string& subject, const Port_Guess& port) {
   if (subject == "state") return get_reported_state(node);
-  return subject == "primary" ? get_reported_primary(node, {}) : get_reported_real_primary(node);
+  if (subject == "primary") return get_reported_primary(node, {});
+  return get_reported_real_primary(node, port);
 }
 
 // Prints on standard error why the answer is Unknown, since a script then skips its work. The usual
-// reason is that the daemons of the other nodes do not answer.
+// reason is that the daemons of the other nodes do not answer. `doubted_port`: as
+// Guesses::peer_port.
 void explain_unknown(const Answer& answer, const std::string& subject, const Report& report,
-                     bool is_witness) {
+                     bool is_witness, int doubted_port) {
   if (text_at(parse_json(answer.body, 3), "state") != to_string(State::unknown)) return;
-  if (subject == "state" && !is_witness)
+  if (subject == "primary" || (subject == "state" && is_witness)) return;
+  if (doubted_port != 0) report_error(describe_port_guess(doubted_port));
+  if (subject == "state") {
     report_error(describe_decision(report) + describe_checks(report.lists));
-  if (subject != "real-primary") return;
+    return;
+  }
   std::string reason = "no node reports the state Primary";
   for (const auto& [name, why] : report.unanswered)
     reason += "; primgr on " + name + " does not answer (" + why + ")";
@@ -91,8 +97,10 @@ int print_once(const Answer& answer, const Options& options) {
 int run_once(Config config, const Tls& tls, const Options& options, const Stderr_Log& log) {
   const Own_Daemon daemon = ask_own_node(config, tls);
   if (const auto answer = ask_own_daemon(daemon, config, tls, log, options.subject)) {
-    explain_unknown(*answer, options.subject, read_node_status({}, daemon.node),
-                    text_at(daemon.node, "role") == "witness");
+    const Node_Status status = read_node_status({}, daemon.node);
+    // The daemon's reason for its state has the guess already.
+    explain_unknown(*answer, options.subject, status, text_at(daemon.node, "role") == "witness",
+                    options.subject == "state" ? 0 : status.guesses.peer_port);
     return print_once(*answer, options);
   }
   with_context("no daemon answers on this host, and this process cannot query the database: ",
@@ -100,10 +108,12 @@ int run_once(Config config, const Tls& tls, const Options& options, const Stderr
   config.node.asks_for_votes = false;
   Connected_Node connected(config, tls, log);
   connected.node.run([&] { return connected.node.settled(options.subject == "real-primary"); });
-  const Answer answer = look(connected.node, options.subject);
+  const Port_Guess port{config.peers, config.listen.port};
+  const Answer answer = look(connected.node, options.subject, port);
   if (!explain_refusal(connected.node, config.node.conninfo)) {
     const Report report = connected.node.get_report();
-    explain_unknown(answer, options.subject, report, report.self && report.self->type == "witness");
+    explain_unknown(answer, options.subject, report, report.self && report.self->type == "witness",
+                    port.is_in_doubt(connected.node) ? config.peers.port : 0);
   }
   const int status = print_once(answer, options);
   flush_output();

@@ -141,12 +141,13 @@ std::string print_nodes(const Cluster_Status& cluster, const Terminal& terminal)
   return print_with_sites(std::move(table), cluster, terminal);
 }
 
-// The nodes to which a load balancer sends clients; empty if it does not report them.
+// The nodes to which a load balancer sends clients.
 std::string describe_used_nodes(const Balancer_Section& balancer) {
+  if (!balancer.reports_use) return "unknown";
   std::vector<std::string> used = balancer.up;
   for (const std::string& node : balancer.drained) used.push_back(node + " (drained)");
   // HAProxy reports nothing of its backup servers, by which reads may go to the primary.
-  if (used.empty() && balancer.reports_use) return balancer.for_writes ? "no node" : "no standby";
+  if (used.empty()) return balancer.for_writes ? "no node" : "no standby";
   return joined(used) + (balancer.some_drained ? " (some drained)" : "");
 }
 
@@ -163,7 +164,10 @@ std::string print_balancers(const Cluster_Status& cluster, const Terminal& termi
                           balancer.reports_use ? std::to_string(balancer.sessions) : "",
                           describe_used_nodes(balancer)});
   }
-  return table.rows.empty() ? "" : table.print(terminal);
+  if (table.rows.empty()) return "";
+  const std::string unreported = describe_unreported(cluster.balancers);
+  return join_sections(
+      {table.print(terminal), unreported.empty() ? "" : print_sentence(unreported, terminal)});
 }
 
 // What begins a sentence about that site; empty if it is the only one.
@@ -240,10 +244,11 @@ std::vector<std::string> own_problems(const Cluster_Status& cluster, const Clust
   return problems;
 }
 
-// A site's problems, without the lack of votes whose causes the nodes report. The forecast has the
-// consequence.
+// A site's problems, without the one that is printed as the next step, and without the lack of
+// votes whose causes the nodes report. The forecast has the consequence.
 std::vector<std::string> own_problems(const Cluster_Status& cluster, const Site_Status& site) {
   Problems problems = site.failover.problems;
+  if (!cluster.steps.empty()) std::erase(problems, cluster.steps.front().why);
   const auto is_explained = [&](const Missing_Vote& vote) {
     return reports_hindrance(cluster, vote.name);
   };

@@ -189,6 +189,12 @@ Advices database_refuses_primgr(const Cluster_View& view) {
         node.lag.problem.cause() == Cause::right;
     if (node.server == Server::refuses || lacks_privilege) return admit_primgr(view, node);
     if (node.server == Server::stopped && node.time_in_state > 5s && view.is_heard(node)) {
+      if (node.lacks_setup && !node.guesses.conninfo.empty()) {
+        return {Advice(Repair::by_hand, node,
+                       "PostgreSQL on {node} is running, but not at the socket that primgr has "
+                       "guessed. Set conninfo in primgr's configuration there, and restart "
+                       "primgr.")};
+      }
       return {{Repair::reset_conninfo, node,
                "PostgreSQL on {node} is running, but primgr looks for it elsewhere. Without "
                "conninfo, primgr finds the server by itself."}};

@@ -7,6 +7,7 @@
 #include "cluster/diagnosis.hpp"
 #include "cluster/doubts.hpp"
 #include "cluster/failover_loss.hpp"
+#include "cluster/guesses.hpp"
 #include "cluster/situations.hpp"
 
 namespace primgr {
@@ -26,6 +27,20 @@ std::vector<Node_Status> nodes_to_diagnose(const std::vector<Cluster_Node>& memb
   return nodes;
 }
 
+constexpr std::string_view separate_locations =
+    "Every node has a location of its own, so a primary needs only its own vote, and nothing "
+    "prevents split brain. Set `consensus = cluster` in primgr's configuration on every node, or "
+    "give the nodes the same location in repmgr.conf and register them again.";
+
+bool votes_protect_nothing(const std::vector<Node_Status>& nodes) {
+  std::set<std::string> sites;
+  for (const Node_Status& node : nodes) {
+    if (node.row.id == 0 || node.votes_for_cluster()) return false;
+    sites.insert(node.row.site);
+  }
+  return nodes.size() > 1 && sites.size() == nodes.size();
+}
+
 // The next step for a cluster that is not healthy, and is in none of the diagnosis's situations.
 Advice advise_without_situation(const Assessment& assessment) {
   const Cluster_View& view = assessment.view;
@@ -33,6 +48,7 @@ Advice advise_without_situation(const Assessment& assessment) {
   const auto correct = [&](const std::string& problem) {
     return Advice(Repair::by_hand, anywhere, "Correct this: {value}.").with_value(problem);
   };
+  if (votes_protect_nothing(view.all)) return {Repair::by_hand, anywhere, separate_locations};
   for (const Node_Status* node : view.up_first) {
     if (node->problems.empty()) continue;
     return {
@@ -52,6 +68,8 @@ Advice advise_without_situation(const Assessment& assessment) {
   if (view.promotion.obstacle) return correct(describe_obstacle(*view.promotion.obstacle));
   for (const Node_Status* standby : view.standbys) {
     if (view.promotion.known || (standby->conf.automatic && standby->notes.repmgrd_runs)) continue;
+    if (standby->guesses.lacks_repmgr_conf && !standby->conf.automatic)
+      return name_repmgr_conf(*standby);
     if (standby->lacks_setup) {
       return {Repair::by_hand, *standby,
               "primgr on {node} cannot tell whether repmgrd would fail over. Let its user read "
@@ -131,7 +149,11 @@ Assessment::Assessment(const std::vector<Node_Status>& nodes)
   for (const auto& [site, members] : sites)
     outlooks[site] = find_outlook(members, view.primary, promotion_in(site));
   balancers = sections.list();
-  // More urgent advice must not hide this.
+  // More urgent advice must not hide these.
+  if (votes_protect_nothing(nodes)) {
+    const Node_Status& anywhere = view.last ? *view.last : nodes.front();
+    outlooks[anywhere.row.site].problems.emplace_back(std::string(separate_locations));
+  }
   for (const Advice& advice : situations::loss_limit_is_not_kept(view))
     outlooks[view.primary->row.site].problems.push_back(advice.fill(advice.why));
   if (!view.primary) return;

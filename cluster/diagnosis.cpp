@@ -4,6 +4,7 @@
 
 #include "base/time.hpp"
 #include "cluster/doubts.hpp"
+#include "cluster/guesses.hpp"
 #include "cluster/situations.hpp"
 
 namespace primgr {
@@ -17,6 +18,7 @@ constexpr Situation by_urgency[] = {
     situations::two_primaries,            // one of them must stop
     situations::primary_lost_wal,         // a standby has that WAL, and must be promoted
     situations::promotion_is_pending,     // it would discard what another primary commits now
+    situations::guess_has_failed,         // what that node reports may be untrue
     situations::failover_under_way,       // it resolves by itself
     situations::wrong_identity,           // the node has no vote
     situations::key_differs,              // the same, and its state is not believed
@@ -106,6 +108,7 @@ Advices find_repairs_for(const Cluster_View& view, const Node_Status& node) {
   };
   add(most_urgent(view));
   if (!view.primary || view.lacks_wal == view.primary) return repairs;
+  if (find_failed_guess(node) != Guess::none) return repairs;
   add(situations::reattach(view, node));
   for (const Situation situation : by_urgency) add(situation(view));
   return repairs;

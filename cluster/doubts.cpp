@@ -144,8 +144,7 @@ std::string describe_unrehearsed(const std::vector<Node_Status>& nodes) {
   if (!names.empty()) sentences.push_back("A failover is not rehearsed on " + listed(names) + ".");
   if (!without_setup.empty()) {
     sentences.push_back("A failover is not rehearsed on " + listed(without_setup) +
-                        ", where only the health check is installed. `primgr --setup` would add "
-                        "the rehearsal, and can shorten the failover.");
+                        ", where only the health check is installed.");
   }
   for (const auto& [check, on] : unchecked)
     sentences.push_back("On " + listed(on) + ", the rehearsal could not check " + check + ".");

@@ -124,6 +124,18 @@ std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>
   return problems;
 }
 
+std::string describe_unreported(const std::vector<Balancer_Section>& sections) {
+  std::vector<std::string> names;
+  for (const Balancer_Section& section : sections) {
+    if (!section.reports_use) add_once(names, section.name + " (" + section.request + ")");
+  }
+  if (names.empty()) return {};
+  return "primgr cannot tell to which nodes these load balancers route: " + joined(names) +
+         ". Check that a check for writes accepts only status 200, because a standby answers "
+         "/state with 202. In HAProxy, add `http-check expect status 200` and `http-check "
+         "send-state`.";
+}
+
 void Balancer_Sections::add(const std::string& node, const std::vector<Load_Balancer>& balancers) {
   for (const Load_Balancer& balancer : balancers) {
     const Server_State state = balancer.state.value_or(Server_State());

@@ -97,6 +97,10 @@ struct Balancer_Section {
   std::uint64_t sessions = 0;        // on all nodes
 };
 
+// Sentences on the load balancers that do not report which nodes they use, and on what to check
+// there. Empty: all of them report it.
+std::string describe_unreported(const std::vector<Balancer_Section>& sections);
+
 // The load balancers of a cluster, from what all its nodes report in /node. Not thread-safe. Throws
 // std::bad_alloc only.
 class Balancer_Sections {

@@ -63,6 +63,12 @@ void fields(Fields& f, Failed_Repair& failure) {
   f("needsYes", failure.needs_yes);
 }
 
+void fields(Fields& f, Guesses& guesses) {
+  f("noRepmgrConf", guesses.lacks_repmgr_conf)("otherRepmgrConfs", guesses.other_repmgr_confs);
+  f("conninfo", guesses.conninfo)("hasConnected", guesses.has_connected);
+  f.positive("peerPort", guesses.peer_port);
+}
+
 void fields(Fields& f, Commit_Wait& wait) {
   std::optional<Lsn> since = wait.since;
   f("standbyNames", wait.standby_names).position("since", since);
@@ -257,7 +263,7 @@ void fields(Fields& f, Node_Status& status) {
   f.reason("clientsBlocked", "clientsBlockedCause", status.clients_blocked);
   f("archiverFails", notes.faults.archiver_fails)("quotedSetting", notes.faults.quoted_setting);
   f("slotSyncLacksDbname", notes.faults.lacks_dbname)("rehearsal", status.rehearsal);
-  f("healthCheckOnly", status.lacks_setup);
+  f("healthCheckOnly", status.lacks_setup)("guesses", status.guesses);
 
   for (const auto& [value, word] : servers) {
     if (word == server) status.server = value;

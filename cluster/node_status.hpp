@@ -55,6 +55,15 @@ struct Former_List : Vote_Count {
   std::vector<std::string> missing;
 };
 
+// What its daemon has guessed, because the configuration is silent; see cluster/guesses.hpp.
+struct Guesses {
+  bool lacks_repmgr_conf = false;               // it uses the host name, and the default server
+  std::vector<std::string> other_repmgr_confs;  // candidates for repmgr_conf, besides conf_path
+  std::string conninfo;                         // a value for that key; empty: the key is set
+  bool has_connected = false;                   // to a server, as far as its history goes back
+  int peer_port = 0;                            // 0: it is no guess, or is not in doubt
+};
+
 struct Node_Status : Report {
   // What others know of it: its row of repmgr.nodes; why its primgr gave no answer; that it says to
   // be Primary, though it gave none.
@@ -85,6 +94,7 @@ struct Node_Status : Report {
   // Its operator has installed only the health check. Nothing that only --setup's own additions
   // need is asked of it, and whatever else it lacks is described as a change to make by hand.
   bool lacks_setup = false;
+  Guesses guesses;
 
   // A repair has found that this standby has WAL which its primary has lost.
   bool has_diverged() const { return failed_repair && failed_repair->wal_diverged; }

@@ -39,6 +39,10 @@ Advices failover_under_way(const Cluster_View& view);
 Advices no_writer(const Cluster_View& view);
 Advice mount_last_primary(const Node_Status& node);
 
+// ---- guesses.cpp: a node fails, and perhaps only because its configuration lacks a key
+
+Advices guess_has_failed(const Cluster_View& view);
+
 // ---- agent.cpp: primgr itself cannot do its work on a node
 
 Advices wrong_identity(const Cluster_View& view);

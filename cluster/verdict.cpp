@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/assessment.hpp"
+#include "cluster/guesses.hpp"
 #include "cluster/situations.hpp"
 
 namespace primgr {
@@ -47,6 +48,12 @@ std::string describe_split_brain(const Cluster_View& view) {
 }
 
 std::string describe_missing_primary(const Cluster_View& view) {
+  const Subject guessing(
+      view.all, [](const Node_Status& node) { return find_failed_guess(node) != Guess::none; });
+  if (!guessing.empty() && !situations::guess_has_failed(view).empty()) {
+    return "No node is known to have a quorum, and " +
+           guessing.with("lacks a setting of primgr.", "lack a setting of primgr.");
+  }
   // A witness cannot be the primary, so it does not matter here whether it answers.
   const Subject unknown(
       view.all, [](const Node_Status& node) { return !node.answered && !node.is_witness(); });

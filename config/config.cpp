@@ -12,7 +12,6 @@
 #include "base/text.hpp"
 #include "config/repmgr_conf.hpp"
 #include "node/database/conninfo.hpp"
-#include "node/database/libpq_versions.hpp"
 #include "node/rules/voting.hpp"
 
 namespace primgr {
@@ -210,6 +209,7 @@ Config parse_config(std::string text, const std::string& file) {
   }
   check_combinations(config, places);
   config.names_node = !place_of(places, {"conninfo", "node_name", "repmgr_conf"}).empty();
+  config.peers.is_port_set = places.contains("peer_port");
   return config;
 }
 
@@ -245,6 +245,7 @@ void complete_node_name(Config& config, Repmgr_Conf_Reader read) {
   char host[256] = {};
   gethostname(host, sizeof host - 1);
   node.node_name = conf.node_name.empty() ? host : conf.node_name;
+  config.lacks_repmgr_conf = conf.node_name.empty();
   config.repmgr_id = conf.node_id;
   const bool is_own = !config.found_repmgr_conf || !config.has_conninfo ||
                       is_server_of(conf, node.conninfo).value_or(false);
@@ -253,9 +254,7 @@ void complete_node_name(Config& config, Repmgr_Conf_Reader read) {
   if (!is_own) node.host_name = host;
   if (config.has_conninfo) return;
   // Who configures nothing has meant no password for primgr, not even one in ~/.pgpass.
-  const char* const no_password =
-      libpq_has_keyword("require_auth") ? " require_auth=none" : " passfile=/nonexistent";
-  node.conninfo = local_conninfo(conf.conninfo) + (config.file.empty() ? no_password : "");
+  node.conninfo = local_conninfo(conf.conninfo) + (config.file.empty() ? no_password_option() : "");
   node.data_directory = conf.data_directory;
 }
 
@@ -292,7 +291,9 @@ Config_Changes compare(const Config& started, const Config& live, const Config& 
             ? before.has_conninfo == read.has_conninfo &&
                   (!read.has_conninfo || before.node.conninfo == read.node.conninfo)
             : key.type.print(before) == key.type.print(read);
-    if (is_same) continue;
+    const bool ends_guess = key.name == std::string_view("peer_port") && read.peers.is_port_set &&
+                            !live.peers.is_port_set && read.listen.port != read.peers.port;
+    if (is_same && !ends_guess) continue;
     if (key.on_reload) {
       is_applied(key.name, key.type.print(read));
     } else {

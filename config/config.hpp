@@ -29,6 +29,7 @@ struct Config {
   bool names_node = false;    // the file sets conninfo, node_name or repmgr_conf
   std::string repmgr_conf;
   bool found_repmgr_conf = false;  // it is not configured, but was found
+  bool lacks_repmgr_conf = false;  // none was found either, so node.node_name is the host name
   int repmgr_id = 0;               // the node_id in repmgr_conf; 0: there is none
   Peer_Addresses peers;
   std::string state_file, state_directory;

@@ -192,6 +192,22 @@ class Reader {
   std::size_t lines_ = 0, bytes_ = 0;
 };
 
+// The directories in those directories, in the order of their names.
+std::vector<fs::path> directories_in(const std::vector<fs::path>& parents) {
+  constexpr std::size_t most = 1000;
+  std::vector<fs::path> found;
+  for (const fs::path& parent : parents) {
+    std::error_code error, unknown;
+    fs::directory_iterator entry(parent, error);
+    for (; !error && entry != fs::directory_iterator() && found.size() < most;
+         entry.increment(error)) {
+      if (entry->is_directory(unknown)) found.push_back(entry->path());
+    }
+  }
+  std::ranges::sort(found);
+  return found;
+}
+
 }  // namespace
 
 std::optional<int> repmgr_number(const std::string& value) {
@@ -338,6 +354,23 @@ std::vector<std::string> find_repmgr_confs(const std::string& root) {
   std::error_code error;
   std::erase_if(places, [&](const std::string& place) { return !fs::exists(place, error); });
   return places;
+}
+
+std::vector<std::string> list_repmgr_confs(const std::string& root) {
+  constexpr std::size_t most_files = 8;
+  constexpr int deepest = 2;  // VERSION/CLUSTER
+  std::vector<std::string> files = find_repmgr_confs(root);
+  std::vector<fs::path> directories = {root + "/etc/postgresql", root + "/var/lib/pgsql",
+                                       root + "/var/lib/postgresql"};
+  for (int depth = 0; depth <= deepest; ++depth) {
+    if (depth > 0) directories = directories_in(directories);
+    for (const fs::path& directory : directories) {
+      std::error_code error;
+      if (fs::exists(directory / "repmgr.conf", error)) files.push_back(directory / "repmgr.conf");
+    }
+  }
+  if (files.size() > most_files) files.resize(most_files);
+  return files;
 }
 
 }  // namespace primgr

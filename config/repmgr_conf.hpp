@@ -66,4 +66,9 @@ std::optional<bool> is_server_of(const Repmgr_Conf& conf, const std::string& con
 // before each path.
 std::vector<std::string> find_repmgr_confs(const std::string& root = "");
 
+// Those files, and the ones below /etc/postgresql, /var/lib/pgsql and /var/lib/postgresql that this
+// user can see; eight at most. They are only for people to choose from, because a clone copies such
+// a file from another node, and an upgrade leaves one behind.
+std::vector<std::string> list_repmgr_confs(const std::string& root = "");
+
 }  // namespace primgr

@@ -101,6 +101,14 @@ Answer Cluster::collect() {
     replies.push_back(is_there ? reply.get() : Http_Reply{0, {}, Cause::timed_out, {}});
   }
 
+  // The daemons of another cluster may have the same names, and describe other servers.
+  if (const Port_Guess port = process_.port_guess(); port.is_in_doubt(node_)) {
+    for (std::size_t i = 0; i < nodes.size(); ++i) {
+      if (replies[i].status != 0 && port.covers(nodes[i].name))
+        replies[i] = {0, {}, Cause::guessed_port, {}};
+    }
+  }
+
   // The others know what it did not save.
   for (std::size_t i = 0; is_saved && i < replies.size(); ++i) {
     Reason error;

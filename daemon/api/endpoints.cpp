@@ -87,7 +87,7 @@ constexpr Endpoints::Endpoint Endpoints::table[] = {
     {"/leader", &Endpoints::in<State::primary>, Check_For::writes},
     {"/read-write", &Endpoints::in<State::primary>, Check_For::writes},
     {"/master", &Endpoints::in<State::primary>, Check_For::writes},
-    {"/realPrimary", &Endpoints::call<get_reported_real_primary>, {}},
+    {"/realPrimary", &Endpoints::real_primary, {}},
     {"/replica", &Endpoints::reads, Check_For::reads},
     {"/standby", &Endpoints::standby, Check_For::reads},
     {"/read-only", &Endpoints::reads, Check_For::reads, true},
@@ -141,8 +141,9 @@ Answer get_lists(const Repmgr_Node& node, const Params& params) {
   }));
 }
 
-Answer get_reported_real_primary(const Repmgr_Node& node, const Params&) {
-  auto [nodes_known, claimants] = node.get_real_primary();
+Answer get_reported_real_primary(const Repmgr_Node& node, const Port_Guess& port) {
+  const bool nodes_known = node.get_real_primary().nodes_known;
+  std::vector<std::string> claimants = port.believed_claimants(node);
   const bool is_one = nodes_known && claimants.size() == 1;
   std::string body = is_one ? dump(name_body("realPrimary", claimants[0])) : "";
   if (is_one && body.size() <= max_reply_size) return {200, body};
@@ -164,8 +165,7 @@ Endpoints::Endpoints(const Config& config, Repmgr_Node& node, const Tls& tls, co
       process_{config, balancers_},
       cluster_(node, process_, std::move(peers), log),
       waiting_for_nodes_(max_waiting),
-      waiting_for_votes_(max_waiting),
-      addresses_(config.peers) {}
+      waiting_for_votes_(max_waiting) {}
 
 Answer Endpoints::answer(const Request& request) {
   const std::string_view method = request.method;  // all endpoints have the same methods
@@ -376,8 +376,11 @@ Answer Endpoints::metrics(const Request&) {
 }
 
 void Endpoints::use_addresses(Peer_Addresses addresses) {
-  const Mutex_Lock lock(addresses_mutex_);
-  addresses_ = std::move(addresses);
+  process_.peers.set(std::move(addresses));
+}
+
+Answer Endpoints::real_primary(const Request&) {
+  return get_reported_real_primary(node_, process_.port_guess());
 }
 
 void Endpoints::read_conf_ahead(const Report& report) {
@@ -395,11 +398,7 @@ Answer Endpoints::haproxy(const Request& request) {
     std::erase_if(nodes, [&](const Node& node) { return node.site != site; });
     if (nodes.empty()) return {404, error_body("repmgr.nodes has no location of that name")};
   }
-  Peer_Addresses peers;
-  {
-    const Mutex_Lock lock(addresses_mutex_);
-    peers = addresses_;
-  }
+  const Peer_Addresses peers = process_.peers.get();
   const Wait_Limiter::Slot slot(waiting_for_nodes_, request.client_address);
   const auto resolve = [&](const std::string& host, Time timeout) {
     return resolve_(host, slot ? timeout : Time::zero());

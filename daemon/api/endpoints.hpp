@@ -34,9 +34,9 @@ Answer get_reported_state(const Repmgr_Node& node, const Params& params = {});
 // the cache, and blocks for 100 ms at most while a vote is written to state_file.
 Answer get_reported_primary(Repmgr_Node& node, const Params& params);
 
-// `/realPrimary`: the one node of the whole cluster whose state is Primary. It has no parameters.
-// Thread-safe; reads the cache only.
-Answer get_reported_real_primary(const Repmgr_Node& node, const Params& params = {});
+// `/realPrimary`: the one node of the whole cluster whose state is Primary. Thread-safe; reads the
+// cache only.
+Answer get_reported_real_primary(const Repmgr_Node& node, const Port_Guess& port = {});
 
 // `/lists`: the lists of voters that this node holds, of a site or, without the parameter `site`,
 // of the whole cluster. `node` is the node that the sender meant to ask. Thread-safe; does not
@@ -67,7 +67,7 @@ class Endpoints {
 
   // Throws std::bad_alloc only.
   Answer answer(const Request& request);
-  // From the next answer on, /haproxy.cfg has these addresses.
+  // From the next answer on, these are the addresses of the peers.
   void use_addresses(Peer_Addresses addresses);
   // Starts to read repmgr.conf, as soon as its path is known. Otherwise the first answers of /node
   // and /metrics would lack its settings on a busy host. Blocks as look_up_conf() does, once for
@@ -91,6 +91,7 @@ class Endpoints {
   }
   Answer root(const Request& request);
   Answer primary(const Request& request);
+  Answer real_primary(const Request& request);
   Answer reads(const Request& request);
   Answer standby(const Request& request);
   Answer liveness(const Request& request);
@@ -105,13 +106,12 @@ class Endpoints {
   const Tls& tls_;
   const Stderr_Log& log_;
   Load_Balancers balancers_;
-  const Process process_;
+  Process process_;
   std::string conf_read_ahead_;  // its path
   Cluster cluster_;
   Wait_Limiter waiting_for_nodes_, waiting_for_votes_;
   const Resolve resolve_ = make_resolver();
-  Mutex addresses_mutex_, counts_mutex_;
-  Peer_Addresses addresses_ GUARDED_BY(addresses_mutex_);
+  Mutex counts_mutex_;
   // The answers, by endpoint and status. The end of the table stands for all other paths.
   std::map<std::pair<const Endpoint*, int>, std::uint64_t> counts_ GUARDED_BY(counts_mutex_);
 };

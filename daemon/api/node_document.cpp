@@ -12,6 +12,7 @@
 #include "base/file.hpp"
 #include "base/text.hpp"
 #include "cluster/fields.hpp"
+#include "cluster/guesses.hpp"
 #include "config/repmgr_conf.hpp"
 #include "daemon/state/failed_repair.hpp"
 #include "node/rules/voting.hpp"
@@ -154,6 +155,8 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   status.answered = true;
   status.row.name = status.name;
   if (status.self) status.row = *status.self;
+  const Port_Guess port = process.port_guess();
+  status.claimants = port.believed_claimants(node);
   status.problems = find_problems(status);
   status.balancers = process.balancers.list(now);
   for (auto& problem : find_balancer_problems(status.balancers, config.node.check_delay, now)) {
@@ -214,6 +217,8 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
     for (std::string& text : status.rehearsal->describe())
       status.problems.emplace_back(std::move(text), Problem::Kind::rehearsal);
   }
+  status.guesses = find_guesses(node, config, port, process.guess_evidence);
+  qualify_by_guess(status);
   Json document;
   Fields written(document);
   fields(written, status);
@@ -232,7 +237,8 @@ Json parse_node_document(const std::string& node, const Http_Reply& reply, Reaso
   } else if (!name.is_string()) {
     why = "its response to /node is not valid";
   } else if (!node.empty() && !names_equal(name.get<std::string>(), node)) {
-    why = {Cause::another_node, name.get<std::string>()};
+    const bool is_guess = read_node_status({}, document).guesses.lacks_repmgr_conf;
+    why = {is_guess ? Cause::guessed_name : Cause::another_node, name.get<std::string>()};
   } else {
     return document;
   }

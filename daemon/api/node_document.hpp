@@ -11,11 +11,31 @@
 #include "config/config.hpp"
 #include "config/repmgr_conf.hpp"
 #include "daemon/api/balancer_tracker.hpp"
+#include "daemon/api/own_guesses.hpp"
 #include "node/database/conninfo.hpp"
 #include "node/peers/wire.hpp"
 #include "repmgr_node.hpp"
 
 namespace primgr {
+
+// The addresses of the peers, as the configuration had them when it was read last. Thread-safe.
+class Reloaded_Addresses {
+ public:
+  explicit Reloaded_Addresses(Peer_Addresses addresses) : addresses_(std::move(addresses)) {}
+
+  Peer_Addresses get() const {
+    const Mutex_Lock lock(mutex_);
+    return addresses_;
+  }
+  void set(Peer_Addresses addresses) {
+    const Mutex_Lock lock(mutex_);
+    addresses_ = std::move(addresses);
+  }
+
+ private:
+  mutable Mutex mutex_;
+  Peer_Addresses addresses_ GUARDED_BY(mutex_);
+};
 
 // What this process knows besides its Repmgr_Node.
 struct Process {
@@ -25,6 +45,10 @@ struct Process {
   mutable Look_Ups<Conf_Notes> repmgr_confs = {};
   mutable Look_Ups<Repair_Record> repair_records = {};
   const Conninfo_Values login = conninfo_values(config.node.conninfo);
+  Reloaded_Addresses peers{config.peers};
+  mutable Look_Ups<Guess_Evidence> guess_evidence = {};
+
+  Port_Guess port_guess() const { return {peers.get(), config.listen.port}; }
 };
 
 // What the repmgr.conf of this host says. It is read every three seconds at most, in a detached

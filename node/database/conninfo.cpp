@@ -14,6 +14,7 @@
 #include "base/file.hpp"
 #include "base/pid_file.hpp"
 #include "base/text.hpp"
+#include "node/database/libpq_versions.hpp"
 
 namespace primgr {
 
@@ -155,6 +156,10 @@ std::string local_conninfo(const std::string& conninfo, const Conninfo_Values& p
   return "host=" + quoted_value(host.starts_with('/') ? host : "/var/run/postgresql") +
          (port.empty() || port == "5432" ? "" : " port=" + quoted_value(port)) +
          " dbname=" + quoted_value(database.empty() ? "repmgr" : database) + " user=primgr";
+}
+
+const char* no_password_option() {
+  return libpq_has_keyword("require_auth") ? " require_auth=none" : " passfile=/nonexistent";
 }
 
 Conninfo_Values server_place(const std::string& data_directory) try {

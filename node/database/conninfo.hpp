@@ -40,6 +40,9 @@ Node conninfo_host(const std::string& conninfo);
 // socket. `place`: its server_place(), if that is known.
 std::string local_conninfo(const std::string& conninfo, const Conninfo_Values& place = {});
 
+// What primgr appends to that if it has no configuration file, so that libpq sends no password.
+const char* no_password_option();
+
 // Where the server of that data directory listens, by its postmaster.pid: `host` and `port`. Empty
 // if it does not run, or if this user may not read that.
 Conninfo_Values server_place(const std::string& data_directory);

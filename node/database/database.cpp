@@ -171,6 +171,21 @@ bool is_refusal(const std::set<std::string>& sqlstates) {
   });
 }
 
+// After the first login, the socket is known to be the right one.
+Reason describe_missing_socket(const std::string& directory, const std::string& port,
+                               const Database_Settings& settings, bool has_logged_in) {
+  const bool is_guessed = !settings.data_directory.empty();
+  std::string other = has_logged_in ? "" : describe_other_socket(directory, port, is_guessed);
+  if (!other.empty()) return {std::move(other), Cause::other_socket};
+  return {"PostgreSQL is not running: no server is listening in " + directory + ", port " + port,
+          Cause::stopped};
+}
+
+// libpq's message would blame a requirement that the operator has not made.
+bool sends_no_password(const Database_Settings& settings) {
+  return settings.conninfo.ends_with(no_password_option());
+}
+
 }  // namespace
 
 // If no connection can be opened, only libpq's verbose message has the SQLSTATE: "FATAL:  57P03:
@@ -403,11 +418,7 @@ void Database::connect(Exchange& exchange, Time budget) try {
   exchange.user = user_;
   if (user_) values["user"] = settings_.other_users[user_ - 1];
   if (own_database_.empty() && !settings_.data_directory.empty()) {
-    place_ = server_place(settings_.data_directory);
-    const std::string port =
-        place_.empty() ? find_server_port(values["host"], values["port"], settings_.data_directory)
-                       : "";
-    if (!port.empty()) place_["port"] = port;
+    place_ = locate_server(values, settings_.data_directory);
   }
   for (const auto& [keyword, value] : place_) values[keyword] = value;
   std::vector<const char*> keywords, texts;
@@ -487,10 +498,12 @@ void Database::connection_lost(Exchange& exchange) {
     if (!was_open && !exchange.contacted) was_terminated_ = false;
     const std::string_view host = was_open ? "" : PQhost(exchange.connection);
     if (!exchange.contacted && host.starts_with('/')) {
-      problem = {"PostgreSQL is not running: no server is listening in " + std::string(host) +
-                     ", port " + PQport(exchange.connection),
-                 Cause::stopped};
+      problem = describe_missing_socket(std::string(host), PQport(exchange.connection), settings_,
+                                        !own_database_.empty());
     }
+    if (wants_password(exchange.connection) && sends_no_password(settings_))
+      problem = {"the server asks for a password, and primgr sends none (see its key conninfo)",
+                 Cause::login};
   }
   // PgBouncer refuses the options of the session, unless it is configured to ignore them.
   if (problem.find("unsupported startup parameter") != problem.npos) {
@@ -520,7 +533,8 @@ void Database::connection_lost(Exchange& exchange) {
     // up or shutting down.
     const bool closed =
         PQsocket(exchange.connection) < 0 && message.find(" alert ") == message.npos;
-    exchange.gone = !was_open && (!exchange.contacted || closed || sqlstates.contains("57P03"));
+    exchange.gone = !was_open && problem.cause() != Cause::other_socket &&
+                    (!exchange.contacted || closed || sqlstates.contains("57P03"));
     exchange.connect_error = problem;
     if (exchange.elsewhere) elsewhere_due_ = exchange.asked_at + connect_interval;
     if (&exchange == &survey_) {

@@ -60,6 +60,15 @@ pid_t socket_listener(const std::string& path) {
   return is_known ? peer.pid : 0;
 }
 
+// Whether a socket of this network namespace is bound to that path; see proc_net(5).
+bool is_bound(const std::string& path) {
+  std::ifstream sockets("/proc/self/net/unix");
+  for (std::string line; std::getline(sockets, line);) {
+    if (line.ends_with(" " + path)) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 std::string find_server_port(const std::string& directory, const std::string& expected_port,
@@ -80,6 +89,33 @@ std::string find_server_port(const std::string& directory, const std::string& ex
     if (servers.contains(socket_listener(path))) return port;
   }
   return {};
+}
+
+Conninfo_Values locate_server(const Conninfo_Values& values, const std::string& data_directory) {
+  Conninfo_Values place = server_place(data_directory);
+  if (!place.empty()) return place;
+  const auto value = [&](const char* keyword, const char* otherwise) {
+    return values.contains(keyword) ? values.at(keyword) : otherwise;
+  };
+  const std::string port =
+      find_server_port(value("host", ""), value("port", "5432"), data_directory);
+  if (!port.empty()) place["port"] = port;
+  return place;
+}
+
+std::string describe_other_socket(const std::string& directory, const std::string& port,
+                                  bool may_be_in_tmp) {
+  const std::string name = "/" + std::string(socket_prefix) + port;
+  const bool is_there = is_bound(directory + name);
+  const std::string path = (is_there ? directory : "/tmp") + name;
+  if (!is_there && !(may_be_in_tmp && is_bound(path))) return {};
+  const std::string listens = "PostgreSQL listens on " + path;
+  if (access(path.c_str(), F_OK) == 0)
+    return is_there ? "" : listens + ", but conninfo is not set, and primgr looks in " + directory;
+  const char* const setting = path.starts_with("/tmp/")    ? " (see PrivateTmp in its unit)"
+                              : path.starts_with("/home/") ? " (see ProtectHome in its unit)"
+                                                           : "";
+  return listens + ", which primgr cannot see" + setting;
 }
 
 }  // namespace primgr

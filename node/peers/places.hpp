@@ -19,6 +19,7 @@ namespace primgr {
 struct Peer_Addresses {
   int port = 5999;
   std::map<std::string, Address> by_name = {};  // from the keys peer.<name>; port 0: `port`
+  bool is_port_set = false;                     // by the key peer_port, if only to its default
 
   // The address in the key peer.<name>; none: there is no such key.
   std::optional<Address> of(const std::string& name) const;

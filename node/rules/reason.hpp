@@ -26,6 +26,8 @@ enum class Cause {
   certificate,
   no_http,
   another_node,
+  guessed_name,    // the same, but that daemon has found no repmgr.conf, and uses its host name
+  guessed_port,    // its answer comes from a port that may belong to another cluster
   no_database,     // it names no primary, and its state is Down
   newer_timeline,  // it has voted for a Primary on a newer timeline
   lost_wal,        // it knows that the candidate has lost WAL
@@ -39,6 +41,7 @@ enum class Cause {
   older_key,     // it signed, but not with the newest key
   // The local server:
   stopped,         // nothing listens there
+  other_socket,    // it listens on a socket that primgr cannot see, or does not expect
   starting,        // it starts or recovers (SQLSTATE 57P03)
   stopping,        // the same SQLSTATE, from a server that is known to have begun its shutdown
   wal_stalled,     // its WAL writes or syncs make no progress

@@ -8,6 +8,7 @@
 #include "cluster/rehearsal.hpp"
 #include "config/loss_limit.hpp"
 #include "config/repmgrd_times.hpp"
+#include "node/database/server_socket.hpp"
 #include "ops/host/abandoned_timeline.hpp"
 #include "ops/host/logins.hpp"
 #include "ops/setup/database_access.hpp"
@@ -75,7 +76,13 @@ Daemon_Login probe_daemon_login(const Host& host) {
   }
   const auto read_logins = [&] {
     const Config config = load_config(host.agent.config.file);
+    const std::string& data_directory = config.node.data_directory;
     Strings found = {config.node.conninfo};
+    if (!data_directory.empty()) {  // the daemon looks for the socket in the same way
+      const Conninfo_Values place = locate_server(conninfo_values(found[0]), data_directory);
+      found[0] =
+          local_conninfo(found[0], place) + (config.file.empty() ? no_password_option() : "");
+    }
     found.insert(found.end(), config.node.other_users.begin(), config.node.other_users.end());
     return found;
   };

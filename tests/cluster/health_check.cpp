@@ -40,6 +40,7 @@ struct Unmanaged_Nodes : Nodes {
     for (const Json& document : documents) {
       Node row = make_node(static_cast<int>(members.size()) + 1, document["name"]);
       row.host = row.name;
+      row.site = document["nodes"][members.size()]["site"];
       members.push_back(make_cluster_node(row, document, {}));
     }
     return print_status(assess_cluster("n1", members, {}), {});
@@ -54,7 +55,7 @@ TEST_CASE("a cluster without --setup is healthy without what only repairs need")
   INFO(screen);
   CHECK(screen.starts_with("HEALTHY"));
   CHECK(count(screen, "not rehearsed") == 1);
-  CHECK(count(screen, "--setup") == 1);
+  CHECK(count(screen, "--setup") == 0);
   CHECK(count(screen, "Set cluster_key_file") == 1);
 
   nodes.at(2)["healthCheckOnly"] = false;
@@ -67,7 +68,8 @@ TEST_CASE("without --setup, a missing timeout is one step with the line to add")
   const std::string screen = nodes.screen();
   INFO(screen);
   CHECK(screen.starts_with("DEGRADED"));
-  CHECK(count(screen, "--setup") == 1);
+  CHECK(count(screen, "--setup") == 0);
+  CHECK(count(screen, "tcp_user_timeout=3000") == 1);
   REQUIRE(nodes.steps().size() == 1);
   CHECK(count(nodes.next(), "on n1, n2 and n3. Add `") == 1);
   CHECK(count(nodes.next(), "tcp_user_timeout=3000") == 1);
@@ -106,6 +108,37 @@ TEST_CASE("a server that refuses the health check is no reason to run --setup") 
   Unmanaged_Nodes nodes;
   nodes.down(3, "refuses", "no pg_hba.conf entry", "login");
   CHECK(nodes.next().starts_with("PostgreSQL on n3 refuses primgr: no pg_hba.conf entry."));
+}
+
+TEST_CASE("--status says that it cannot tell where a load balancer without send-state routes") {
+  Unmanaged_Nodes nodes;
+  Json check = {{"address", "10.0.0.9"}, {"request", "OPTIONS /state"}, {"ageSeconds", 0}};
+  for (Json& document : nodes.documents) document["loadBalancers"] = Json::array({check});
+  const std::string screen = nodes.screen();
+  INFO(screen);
+  CHECK(count(screen, "cannot tell to which nodes these load balancers route: 10.0.0.9") == 1);
+  CHECK(count(screen, "http-check expect status 200") == 1);
+  CHECK(count(screen.substr(screen.find("Routes to")), "| unknown") == 1);
+
+  check.update({{"up", true}, {"name", "lb"}, {"server", "postgres_read/n2"}});
+  for (Json& document : nodes.documents) document["loadBalancers"] = Json::array({check});
+  CHECK(count(nodes.screen(), "cannot tell") == 0);
+}
+
+TEST_CASE("--status warns that the votes protect nothing if each node has its own location") {
+  Unmanaged_Nodes nodes;
+  for (Json& document : nodes.documents) {
+    for (Json& row : document["nodes"]) row["site"] = row["name"];
+  }
+  nodes.at(1)["votes"] = {{"counted", 1}, {"needed", 1}, {"of", 1}};
+  const std::string warning = "Every node has a location of its own";
+  CHECK(nodes.screen().starts_with("DEGRADED"));
+  CHECK(count(nodes.screen(), warning) == 1);
+  nodes.down(3, "stopped");
+  CHECK(count(nodes.screen(), warning) == 1);
+
+  for (Json& document : nodes.documents) document["consensus"] = "cluster";
+  CHECK(count(nodes.screen(), warning) == 0);
 }
 
 TEST_SUITE_END();

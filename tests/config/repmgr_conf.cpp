@@ -235,6 +235,19 @@ TEST_CASE("a repmgr.conf is found where repmgr's packages look for it") {
   CHECK(find_repmgr_confs(folder.folder) == expected);
 }
 
+TEST_CASE("a repmgr.conf beside the server's files is a candidate, and is not adopted") {
+  const State_Folder folder;
+  std::vector<std::string> expected;
+  for (const std::string place : {"/var/lib/pgsql/repmgr.conf", "/var/lib/pgsql/16/repmgr.conf",
+                                  "/etc/postgresql/15/main/repmgr.conf"}) {
+    expected.push_back(folder.folder + place);
+    std::filesystem::create_directories(std::filesystem::path(expected.back()).parent_path());
+    std::ofstream(expected.back()) << "node_name = n1\n";
+  }
+  CHECK(list_repmgr_confs(folder.folder) == expected);
+  CHECK(find_repmgr_confs(folder.folder).empty());
+}
+
 TEST_CASE("a postmaster.pid with the number of another process is told, and no other") {
   const State_Folder folder;
   Repmgr_Conf conf;

@@ -349,6 +349,7 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
     told.notes.promotion_waits_for = "replay";
     told.failed_repair = Failed_Repair{"rejoin", target, "The login failed."};
     told.conf.max_loss = 0;
+    told.guesses = {true, {"/var/lib/pgsql/repmgr.conf"}, target, false, 5999};
     told.overtaken = {"n3"};
     told.notes.end.earlier_crashes = {8s};
     told.overtaken_by = target;
@@ -367,7 +368,7 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
     fields(writer, told);
     for (const char* key : {"repair", "replication", "repmgr", "discarded", "archiveGap", "history",
                             "primaryPosition", "rehearsal", "problemDetails", "overtaken",
-                            "overtakenBy", "earlierCrashSeconds"})
+                            "overtakenBy", "earlierCrashSeconds", "guesses"})
       after_failure[key] = written[key];
     reference.check("/node", after_failure);
   }

@@ -119,7 +119,7 @@ void check_documented_commands(const Lab& lab) {
       {"primgr --once primary ", {"n1\n0", "n1\n0"}},
       {"primgr --once real-primary ", {"n1\n0", "n1\n0"}},
       {"primgr --once state --json ", {"{\"state\":\"Primary\"}\n0", "{\"state\":\"Standby\"}\n1"}},
-      {"primgr --once >/dev/null || exit 0", {"0", ""}},
+      {"PATH=$PATH:/usr/local/bin primgr --once >/dev/null || ", {"0", ""}},
       {"primary=$(primgr --once real-primary) || ", {"0", "0"}},
   };
   const std::vector<std::string> commands = documented_commands();

@@ -139,11 +139,23 @@ TEST_CASE("the first user logs in whom the server lets in") {
         const bool tells_first =
             facts.problem.find("\"primgr\" does not exist") != std::string::npos;
         CHECK(tells_first == (expected >= users.size() && missing > 0));
+        CHECK(facts.problem.find("requirement") == std::string::npos);
       }
       REQUIRE(log.size() == (expected < users.size() ? 1 : 0));
       if (!log.empty()) CHECK(log[0].ends_with(", as " + users[expected]));
     }
   }
+}
+
+TEST_CASE("a server whose socket primgr cannot see is not taken for a stopped one") {
+  Faked faked;
+  const std::string folder = conninfo_values(faked.server.conninfo())["host"];
+  std::filesystem::remove(folder + "/.s.PGSQL.5432");
+  Database database({.conninfo = faked.server.conninfo(), .db_timeout = 1s}, {});
+  const Facts facts = look_at(faked, database);
+  CHECK(facts.problem.cause() == Cause::other_socket);
+  CHECK(facts.problem.find("PrivateTmp") != std::string::npos);
+  CHECK_FALSE(facts.gone);
 }
 
 TEST_CASE("until the first login, postmaster.pid says where the server listens") {

@@ -1,0 +1,107 @@
+// A daemon whose `listen` has another port than the default, and which may ask another cluster.
+
+#include "daemon/api/own_guesses.hpp"
+
+#include <doctest/doctest.h>
+
+#include <nlohmann/json.hpp>
+
+#include "tests/served.hpp"
+
+TEST_SUITE_BEGIN("guesses");
+
+namespace {
+
+// n3 is a standby of n2. Whoever answers for n1 and n2 reports what the test chooses.
+struct Second_Cluster {
+  void look(const std::string& claimant, int peers_system, const std::string& type = "standby") {
+    for (const std::string name : {"n1", "n2"}) {
+      const bool claims = name == claimant;
+      const Json state = {{"state", claims ? "Primary" : "Standby"},
+                          {"unbound", nullptr},
+                          {"system", std::to_string(peers_system)}};
+      world.states[name] = {claims ? 200 : 202, state.dump(), ""};
+    }
+    Facts facts =
+        make_facts({make_node(1, "n1"), make_node(2, "n2", "primary"), make_node(3, "n3", type)},
+                   type == "standby");
+    facts.system = own_system;
+    world.look(facts);
+    world.pass(1s);
+  }
+
+  static constexpr int own_system = 7;
+  World world{World::named("n3")};
+  Port_Guess port{{}, 6999};
+};
+
+}  // namespace
+
+TEST_CASE("on a guessed port, the real primary is never one that the local database contradicts") {
+  Second_Cluster second;
+  // A cluster that was restored from the other one's backup has the same identifier.
+  for (const int system : {Second_Cluster::own_system, 8}) {
+    second.look("n1", system);
+    CHECK(get_reported_real_primary(second.world.node, second.port).status == 503);
+    CHECK(second.port.is_in_doubt(second.world.node));
+  }
+  SUBCASE("peer_port is set") {
+    second.port.peers = parse_config("peer_port = 5999", "test").peers;
+  }
+  SUBCASE("each peer has its port") {
+    second.port.peers = parse_config("peer.n1 = a:5999\npeer.n2 = b:5999", "test").peers;
+  }
+  SUBCASE("listen has the default port") {
+    second.port.listen_port = 5999;
+  }
+  CHECK(get_reported_real_primary(second.world.node, second.port).status == 200);
+  CHECK_FALSE(second.port.is_in_doubt(second.world.node));
+}
+
+TEST_CASE("a guessed port that leads to this cluster keeps working") {
+  Second_Cluster second;
+  SUBCASE("a standby") {
+    second.look("n2", Second_Cluster::own_system);
+    CHECK_FALSE(second.port.is_in_doubt(second.world.node));
+  }
+  SUBCASE("a witness has a system identifier of its own") {
+    second.look("n2", 8, "witness");
+    CHECK_FALSE(second.port.is_in_doubt(second.world.node));
+  }
+  SUBCASE("a standby in a major upgrade cannot tell its cluster from another one") {
+    second.look("n2", 8);
+    CHECK(second.port.is_in_doubt(second.world.node));
+  }
+  CHECK(get_reported_real_primary(second.world.node, second.port).body ==
+        R"({"realPrimary":"n2"})");
+}
+
+TEST_CASE("/cluster names a doubtful peer_port, and does not use what is answered there") {
+  Second_Cluster second;
+  second.look("n1", 8);
+  const auto answer = [](const Node& peer, const std::string&, Time, const auto& done) {
+    const Json document = {{"name", peer.name}, {"state", peer.id == 1 ? "Primary" : "Standby"}};
+    done(Http_Reply{200, document.dump(), "", {}});
+  };
+  Served served(second.world, parse_config("listen = *:6999", "test"), answer);
+  const auto cluster = [&] { return Json::parse(served.ask("GET", "/cluster").body); };
+  const Json doubtful = cluster();
+  CHECK(doubtful["realPrimary"].is_null());
+  CHECK(doubtful["sites"][0]["nodes"][0]["cause"] == "guessedPort");
+  REQUIRE(doubtful["steps"].size() == 1);
+  CHECK(doubtful["steps"][0]["why"].get<std::string>().starts_with("Set peer_port"));
+  CHECK(served.ask("GET", "/realPrimary").status == 503);
+
+  served.server.use_addresses(parse_config("peer_port = 5999", "test").peers);
+  CHECK(eventually(10, [&] { return cluster()["realPrimary"] == "n1"; }));
+}
+
+TEST_CASE("a peer that has another name because it has found no repmgr.conf is told apart") {
+  Reason why;
+  parse_node_document("n1", {200, R"({"name":"db1","guesses":{"noRepmgrConf":true}})", ""}, why);
+  CHECK(why.cause() == Cause::guessed_name);
+  parse_node_document("n1", {200, R"({"name":"db1"})", ""}, why);
+  CHECK(why.cause() == Cause::another_node);
+}
+
+TEST_SUITE_END();
