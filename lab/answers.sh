@@ -43,7 +43,8 @@ haproxy_view() {
 haproxy_open() {
   [[ -z $OPT_NO_SETUP ]] || return 0
   curl -q -s --max-time 1 --unix-socket "$DIR/haproxy.stats" 'http://haproxy/;csv' 2>/dev/null |
-    grep -q '^start,first_checks,.*,DOWN,'
+    grep -q '^start,first_checks,.*,DOWN,' &&
+    curl -q -fs -o /dev/null --max-time 1 --unix-socket "$DIR/haproxy.stats" http://haproxy/started
 }
 
 node_state() {

@@ -123,8 +123,7 @@ resolvers system
 )";
 
 // The times of the shipped file fit a check_delay of 1 s. The sum of those of the checks grows and
-// shrinks with it. From 1 s on, HAProxy would spread its first checks over an `inter`, so for a
-// check_delay above 2 s they stay as they are for that.
+// shrinks with it, up to a check_delay of 2 s.
 Replacements times(const Node_Settings& settings) {
   const Time delay = std::clamp<Time>(settings.check_delay, 100ms, 2s);
   const auto milliseconds = [](Time time) { return print_milliseconds(time) + "ms"; };
@@ -133,7 +132,7 @@ Replacements times(const Node_Settings& settings) {
   return {{"inter 150ms fastinter 100ms",
            "inter " + milliseconds(delay * 15 / 100) + " fastinter " + milliseconds(delay / 10)},
           {"downinter 50ms", "downinter " + milliseconds(std::min<Time>(delay * 15 / 100, 50ms))},
-          {"inter 400ms", "inter " + milliseconds(delay * 4 / 10)},
+          {"inter 300ms", "inter " + milliseconds(delay * 3 / 10)},
           {"timeout connect 500ms", "timeout connect " + milliseconds(delay / 2)},
           {"delay=10s", "delay=" + std::to_string(std::max<Time>(stale, 10s) / 1s) + "s"}};
 }

@@ -37,11 +37,10 @@ double seconds(const std::string& value) {
   return std::chrono::duration<double>(parse_duration(value, 0s, 1h)).count();
 }
 
-// Whether the check that opens the sections of deploy/haproxy.cfg is the last of the first checks,
-// with that `inter`. Of two nodes it is the fifth. The others are spread over `fastinter`, and each
-// takes `inter` at most.
+// Whether deploy/haproxy.cfg admits clients only after the first checks of the nodes, with that
+// `inter` for its timer. Each of those checks takes the nodes' `inter` at most.
 bool opens_last(const std::string& inter, const Check_Times& times) {
-  return seconds(inter) * 4 / 5 > times.fastinter + times.inter;
+  return seconds(inter) > 1.5 * times.inter;
 }
 
 // The times of the first default-server line that is no comment.
@@ -92,6 +91,14 @@ TEST_CASE("HAProxy uses no server for longer than check_delay after its last 200
             " timeout check 100ms\n timeout connect 3s\n default-server inter 1s fastinter 1s "
             "fall 2 x\n")
             .delay() == doctest::Approx(1.1 + 1 + 2.2 + 1));
+}
+
+TEST_CASE("README's write section has the check times of the generated file") {
+  const std::string readme = read_file("README.md");
+  const auto begin = readme.find("    listen postgres_write\n");
+  REQUIRE(begin != readme.npos);
+  const std::string section = readme.substr(begin, readme.find("\n\n", begin) - begin);
+  CHECK(check_times(section).delay() == check_times(read_file("deploy/haproxy.cfg")).delay());
 }
 
 namespace {
@@ -269,7 +276,6 @@ TEST_CASE("/haproxy.cfg: its times fit check_delay and vote_lease") {
     CHECK(times.delay() > 0.9 * most);
     const std::string inter = after(cfg.substr(cfg.find("    server first_checks ")), "inter");
     CHECK(opens_last(inter, times));
-    CHECK(seconds(inter) < 1);  // else HAProxy spreads its first checks
     const auto at = cfg.find("&delay=") + 7;
     CHECK(seconds(cfg.substr(at, cfg.find('\n', at) - at)) ==
           std::max(10., std::ceil(std::chrono::duration<double>(delay).count()) + 9));

@@ -1,5 +1,5 @@
 // deploy/haproxy.cfg and what belongs to it, with a real HAProxy: each of its lines does what its
-// comment says.
+// comment says. What it has in common with README's lines is in haproxy_events.cpp.
 
 #include <doctest/doctest.h>
 
@@ -40,75 +40,13 @@ std::uint64_t rounds(std::uint64_t otherwise) {
 struct Checked_Front : Front {
   explicit Checked_Front(const Edits& edits = {}, bool drop_in = true) : Front(edits) {
     start(drop_in);
-    REQUIRE(has("start/first_checks DOWN"));
+    REQUIRE(has_started());
   }
 };
-
-// Whether HAProxy stood still for 0.4 s at the start that has this log, as on a very busy machine.
-// Then all first checks begin at once, and the one that lets clients in is the first to end.
-bool stood_still(const std::string& log) {
-  return log.find("Server start/first_checks is DOWN") < log.find("postgres_read/n3 is DOWN");
-}
-
-// Starts HAProxy under clients of both ports, again and again, until some have reads. A start at
-// which it stood still is repeated. Each start has its own clients, because a client may count its
-// session only after HAProxy has stopped. No client may reach the node `unusable`.
-void check_starts(Fake_Cluster& cluster, bool has_primary, const std::string& reader,
-                  int unusable) {
-  const std::string name = "n" + std::to_string(unusable);
-  Front front;
-  std::uint64_t repeated = 0;
-  std::size_t logged = 0;
-  for (std::uint64_t checked = 0; checked < rounds(4);) {
-    const Clients writers(writes, 20), readers(reads, 10);
-    front.start();
-    CHECK(eventually(20, [&] { return readers.on(reader) >= 20; }));
-    front.stop();
-    INFO("writers: " << writers.seen());
-    INFO("readers: " << readers.seen());
-    const std::string log = front.log().substr(logged);
-    logged += log.size();
-    INFO(log);
-    // After a stall, an unchecked server takes writes if it is the only one that is up. That is
-    // among the exceptions in doc/guarantees.md.
-    const bool stalled = stood_still(log);
-    if (has_primary || !stalled) {
-      CHECK(writers.on("n2") == 0);
-      CHECK(writers.on(name) == 0);
-    }
-    if (stalled) {
-      REQUIRE(++repeated < 5 * rounds(4));
-      continue;
-    }
-    ++checked;
-    CHECK(readers.on(name) == 0);
-  }
-  if (repeated == 0) CHECK(cluster[unusable].connections() == 0);
-}
 
 }  // namespace
 
 // ---- start --------------------------------------------------------------------------------------
-
-TEST_CASE("haproxy.cfg: a start sends nobody to a server that was not checked") {
-  if (!lab_possible("the start of HAProxy")) return;
-  Fake_Cluster cluster;
-  SUBCASE("with a Primary") {
-    check_starts(cluster, true, "n2", 3);
-    CHECK(cluster[1].connections() > 0);
-  }
-  // With three servers and two found down, the third is the only one, checked or not.
-  SUBCASE("without") {
-    cluster[1].standby();
-    check_starts(cluster, false, "n1", 3);
-  }
-  SUBCASE("the Primary comes last") {
-    cluster[1].unknown();
-    cluster[3].primary();
-    check_starts(cluster, true, "n2", 1);
-    CHECK(cluster[3].connections() > 0);
-  }
-}
 
 TEST_CASE("haproxy.cfg: what clients reach is no process of root's, and sees no files") {
   if (!lab_possible("the user of HAProxy")) return;
@@ -194,22 +132,10 @@ TEST_CASE("haproxy.cfg: a reload sends nobody to a server whose port only HAProx
   front.configure({{"n3 10.0.0.3:5432", R"(n3 "10.0.0.3:${UNSET_PORT-5432}")"}});
   const Clients writers(writes, 4);
   REQUIRE(front.reload());
-  REQUIRE(front.has("start/first_checks DOWN"));
+  REQUIRE(front.has_started());
   CHECK(cluster[3].connections() == 0);
   cluster[3].primary();
   CHECK(eventually(10, [&] { return writers.on("n3") > 0; }));
-}
-
-TEST_CASE("haproxy.cfg: a reload as Debian's unit does it ends all sessions, soon") {
-  if (!lab_possible("Debian's reload of HAProxy")) return;
-  Fake_Cluster cluster;
-  Checked_Front front({}, false);
-  Session write(writes), read(reads);
-  CHECK(write.commits());
-  CHECK(read.commits());
-  front.reload_alone();
-  CHECK(write.ends(60));
-  CHECK(read.ends(60));
 }
 
 TEST_CASE("haproxy.cfg: a reload right before a takeover adds nothing to check_delay") {
@@ -372,11 +298,12 @@ TEST_CASE("haproxy-wait.lua: clients wait for the one Primary, and get no error"
   for (std::string line; std::getline(example, line);) {
     if (line.starts_with("--     tcp-request ")) lines += line.substr(2) + "\n";
   }
-  Front front({{"    maxconn 8000\n",
-                "    maxconn 8000\n    lua-load " +
-                    std::filesystem::absolute("deploy/examples/haproxy-wait.lua").string() + "\n"},
-               {reject + "srv_is_up(start/first_checks) }\n", lines},
-               {reject + "nbsrv(postgres_write) gt 1 }\n", ""}});
+  Front front(
+      {{"    maxconn 8000\n",
+        "    maxconn 8000\n    lua-load " +
+            std::filesystem::absolute("deploy/examples/haproxy-wait.lua").string() + "\n"},
+       {reject + "srv_is_up(start/first_checks) } || { var(proc.starting) -m bool }\n", lines},
+       {reject + "nbsrv(postgres_write) gt 1 }\n", ""}});
   front.start();
   REQUIRE(eventually(20, [] { return Session(reads).server() == "n2"; }));
   CHECK(Session(writes).server() == "n1");

@@ -82,7 +82,7 @@ void Fake_Node::serve() {
       database = -1;
     }
     is_listening_ = database >= 0;
-    std::vector<pollfd> wait{{http, POLLIN, 0}, {database, POLLIN, 0}};
+    std::vector<pollfd> wait{{silent_ ? -1 : http, POLLIN, 0}, {database, POLLIN, 0}};
     for (const int fd : sessions) wait.push_back({fd, POLLIN, 0});
     ::poll(wait.data(), wait.size(), 10);
     if (wait[0].revents) {
@@ -333,6 +333,11 @@ int Front::denied(const std::string& section) const {
     if (row["pxname"] == section) return std::stoi(row.at("dcon"));
   }
   return -1;
+}
+
+bool Front::has_started() const {
+  return has("start/first_checks DOWN") &&
+         eventually(20, [this] { return count(ask("get var proc.starting"), "<0>") == 1; });
 }
 
 bool Front::has(const std::string& lines, double seconds) const {

@@ -43,6 +43,8 @@ class Fake_Node {
   void standby() { answer(202, 200); }
   void late() { answer(202, 503); }
   void unknown() { answer(509, 503); }
+  // Port 5999 leaves all further checks unanswered, as behind a firewall.
+  void silent() { silent_ = true; }
   // Whether port 5432 accepts connections from now on.
   void listen(bool on);
 
@@ -68,7 +70,7 @@ class Fake_Node {
 
   const int number_;
   std::atomic<Answers> answers_{Answers{503, 503}};
-  std::atomic<bool> listening_ = true, is_listening_ = false, ending_ = false;
+  std::atomic<bool> listening_ = true, is_listening_ = false, silent_ = false, ending_ = false;
   std::atomic<double> last_200_ = -1, last_byte_ = -1;
   std::atomic<std::size_t> connections_ = 0;
   mutable std::mutex mutex_;  // guards checks_
@@ -155,6 +157,8 @@ class Front {
   std::string servers() const;
   // How many connections the newest process let not in, by the rules of a section. -1: no answer.
   int denied(const std::string& section) const;
+  // Waits until the newest process admits clients after its first checks. Returns whether it does.
+  bool has_started() const;
   // Waits until the sections have these servers. Returns whether they have.
   bool has(const std::string& lines, double seconds = 20) const;
 
