@@ -12,7 +12,8 @@ readme_commands() {
     { print prompt, command $0; command = "" }' "$HERE/../README.md"
 }
 
-# Runs and prints the lines of readme_commands on its standard input. The nodes may have other names here.
+# follow_readme [eventually]: runs and prints the lines of readme_commands on its standard input; with `eventually`, each until it
+# succeeds. The nodes may have other names here.
 follow_readme() {
   local prompt command host
   while read -r prompt command; do
@@ -24,15 +25,19 @@ follow_readme() {
     esac
     for host in $prompt; do
       say "root@$host# $command"
-      # --check-cluster is content when HAProxy has checked the nodes.
-      eventually on_host "$host" root "$command" >>"$DIR/lab.log" 2>&1 ||
+      "$@" on_host "$host" root "$command" >>"$DIR/lab.log" 2>&1 ||
         fail "$host: this failed: $command"$'\n'"$(tail -n 50 "$DIR/lab.log")"
     done
   done
 }
 
-# haproxy_lines PAGE FIRST_LINE: from that line to the end of its block of code, with a server line for each database node.
+# haproxy_lines PAGE: the first block of code on that page that shows haproxy.cfg.
 haproxy_lines() {
+  awk '$0 == "    # /etc/haproxy/haproxy.cfg" { inside = 1 } inside && !sub(/^    /, "") { exit } inside' "$HERE/../$1"
+}
+
+# Copies lines of haproxy.cfg, with a server line for each database node in place of those of the example.
+with_own_servers() {
   local line name
   while IFS= read -r line; do
     case $line in
@@ -40,10 +45,10 @@ haproxy_lines() {
         for name in "${NODES[@]}"; do
           [[ ${KIND[$name]} == witness ]] || say "${line/n1 10.0.0.1/$name ${ADDRESS[$name]}}"
         done ;;
-      *' server n'*) ;;
+      *' server n'[23]' '*) ;;
       *) say "$line" ;;
     esac
-  done < <(awk -v first="    $2" '$0 == first { inside = 1 } inside && !sub(/^    /, "") { exit } inside' "$HERE/../$1")
+  done
 }
 
 ### Installing primgr on hosts that were brought up with --bare
@@ -55,7 +60,8 @@ verb_install() {
   need_hosts install
   for host in "${NODES[@]}"; do must_on "$host" root 'cp /run/lab/primgr .'; done
   [[ ${1:-} != quickly ]] || omissions='/--check-cluster$/d; s/ --outage .*//'
-  follow_readme < <(readme_commands 'The managed node' | sed "$omissions")
+  # --check-cluster is content when HAProxy has checked the nodes.
+  follow_readme eventually < <(readme_commands 'The managed node' | sed "$omissions")
 }
 
 enable_own_repmgrd() {
@@ -70,13 +76,34 @@ enable_own_repmgrd() {
   eventually runs_repmgrd "$1" || fail "repmgrd of $1 does not start"
 }
 
-## run-own-services     what an operator has before primgr: repmgrd, started at each boot, and an HAProxy for something else
+## run-own-services [conf.d]
+##                      what an operator has before primgr: repmgrd, started at each boot, and an HAProxy with web servers and
+##                      the section old_write on port 5000. conf.d: it also reads that directory, as with Red Hat's unit
 verb_run_own_services() {
   local host
   need_hosts run-own-services
+  [[ ${1:-conf.d} == conf.d ]] || wrong 'run-own-services [conf.d]'
   for host in "${NODES[@]}"; do enable_own_repmgrd "$host"; done
-  cp "$TEMPLATES/quickstart/haproxy.cfg" "$DIR/own-haproxy.cfg"
+  with_own_servers <"$TEMPLATES/quickstart/haproxy.cfg" >"$DIR/own-haproxy.cfg"
+  if (($#)); then
+    cp "$TEMPLATES/quickstart/haproxy-wiki.cfg" "$DIR"
+    must_on lb root 'install -D -m 644 /run/lab/haproxy-wiki.cfg /etc/haproxy/conf.d/wiki.cfg &&
+      sed -i "s|^EXTRAOPTS=\"|&-f /etc/haproxy/conf.d |" /etc/default/haproxy'
+  fi
   must_on lb root 'cp /run/lab/own-haproxy.cfg /etc/haproxy/haproxy.cfg && systemctl restart haproxy'
+}
+
+# Edits haproxy.cfg as README.md says: removes old_write, and inserts primgr's sections before the first defaults, unless they are there.
+replace_write_section() {
+  local file
+  file=/proc/$(first_pid lb)/root/etc/haproxy/haproxy.cfg
+  ! grep -q '^listen postgres_write' "$file" || return 0
+  {
+    sed '/^defaults/,$d' "$file"
+    { haproxy_lines README.md && haproxy_lines doc/loadbalancer.md; } | with_own_servers
+    sed -n '/^defaults/,$p' "$file" | awk '/^[a-z]/ { is_old = ($0 == "listen old_write") } !is_old'
+  } >"$DIR/edited.cfg"
+  cat "$DIR/edited.cfg" >"$file"
 }
 
 ## install-health-check after run-own-services: only the health check, by the commands of README.md, which it prints. HAProxy
@@ -86,7 +113,6 @@ verb_install_health_check() {
   need_hosts install-health-check
   cp "$HERE/../deploy/primgr.service" "$DIR"
   for host in "${NODES[@]}"; do must_on "$host" root 'cp /run/lab/primgr /run/lab/primgr.service .'; done
-  { haproxy_lines README.md '# /etc/haproxy/haproxy.cfg' && haproxy_lines doc/loadbalancer.md 'listen postgres_read'; } >"$DIR/added.cfg"
-  must_on lb root 'cat /run/lab/added.cfg >>/etc/haproxy/haproxy.cfg'
+  replace_write_section
   follow_readme < <(readme_commands 'The health check')
 }

@@ -1,6 +1,7 @@
 #!/bin/bash
 # ansible_role.sh debian|redhat: applies the Ansible role to a lab of its own: in check mode, for real, and once more, which must
-# change nothing. Ansible runs on lb, and reaches the nodes by ssh. As root, in a built checkout. Errors: status 1.
+# change nothing. It must refuse an older write section in conf.d. Ansible runs on lb, and reaches the nodes by ssh. As root, in a
+# built checkout. Errors: status 1.
 set -euo pipefail
 export LAB=${LAB:-ansible-$$}
 trap 'lab/lab down' EXIT
@@ -21,3 +22,6 @@ play --limit n2,lb -e primgr_check=false
 again=$(play -e primgr_check=false)
 echo "$again"
 [[ $(grep -c ' changed=0 ' <<<"$again") == 4 ]]
+lab/lab on lb root 'mkdir /etc/haproxy/conf.d && printf "listen old\n    bind :5000\n" >/etc/haproxy/conf.d/old.cfg'
+if refusal=$(play --limit lb -e primgr_check=false 2>&1); then exit 1; fi
+[[ $refusal == *conf.d/old.cfg* ]]

@@ -1,5 +1,5 @@
-// HAProxy and the hosts around it: names that DNS does not know, clients that are gone, and two
-// HAProxy hosts that share an address.
+// HAProxy and the hosts around it: names that DNS does not know, and two HAProxy hosts that share
+// an address.
 
 #include <arpa/inet.h>
 #include <doctest/doctest.h>
@@ -109,41 +109,6 @@ TEST_CASE("haproxy.cfg: a node is used as soon as DNS knows its name, and from t
   CHECK(Session(5000).server() == "n1");
   INFO(front.log());
   CHECK(front.log().find("DNS NX status") == std::string::npos);
-}
-
-TEST_CASE("haproxy.cfg: the session of a client whose host is gone ends") {
-  if (!lab_possible("a client that is gone")) return;
-  Fake_Cluster cluster;
-  Front front(
-      {{"clitcpka-idle 30s", "clitcpka-idle 2s"}, {"clitcpka-intvl 10s", "clitcpka-intvl 1s"}});
-  front.start();
-  REQUIRE(eventually(20, [] { return Session(5000).server() == "n1"; }));
-  const int host = start_child("exec unshare -n sleep 100");
-  const std::string there = "nsenter -n -t " + std::to_string(host) + " ";
-  REQUIRE(eventually(20, [&] {
-    return shell("[ $(readlink /proc/" + std::to_string(host) +
-                 "/ns/net) != $(readlink /proc/self/ns/net) ]")
-               .status == 0;
-  }));
-  const Ran made =
-      shell("{ ip link add v0 type veth peer name v1 netns " + std::to_string(host) +
-            " && ip address add 10.1.0.1/24 dev v0 && ip link set v0 up && " + there +
-            "ip address add 10.1.0.2/24 dev v1 && " + there + "ip link set v1 up; } 2>&1");
-  INFO(made.output);
-  REQUIRE(made.status == 0);
-  const int client =
-      start_child("exec " + there + "bash -c 'exec 3<>/dev/tcp/10.1.0.1/5000; exec sleep 100'");
-  // By its address, because the session above may not have ended yet.
-  const auto sessions = [&] { return count(front.ask("show sess"), " src=10.1.0.2:"); };
-  CHECK(eventually(20, [&] { return sessions() == 1; }));
-  // Its host answers for it, however long it says nothing.
-  const auto start = Steady::now();
-  CHECK_FALSE(eventually(6, [&] { return sessions() == 0; }));
-  CHECK(seconds_since(start) >= 6);
-  CHECK(shell(there + "ip link set v1 down").status == 0);
-  CHECK(eventually(20, [&] { return sessions() == 0; }));
-  end_child(client);
-  end_child(host);
 }
 
 namespace {

@@ -1,7 +1,8 @@
 #!/bin/bash
 # health_check.sh debian|redhat [witness] [own-role] [short]: installs only the health check on a lab of its own, by the commands of
-# README.md and doc/health-check.md, and follows what --status and --check-cluster print. The cluster then goes through a failover, a
-# reboot of all hosts, an upgrade, and --setup. As root, in a built checkout.
+# README.md and doc/health-check.md, and follows what --status and --check-cluster print. HAProxy already has a write section, web
+# servers and a conf.d. The cluster then goes through a failover, a reboot of all hosts, an upgrade, and --setup. As root, in a built
+# checkout.
 #   witness    the third node is a witness
 #   own-role   before --setup, primgr gets its role by hand
 #   short      ends when the old primary has returned, and leaves --check-cluster out
@@ -86,27 +87,56 @@ bring_up() {
   lab/lab up --hosts "$kind" --bare "${layout[@]}" --repmgr-set 'reconnect_attempts = 2' --repmgr-set 'reconnect_interval = 2' >/dev/null
   # Debian's and PGDG's packages do not put pg_ctl into the PATH, but this machine may have it there.
   for node in "${nodes[@]}"; do on "$node" root 'rm -f /usr/local/bin/pg_ctl'; done
-  lab/lab run-own-services
+  lab/lab run-own-services conf.d
   unit=$(lab/lab env | sed -n 's/^PG_UNIT=//p')
   pgbin=$(lab/lab env | sed -n 's/^HOST_PGBIN=//p')
   conf=$(lab/lab env | sed -n 's/^REPMGR_CONF=//p')
 }
 
+web_answers() { says lb "curl -s -o /dev/null -w '%{http_code}' http://lb:8090$1" "$2"; }
+
+check_web() {
+  await 'the web application is served' web_answers / 200
+  web_answers /admin 503 || fail 'the web application blocks its path'
+}
+
+# The manual's command.
+count_listeners() { on lb root "$(commands_of doc/loadbalancer.md 'Two sections on one port' | cut -d '#' -f 2-)" | wc -l; }
+
+# refuses_second_listener FILE BIND: README's commands name a section that was left in that file, and do not restart HAProxy.
+refuses_second_listener() {
+  local file=/etc/haproxy/$1 before output
+  before=$(on lb root 'systemctl show -P MainPID haproxy')
+  on lb root "printf '%s\n' 'listen forgotten' '    bind $2' >>$file"
+  ! output=$(lab/lab install-health-check 2>&1) || fail "README's commands refuse a second listener in $1"
+  [[ $output == *"$1:    bind $2"* ]] || fail "README's commands name the listener in $1: $output"
+  [[ $(on lb root 'systemctl show -P MainPID haproxy') == "$before" ]] || fail 'HAProxy is not restarted'
+  on lb root "sed -i '/^listen forgotten/,\$d' $file"
+}
+
 install_health_check() {
   local before
   before=$(fingerprint)
+  await 'the older section routes writes' says lb "psql -XAt -h lb -p 5000 -U app -d postgres -c 'SELECT 6 * 7'" 42
+  check_web
+  refuses_second_listener haproxy.cfg '*:5000'
+  refuses_second_listener conf.d/forgotten.cfg '127.0.0.1:5432,:5000 # both'
+  # Neither a backup nor a comment is a listener.
+  on lb root "cd /etc/haproxy && cp haproxy.cfg haproxy.cfg.bak && echo '#   bind *:5000' >>haproxy.cfg"
   lab/lab install-health-check >/dev/null
+  [[ $(count_listeners) == 1 ]] || fail 'one section listens on port 5000'
+  check_web
   await 'all nodes vote' has_all_votes
   [[ $(fingerprint) == "$before" ]] || fail 'PostgreSQL, repmgr and sudo are unchanged'
   ! says lb 'haproxy -c -f /etc/haproxy/haproxy.cfg' WARNING || fail 'HAProxy has no warning'
   await 'HAProxy sends writes to n1' writes_go_to n1
 }
 
-# README's line for scripts lets a job run on the primary alone.
+# README's line for scripts lets a job run on the primary alone, with cron's PATH.
 check_once() {
   local guard node ran=''
-  guard=$(sed -n 's/^    \(primgr --once.*\)/\1/p' README.md)
-  for node in "${nodes[@]}"; do ran+=$(on "$node" postgres "$guard"$'\n'hostname 2>/dev/null); done
+  guard=$(grep '^    .*primgr --once' README.md)
+  for node in "${nodes[@]}"; do ran+=$(on "$node" postgres "PATH=/usr/bin:/bin"$'\n'"$guard"$'\n'hostname 2>/dev/null); done
   [[ $ran == "$1" ]] || fail "the job runs on $1, and not on: $ran"
   await "$1 is the real primary" says n3 'primgr --once real-primary' "$1"
 }
@@ -167,13 +197,21 @@ follow_check_cluster() {
 
 has_new_primary() { [[ $(write 2>/dev/null) == n[23] ]]; }
 
+count_rows() { on "$1" postgres "psql -XAtc 'SELECT count(*) FROM written'"; }
+
 fail_over() {
+  local rows
+  rows=$(count_rows n1)
   lab/lab kill n1
   await 'a standby takes over' has_new_primary
   primary=$(write 2>/dev/null)
   on n1 root "systemctl restart $unit"
   await 'the old primary answers 509' answers n1 509
-  for _ in 1 2 3; do writes_go_to "$primary" || fail "writes stay on $primary"; done
+  # The kernel would give a second section half of these clients.
+  for _ in {1..12}; do writes_go_to "$primary" || fail "writes stay on $primary"; done
+  on lb root 'systemctl restart haproxy'
+  await "writes go to $primary after a restart of HAProxy" writes_go_to "$primary"
+  [[ $(count_rows n1) == "$rows" ]] || fail 'the old primary has received no write'
   says n1 'primgr --once 2>&1 >/dev/null' 'votes' || fail '--once gives the reason for Unknown'
   check_once "$primary"
 }

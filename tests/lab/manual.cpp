@@ -31,6 +31,16 @@ TEST_CASE("README's installation backs up haproxy.cfg and installs no invalid on
     CHECK(is_own("haproxy.cfg"));
   }
 
+  // An older write section in conf.d.
+  hosts.must("lb", "root",
+             "mkdir /etc/haproxy/conf.d && printf 'listen old\\n bind :5000\\n' "
+             ">/etc/haproxy/conf.d/old.cfg");
+  const Ran refused = hosts.run("lb", "root", install.text);
+  CHECK(refused.status != 0);
+  CHECK(count(refused.output, "conf.d/old.cfg") == 1);
+  CHECK(is_own("haproxy.cfg"));
+  hosts.must("lb", "root", "rm /etc/haproxy/conf.d/old.cfg");
+
   hosts.follow(install);
   const Ran checked = hosts.run("lb", "root", "haproxy -c -f /etc/haproxy/haproxy.cfg");
   CHECK_MESSAGE(count(checked.output, "WARNING") + count(checked.output, "state") == 0,

@@ -22,6 +22,17 @@
   ansible.builtin.command: setsebool -P haproxy_connect_any on
   when: primgr_selinux.rc == 0 and primgr_selinux.stdout.endswith('off')
 
+# Red Hat's unit also reads conf.d. HAProxy's own validation does not notice two sections on one port.
+- name: Make sure that no file in conf.d binds port 5000 or 5001
+  ansible.builtin.find:
+    paths: "{{ primgr_haproxy_file | dirname }}"
+    recurse: true
+    depth: 2
+    patterns: "*.cfg"
+    contains: '\s*bind\s[^#]*:500[01]\b'
+  register: primgr_listeners
+  failed_when: primgr_listeners.files | selectattr('path', 'search', '/conf\.d/') | list | length > 0
+
 - name: Install haproxy.cfg
   ansible.builtin.copy:
     content: "{{ primgr_haproxy.content }}"
