@@ -54,9 +54,7 @@ Advices name_login(const Node_Status& node) {
                      " is running, but refuses the logins that primgr has guessed.";
   text += " Set conninfo in " + config_file_of(node) + " there, such as `conninfo = '" +
           node.guesses.conninfo + "'`, and restart primgr.";
-  text +=
-      " primgr then takes the password from ~/.pgpass of its system user, from a line whose host "
-      "is * or that directory.";
+  text += " primgr then takes the password from ~/.pgpass of its system user, as psql does.";
   return or_else(
       {advise_in_words(node, std::move(text))}, "If primgr is to log in without a password",
       {{Repair::by_hand, node, "Admit its system user by a peer rule in pg_hba.conf on {node}."}});

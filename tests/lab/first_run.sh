@@ -49,13 +49,13 @@ follow() {
 make_guesses_wrong() {
   on n1 root "mv /etc/repmgr.conf $settings/ && hostname db-n1"
   on n1 postgres "psql -Xqc \"ALTER ROLE postgres PASSWORD 'secret'\""
-  on n2 postgres "umask 077; echo '/var/run/postgresql:*:*:postgres:secret' >.pgpass &&
+  on n2 postgres "umask 077; echo 'localhost:*:*:postgres:secret' >.pgpass &&
     sed -i -E '/^local/s/(peer|trust)\$/scram-sha-256/' $settings/pg_hba.conf && psql -XAtqc 'SELECT pg_reload_conf()'" >/dev/null
   on n3 root "echo \"unix_socket_directories = '/tmp'\" >>$settings/postgresql.conf && systemctl restart $unit"
 }
 
 follow_status() {
-  local setting
+  local setting host
   expect_guess n1 primgr "has found no repmgr.conf"
   [[ $said == *"$settings/repmgr.conf"* ]] || fail 'the file is listed as a candidate'
 
