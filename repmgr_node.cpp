@@ -37,6 +37,7 @@ Repmgr_Node::Repmgr_Node(Node_Settings settings, Node_Environment environment)
       refreshed_at_(environment_.clock()),
       database_(settings_, environment_.resolve, environment_.log,
                 std::bind_front(&Authenticator::use_database_keys, environment_.authenticator)),
+      address_probe_(environment_.resolve),
       core_(settings_, load_promise(environment_, settings_, environment_.clock()),
             std::move(environment_.voters)),
       journal_(std::move(environment_.history)),
@@ -75,6 +76,8 @@ void Repmgr_Node::run(const std::function<bool()>& done) {
       }
     }
     if (auto facts = database_.advance(now)) {
+      const Reason address_problem = address_probe_.find_problem(*facts, name(), now);
+      if (facts->login_problem.empty()) facts->login_problem = address_problem;
       learn(std::move(*facts));
       look_due = now;  // refresh() may change look_interval(), so loop again at once
     }

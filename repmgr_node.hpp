@@ -24,6 +24,7 @@
 #include "node/auth/authenticator.hpp"
 #include "node/core/core.hpp"
 #include "node/core/journal.hpp"
+#include "node/database/address_probe.hpp"
 #include "node/database/database.hpp"
 #include "node/peers/wire.hpp"
 #include "node/rules/model.hpp"
@@ -208,6 +209,7 @@ class Repmgr_Node {
   std::atomic<bool> look_wanted_{false};
   std::atomic<Time> refreshed_at_;
   Database database_;
+  Address_Probe address_probe_;
 
   mutable Mutex mutex_;
   Condition turn_over_;  // nothing waits for a store any more

@@ -55,6 +55,7 @@ constexpr Words words[] = {
     {Cause::starting, "starting", "", ""},
     {Cause::stopping, "stopping", "", ""},
     {Cause::wal_stalled, "walStalled", "", ""},
+    {Cause::not_listening, "notListening", "", ""},
     {Cause::silent, "silent", "", ""},
     {Cause::login, "login", "", ""},
     {Cause::connections, "connections", "", ""},

@@ -45,6 +45,7 @@ enum class Cause {
   starting,        // it starts or recovers (SQLSTATE 57P03)
   stopping,        // the same SQLSTATE, from a server that is known to have begun its shutdown
   wal_stalled,     // its WAL writes or syncs make no progress
+  not_listening,   // it refuses connections at its registered address
   silent,          // it did not answer in db_timeout
   login,           // it does not let primgr's user in (class 28)
   connections,     // too many (53300)
