@@ -5,6 +5,7 @@
 #include "base/text.hpp"
 #include "cluster/outlook.hpp"
 #include "cluster/succession.hpp"
+#include "node/rules/voting.hpp"
 
 namespace primgr {
 
@@ -22,16 +23,36 @@ std::optional<Primary_Position> known_position(const Node_Status& node,
 }
 
 // How long ago the primary is last known to have run. Without a witness of its end, it may still.
-Time time_since_running(const std::vector<Node_Status>& nodes, const Node_Status* primary) {
+Time time_since_running(const std::vector<Node_Status>& nodes, const Node_Status& primary) {
   std::optional<double> seen;
   for (const Node_Status& node : nodes) {
     const std::optional<double>& own = node.notes.upstream_seen;
-    const bool watches = primary && node.row.upstream == primary->row.id;
+    const bool watches = node.row.upstream == primary.row.id;
     if (watches && own && node.notes.repmgrd_runs == true)
       seen = std::min(seen.value_or(*own), *own);
   }
   if (seen) return from_seconds(*seen);
-  return primary && primary->server == Server::stopped ? primary->time_in_state : 0s;
+  return primary.server == Server::stopped ? primary.time_in_state : 0s;
+}
+
+// Whether the primary can have had a quorum for longer than these nodes know. A standby that is cut
+// off takes the moment of the cut for the primary's end, so its silence proves nothing.
+//
+// The primary's own daemon knows. Otherwise, each voter asks for the primary's position for as long
+// as it votes, but forgets it when its daemon restarts. So if the voters that do not answer, or
+// have restarted since the position was read, are no quorum, any later quorum would have included a
+// voter with a later position. tests/cluster/primary_position.cpp model-checks this.
+bool may_have_run_unseen(const std::vector<Node_Status>& nodes, const Node_Status& primary,
+                         Time position_age) {
+  if (known_position(primary, primary.row.name)) return false;
+  const bool votes_for_cluster = std::ranges::any_of(nodes, &Node_Status::votes_for_cluster);
+  std::size_t voters = 0, unaware = 0;
+  for (const Node_Status& node : nodes) {
+    if (!votes_for_cluster && node.row.site != primary.row.site) continue;
+    ++voters;
+    if (&node == &primary || !node.answered || node.uptime < position_age) ++unaware;
+  }
+  return unaware >= votes_needed(voters);
 }
 
 Primary_Wal last_report_of(const std::vector<Node_Status>& nodes, const std::string& name) {
@@ -51,8 +72,9 @@ Primary_Wal last_report_of(const std::vector<Node_Status>& nodes, const std::str
   primary.age = last->age;
   // The position is read, and then asked for, once per interval. repmgrd counts whole seconds.
   const Time usual_delay = 2 * last->interval + 4s;
-  primary.is_current =
-      last->age <= time_since_running(nodes, find_status(nodes, name)) + usual_delay;
+  const Node_Status* status = find_status(nodes, name);
+  primary.is_current = status && last->age <= time_since_running(nodes, *status) + usual_delay &&
+                       !may_have_run_unseen(nodes, *status, last->age);
   if (last->commit_wait) {
     primary.waited_for = parse_synchronous(last->commit_wait->standby_names);
     primary.waited_since = last->commit_wait->since;
