@@ -12,6 +12,7 @@
 #include "cluster/failover_loss.hpp"
 #include "ops/host/election_rerun.hpp"
 #include "ops/host/plan_error.hpp"
+#include "ops/host/recorded_veto.hpp"
 #include "ops/repair/election.hpp"
 
 namespace primgr {
@@ -54,7 +55,12 @@ std::string judge_loss(const ops::Host& host, Lsn limit, const std::vector<Node_
 
 Validation judge_failure(const Loss_Limit& limit, const std::exception& error) {
   const std::string cause = ops::without_passwords(error.what());
-  if (limit) return {Result::vetoed, "the loss cannot be determined: " + cause};
+  if (limit) {
+    return {.result = Result::vetoed,
+            .reason = "the loss cannot be determined",
+            .cause = Veto_Cause::loss,
+            .error = cause};
+  }
   std::cerr << "primgr cannot judge this promotion: " << printable(cause) << '\n';
   return {};
 }
@@ -68,7 +74,7 @@ Validation judge_once(const ops::Host& host, const Loss_Limit& limit, Election_J
   if (validation.result != Result::approved || !limit) return validation;
   std::string veto = judge_loss(host, *limit, evidence.reports, problem);
   if (veto.empty()) return validation;
-  return {Result::vetoed, std::move(veto), evidence.has_promoted_sibling()};
+  return {Result::vetoed, std::move(veto), Veto_Cause::loss, evidence.has_promoted_sibling()};
 } catch (const std::exception& error) {
   return judge_failure(limit, error);
 }
@@ -89,6 +95,7 @@ int announce(const Validation& validation) {
   // From here on, a hang must not undo the veto.
   static_cast<void>(std::signal(SIGALRM, [](int) { _exit(veto_status); }));
   std::cout << "primgr vetoes this promotion: " << printable(validation.reason)
+            << (validation.error.empty() ? "" : ": ") << printable(validation.error)
             << ". See primgr --status.\n"
             << std::flush;
   dup2(STDERR_FILENO, STDOUT_FILENO);
@@ -97,6 +104,7 @@ int announce(const Validation& validation) {
 
 void act_on_veto(const Options& options, const ops::Host& host, const Loss_Limit& limit,
                  const Validation& veto) try {
+  ops::record_veto(host, veto);
   if (veto.has_successor) {
     // repmgrd would repeat the election for ever, and never run follow_command.
     alarm(4 * longest_seconds);
@@ -104,7 +112,9 @@ void act_on_veto(const Options& options, const ops::Host& host, const Loss_Limit
   }
   ops::prolong_veto(host, [&] {
     Election_Judge judge(read_times(host.repmgr.conf.settings));
-    return judge_once(host, limit, judge).result != Result::approved;
+    const Validation validation = judge_once(host, limit, judge);
+    if (!validation.reason.empty()) ops::record_veto(host, validation);
+    return validation.result != Result::approved;
   });
 } catch (const std::exception& error) {
   std::cerr << "primgr: " << printable(ops::without_passwords(error.what())) << '\n';

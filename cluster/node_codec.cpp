@@ -205,6 +205,7 @@ void fields(Fields& f, Node_Status& status) {
     r("conf", status.conf_path)("running", notes.repmgrd_runs)("paused", notes.repmgrd_paused);
     r("primarySeenSeconds", notes.upstream_seen)("connectedSeconds", notes.repmgrd_connected);
     r("registered", notes.repmgrd_registered)("hasNotice", notes.repmgrd_has_notice);
+    r("veto", status.veto);
     if (!r.writes() || !status.conf.user.empty()) fields(r, status.conf);
   });
   f("nodes", status.nodes)("claimants", status.claimants)("primary", status.primary);
@@ -235,6 +236,7 @@ void fields(Fields& f, Node_Status& status) {
     r("streaming", lag.streaming)("streamedAgoSeconds", status.streamed);
     r.position("receivedPosition", replication.received);
     r.position("replayedPosition", replication.position)("catchUpSeconds", lag.catch_up);
+    r("replayIdleSeconds", status.replay_idle);
     r("from", replication.from)("receiveLagBytes", lag.receive);
     r("replayLagBytes", lag.replay)("replayLagSeconds", lag.delay)("staleSeconds", lag.stale);
     r.shown("staleBy", to_string(lag.rule))("replayPaused", replication.paused);

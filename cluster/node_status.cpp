@@ -21,6 +21,17 @@ bool Node_Status::repmgrd_hangs() const {
          notes.upstream_seen.value_or(0) > longest;
 }
 
+Time Node_Status::time_without_upstream() const {
+  return from_seconds(notes.upstream_seen.value_or(notes.started.value_or(0)));
+}
+
+bool Node_Status::is_vetoed_for(Veto_Cause cause) const {
+  if (!veto || veto->cause != cause || !is_standby() || repmgrd_runs() == false) return false;
+  // In an ordinary failover, --max-loss can veto once while the standbys settle.
+  const bool has_lasted = cause != Veto_Cause::loss || veto->lasted >= 5s;
+  return has_lasted && veto->ago < time_without_upstream();
+}
+
 // It connects anew when it reads other settings. Both ages are some seconds old.
 bool Node_Status::repmgrd_is_outdated() const {
   return conf.changed.value_or(1e9) + 5 < notes.repmgrd_connected.value_or(0);

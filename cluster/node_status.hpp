@@ -11,6 +11,7 @@
 #include "cluster/load_balancers.hpp"
 #include "cluster/rehearsal.hpp"
 #include "cluster/repair_record.hpp"
+#include "cluster/veto_record.hpp"
 #include "config/loss_limit.hpp"
 #include "config/repmgrd_times.hpp"
 #include "node/rules/report.hpp"
@@ -89,6 +90,7 @@ struct Node_Status : Report {
   bool can_repair = false;  // its version has --repair
   std::string config_file;  // of its primgr; empty: the default one
   std::optional<Failed_Repair> failed_repair;
+  std::optional<Veto_Record> veto;  // the last one, if it is recent
   Repair_Record repairs;
   std::optional<Rehearsal> rehearsal;  // none: that node is not rehearsed
   // Its operator has installed only the health check. Nothing that only --setup's own additions
@@ -129,6 +131,10 @@ struct Node_Status : Report {
     return repmgrd_runs() == false && notes.repmgrd_registered == false;
   }
   bool repmgrd_hangs() const;
+  // Since its repmgrd last saw its upstream, or else since its server started.
+  Time time_without_upstream() const;
+  // Whether it has won an election, and a veto of that cause stands.
+  bool is_vetoed_for(Veto_Cause cause) const;
   bool repmgrd_is_outdated() const;  // its repmgr.conf was changed since it started
   // Before its server stopped, it took writes.
   bool wrote() const;

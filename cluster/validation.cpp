@@ -31,6 +31,15 @@ bool primary_serves_clients(const Election_Evidence& evidence, const Repmgrd_Tim
   return seeing > 0 && 2 * (seeing + 1) > evidence.registered;
 }
 
+// Whether the primary has a quorum, and its open sessions still commit although it admits no new
+// clients. A promotion would fork the history: the other standbys would stream past it, and could
+// not vote for the promoted node.
+bool primary_sends_wal(const Election_Evidence& evidence, Time window) {
+  const Node_Status* report = find_status(evidence.reports, evidence.self.primary);
+  return report && report->is_primary() && evidence.since_new_wal &&
+         *evidence.since_new_wal < window;
+}
+
 // Whether the node's server is down, but should be back soon, according to its daemon.
 bool is_restarting(const Node_Status& node) {
   return node.server == Server::starting || node.server == Server::stopping ||
@@ -101,13 +110,19 @@ Validation Election_Judge::judge(const Election_Evidence& evidence, Time now) {
   if (evidence.primary == Primary_Answer::writes) return veto_because(primary + " is running");
   if (evidence.self.is_paused) return veto_because("repmgrd is paused");
   if (is_premature(evidence.self, times_)) return {Validation::Result::pending};
-  if (primary_serves_clients(evidence, times_)) {
-    // Just after a failure, the other nodes may not have noticed it yet.
-    if (now <= began + (times_.monitor + 1) * 1s) return {Validation::Result::pending};
-    return veto_because(primary + " still has a quorum and admits clients");
+  const Time window = (times_.monitor + 1) * 1s;
+  if (const bool serves = primary_serves_clients(evidence, times_);
+      serves || primary_sends_wal(evidence, window)) {
+    // Just after a failure, the other nodes may not have noticed it yet. And a single record, such
+    // as an idle server writes by itself, is no sign of commits.
+    return {now <= began + window ? Validation::Result::pending : Validation::Result::vetoed,
+            primary + " still has a quorum and " + (serves ? "admits clients" : "sends new WAL"),
+            Veto_Cause::primary_in_use};
   }
-  if (const std::string successor = find_new_primary(evidence); !successor.empty())
-    return {Validation::Result::vetoed, successor + " has been promoted already", true};
+  if (const std::string successor = find_new_primary(evidence); !successor.empty()) {
+    return {Validation::Result::vetoed, successor + " has been promoted already", Veto_Cause::other,
+            true};
+  }
   if (awaits_restart(evidence, now)) {
     has_awaited_restart_ = true;
     return {Validation::Result::pending};

@@ -26,6 +26,9 @@ struct Election_Evidence {
   std::vector<Repmgrd_State> siblings = {};  // the standbys and witnesses that answer
   std::size_t registered = 0;                // the number of active nodes
   std::vector<Node_Status> reports = {};     // empty: this host's daemon does not answer
+  // How long ago new WAL last arrived at the winner. None: it has no WAL receiver, or may not see
+  // it.
+  std::optional<Time> since_new_wal = {};
 
   bool has_promoted_sibling() const {
     return std::ranges::any_of(siblings, &Repmgrd_State::writes);
@@ -34,8 +37,11 @@ struct Election_Evidence {
 
 struct Validation {
   enum class Result { approved, pending, vetoed } result = Result::approved;
-  std::string reason = {};     // for the veto, as a clause
+  // Of the veto, or of the one that follows if nothing changes while the result is pending.
+  std::string reason = {};  // as a clause
+  Veto_Cause cause = Veto_Cause::other;
   bool has_successor = false;  // another node has been promoted, and this one has to follow it
+  std::string error = {};      // may quote another program, so it is logged and not published
 };
 
 // For one election.

@@ -89,6 +89,7 @@ void Journal::looked(const Core& core, Time now) {
   }
   if (facts.replication.status == "streaming") streamed_at_ = now;
   note_wal_progress(facts);
+  note_replay_progress(facts);
   if (const Reason blocked = why_clients_are_blocked(facts); blocked.cause() != logged_block_) {
     if (!blocked.empty()) lines.emplace_back(Log_Level::warning, blocked);
     logged_block_ = blocked.cause();
@@ -122,6 +123,18 @@ void Journal::note_wal_progress(const Facts& facts) {
   } else if (flushed && (!wal_awaited_ || wal_awaited_->lsn != *flushed)) {
     wal_awaited_ = {facts.asked_at, *flushed};
   }
+}
+
+void Journal::note_replay_progress(const Facts& facts) {
+  const Replication& replication = facts.replication;
+  if (!facts.reachable || !facts.in_recovery) return replay_.reset();
+  const bool is_promoting = facts.notes.promotion_pending == true;
+  const bool has_nothing_to_do = replication.status == "streaming" && !is_promoting &&
+                                 replication.position >= replication.received;
+  const Lsn position = replication.position.value_or(replay_ ? replay_->lsn : 0);
+  const bool was_promoting = std::exchange(was_promoting_, is_promoting);
+  if (!replay_ || replay_->lsn != position || has_nothing_to_do || was_promoting != is_promoting)
+    replay_ = {facts.asked_at, position};
 }
 
 Reason Journal::why_clients_are_blocked(const Facts& facts) const {
@@ -405,6 +418,7 @@ Report Journal::report(const Core& core, Now at) const {
   report.last_position = last_position_;
   report.primary_position = primary_position_;
   if (primary_position_) report.primary_position->age = now - primary_read_at_;
+  if (replay_ && is_up) report.replay_idle = now - replay_->at;
   if (streamed_at_) report.streamed = now - *streamed_at_;
   report.position = report.replication.position;
   if (report.position && report.in_recovery) {

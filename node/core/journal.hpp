@@ -62,6 +62,7 @@ class Journal {
   std::vector<std::string> other_primaries(const Core& core, Now now) const;
   Reason why_clients_are_blocked(const Facts& facts) const;
   void note_wal_progress(const Facts& facts);
+  void note_replay_progress(const Facts& facts);
   void note_primary_position(const Core& core, Now now);
   void note_lost_wal(const Core& core);
   Reason state_error(const Core& core, int peer) const;
@@ -85,6 +86,8 @@ class Journal {
   std::optional<Primary_Position> predecessor_;
   // Where the flushed WAL has ended since a process began to wait for more; none: no process waits.
   std::optional<Wal_Sample> wal_awaited_;
+  std::optional<Wal_Sample> replay_;  // the start of Report::replay_idle, and the position then
+  bool was_promoting_ = false;
   // What was logged or waits for the log, so that each change is logged once.
   bool superuser_logged_ = false;
   Cause logged_block_ = Cause::none;

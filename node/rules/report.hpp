@@ -155,6 +155,9 @@ struct Report {
   std::optional<Primary_Position> primary_position;  // of the one that it names, or named last
   std::optional<Time> streamed;  // how long ago a standby streamed; none: not since it started
   std::vector<Node> nodes;       // the rows of repmgr.nodes as last read
+  // For a standby: since its replay last advanced, or it last streamed with nothing to replay. A
+  // request to promote starts this time anew.
+  std::optional<Time> replay_idle;
   Replication replication;
   Lag lag;
   // since the start of the database query that the cache rests on

@@ -62,6 +62,20 @@ std::optional<Standby_Wal> read_standby_wal(const std::string& name, const Rows&
                      .timeline = whole_number(row[6], 16).value_or(0)};
 }
 
+// Each difference is taken on one clock: that of this standby since the last message, and that of
+// the sender between the last advance of its WAL and that message. While this standby lags, every
+// message brings WAL.
+constexpr const char* since_new_wal_sql = R"(
+SELECT (1000 * extract(epoch FROM clock_timestamp() - last_msg_receipt_time +
+  CASE WHEN flushed_lsn < latest_end_lsn THEN '0' ELSE last_msg_send_time - latest_end_time END))::bigint
+FROM pg_stat_wal_receiver WHERE status = 'streaming')";
+
+std::optional<Time> read_time_since_new_wal(const Host& host, const Login& own) {
+  const Rows rows = host.try_query({own, since_new_wal_sql}, standby_limit).rows;
+  const auto milliseconds = rows.empty() ? std::nullopt : whole_number(rows[0].at(0));
+  return milliseconds ? std::optional<Time>(*milliseconds * 1ms) : std::nullopt;
+}
+
 // A server that hangs or is lost must not cost another connect_timeout. One that is only slow is
 // still found by `repmgr standby promote`.
 Primary_Answer ask_primary(const Host& host, const Registered_Node& primary,
@@ -84,10 +98,12 @@ Wal_Account gather_account(const Host& host, const Primary_Wal& primary) {
   std::vector<Query> queries = {{own_login, sql}};
   Strings names = {host.name()};
   std::vector<Node> addresses;
-  // An old primary that has not rejoined is a `primary` that is not active.
-  for (const Strings& row : host.query(
-           {own_login, "SELECT node_name, conninfo FROM repmgr.nodes WHERE type = 'standby'"})) {
-    addresses.push_back(conninfo_host(row.at(1)));
+  // An old primary is a `primary` that is not active until its rejoin registers it, which comes
+  // after it has begun to stream and to confirm commits.
+  for (const Strings& row : host.query({own_login,
+                                        "SELECT node_name, conninfo, type FROM repmgr.nodes WHERE"
+                                        " type = 'standby' OR type = 'primary' AND NOT active"})) {
+    if (row.at(2) == "standby") addresses.push_back(conninfo_host(row.at(1)));
     if (row.at(0) == host.name()) continue;
     names.push_back(row.at(0));
     queries.push_back({login_by(host, row.at(1)), sql});
@@ -121,6 +137,11 @@ Election_Evidence gather_election(const Host& host, std::vector<Node_Status> rep
     others.erase(primary);
   }
   evidence.siblings = read_repmgrd_states(host, others);
+  // It matters only for a primary with a quorum, so an ordinary failover saves the login.
+  if (const Node_Status* report = find_status(reports, self->primary);
+      report && report->is_primary()) {
+    evidence.since_new_wal = read_time_since_new_wal(host, own);
+  }
   evidence.reports = std::move(reports);
   return evidence;
 }

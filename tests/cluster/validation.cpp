@@ -159,6 +159,29 @@ TEST_CASE("a primary that others see is replaced if it has no quorum, or admits 
   CHECK(election.at(10s) == "approved");
 }
 
+TEST_CASE("a primary that admits no clients is kept while its open sessions send WAL") {
+  Won_Election election;
+  SUBCASE("its postmaster hangs") {
+    election.nodes.at(1)["clientsBlocked"] = "new clients hang";
+  }
+  SUBCASE("a smart shutdown waits, and its daemon has not noticed that yet") {
+    election.evidence.primary = Primary_Answer::rejects;
+  }
+  election.evidence.since_new_wal = 200ms;
+  CHECK(election.at(13s) == "pending");
+  CHECK(election.at(15100ms) == "n1 still has a quorum and sends new WAL");
+  CHECK(election.last.cause == Veto_Cause::primary_in_use);
+  election.evidence.since_new_wal = 2s;
+  CHECK(election.at(17s) == "approved");
+}
+
+TEST_CASE("WAL from a primary without a quorum delays no promotion") {
+  Won_Election election;
+  election.nodes.gone(1);
+  election.evidence.since_new_wal = 0s;
+  CHECK(election.at(10s) == "approved");
+}
+
 TEST_CASE("after a wait, a standby that could win and has more WAL comes first") {
   Won_Election election;
   election.primary_is("stopping", true);
