@@ -43,6 +43,7 @@ struct Advice {
   std::optional<std::string_view> warning;
   std::string value;
   bool with_yes = false;                     // the command has --yes
+  bool is_overdue = false;                   // it was a wait, whose deadline has passed
   std::vector<std::string> lost;             // the arguments of Repair::declare_lost
   std::shared_ptr<const Node_Status> owned;  // `on`, if that node is not registered
 };

@@ -4,6 +4,7 @@
 
 #include "cluster/failover_loss.hpp"
 #include "cluster/situations.hpp"
+#include "cluster/waits.hpp"
 
 namespace primgr::situations {
 
@@ -57,6 +58,19 @@ Advices unreachable_for_load_balancer(const Cluster_View& view) {
            "cannot write. Repair the network between them, or switch over."}};
 }
 
+// The standby need not be a node, and then primgr cannot see its progress.
+Advice await_catch_up(const Cluster_View& view, const std::string& name) {
+  const Node_Status* node = view.find(name);
+  if (!node || !node->answered) {
+    return Advice(Repair::by_hand, *view.primary,
+                  "Commits resume when {value} has caught up. Check there that it advances.")
+        .with_value(name);
+  }
+  return wait_for_recovery({Repair::wait, *node, "Wait: commits resume when {node} has caught up."},
+                           "Commits resume when {node} has caught up, which is overdue. Check in "
+                           "its log what it waits for.");
+}
+
 Advices synchronous_standby_is_missing(const Cluster_View& view) {
   const Node_Status& primary = *view.primary;
   if (!commits_wait(primary)) return {};
@@ -68,10 +82,8 @@ Advices synchronous_standby_is_missing(const Cluster_View& view) {
   const auto next = std::ranges::find(standbys, "potential", &Attached_Standby::sync);
   const Node_Status* returning = find_returning_standby(view);
   if (next != standbys.end() || (returning && returning->server == Server::starting)) {
-    return or_else(
-        {Advice(Repair::wait, primary, "Wait: commits resume when {value} has caught up.")
-             .with_value(next != standbys.end() ? next->name : returning->row.name)},
-        if_clients_cannot_wait, alone);
+    const std::string& name = next != standbys.end() ? next->name : returning->row.name;
+    return or_else({await_catch_up(view, name)}, if_clients_cannot_wait, alone);
   }
   const Advices restore = restore_synchronous_standby(view);
   return restore.empty() ? alone : or_else(restore, if_clients_cannot_wait, alone);
@@ -97,8 +109,13 @@ Advices primary_blocks_clients(const Cluster_View& view) {
   const Cause cause = primary.clients_blocked.cause();
   if (cause == Cause::wal_stalled) return wal_is_stalled(view);
   const Node_Status* best = view.best_standby();
-  if (cause != Cause::connections || !best) return admit_clients(primary);
-  return or_else(admit_clients(primary), "To end all its sessions by moving the primary",
+  Advices admit = admit_clients(primary);
+  if (const Node_Status* winner = find_vetoed_successor(view)) {
+    admit.front().value += ". primgr vetoes the promotion of " + winner->row.name + ", because " +
+                           winner->veto->reason;
+  }
+  if (cause != Cause::connections || !best) return admit;
+  return or_else(admit, "To end all its sessions by moving the primary",
                  {{Repair::switchover, *best, primary, "Switch over from {other} to {node}."}});
 }
 
@@ -109,6 +126,12 @@ Advices admit_clients(const Node_Status& node) {
     return {{Repair::by_hand, node,
              "{node} refuses new clients, because max_connections is used up. A superuser can "
              "still log in: find the sessions in pg_stat_activity, and end those that are idle."}};
+  }
+  if (node.clients_blocked.cause() == Cause::not_listening) {
+    return {Advice(Repair::by_hand, node,
+                   "Check listen_addresses and port on {node}, and restart PostgreSQL there once "
+                   "that address is up: {value}.")
+                .with_value(node.clients_blocked)};
   }
   return {
       Advice(Repair::restart, node, "Restart PostgreSQL on {node}: {value}. No commits are lost.")

@@ -37,15 +37,6 @@ Cluster_View::Cluster_View(const std::vector<Node_Status>& nodes)
   if (last) promotion = foresee_promotion(all, last->row);
 }
 
-bool Cluster_View::is_heard(const Node_Status& node) const {
-  // A standby sends a status message every 10 s.
-  return std::ranges::any_of(all, [&](const Node_Status& other) {
-    return std::ranges::any_of(other.replication.standbys, [&](const Attached_Standby& standby) {
-      return names_equal(standby.name, node.row.name) && standby.silent.value_or(12s) < 12s;
-    });
-  });
-}
-
 bool Cluster_View::is_followed(const Node_Status& node) const {
   // A delayed standby may still name this node, and already stream from another.
   return std::ranges::any_of(all, [&](const Node_Status& standby) {

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/contact.hpp"
 #include "cluster/node_status.hpp"
 #include "cluster/outlook.hpp"
 
@@ -18,8 +19,7 @@ struct Cluster_View {
 
   // Null: there is no such node.
   const Node_Status* find(const std::string& name) const { return find_status(all, name); }
-  // Whether another server has recently heard from this standby, which is therefore running.
-  bool is_heard(const Node_Status& node) const;
+  bool is_heard(const Node_Status& node) const { return primgr::is_heard(all, node); }
   // Whether a standby streams from the node.
   bool is_followed(const Node_Status& node) const;
   // Whether the node is delayed on purpose, in a location of its own.

@@ -6,6 +6,7 @@
 #include "cluster/doubts.hpp"
 #include "cluster/guesses.hpp"
 #include "cluster/situations.hpp"
+#include "cluster/waits.hpp"
 
 namespace primgr {
 
@@ -29,6 +30,7 @@ constexpr Situation by_urgency[] = {
     situations::no_writer,                // start the last primary, or promote a standby
     situations::clients_cannot_write,     // from here on, there is a primary
     situations::primary_is_unreachable,   // no standby could follow it
+    situations::link_is_broken,           // that standby could take over without the last commits
     situations::detached_node,            // stop, start, follow, rejoin, clone
     situations::checks_are_too_slow,      // a failover could cause split brain
     situations::lost_node_is_registered,  // its row would count again
@@ -51,10 +53,11 @@ constexpr Situation by_urgency[] = {
 };
 
 Advices most_urgent(const Cluster_View& view) {
+  Step_Choice choice;
   for (const Situation situation : by_urgency) {
-    if (Advices advices = situation(view); !advices.empty()) return advices;
+    if (choice.offer(situation(view))) break;
   }
-  return {};
+  return choice.steps();
 }
 
 // Whether this repair has failed, and nothing suggests that a second attempt would end otherwise.

@@ -7,7 +7,8 @@
 // 3. No commit is given up that another order of steps would keep. The last primary has all
 //    acknowledged commits. Another node takes its place only if it cannot continue, or has nothing
 //    that the other node lacks, or a standby has taken up the new timeline; see succession.hpp.
-// 4. The advice terminates: after each step, the next answer is a different one.
+// 4. The advice terminates: after each step, the next answer is a different one, and every wait has
+//    an end; see waits.hpp.
 // 5. What is unknown is said to be unknown.
 
 #pragma once

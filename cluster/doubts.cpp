@@ -151,34 +151,6 @@ std::string describe_unrehearsed(const std::vector<Node_Status>& nodes) {
   return joined(sentences, " ");
 }
 
-namespace {
-
-// Whether no rehearsed standby of any site can connect to the address of this primary.
-bool is_unreachable_for_standbys(const std::vector<Node_Status>& nodes,
-                                 const Node_Status& primary) {
-  bool has_evidence = false;
-  for (const Node_Status& node : nodes) {
-    if (!node.is_standby() || !node.rehearsal || node.rehearsal->is_too_old()) continue;
-    // A restart of the primary may have changed its listen_addresses since.
-    if (primary.notes.started && *primary.notes.started < in_seconds(node.rehearsal->age)) continue;
-    const auto names_primary = [&](const Rehearsal_Failure& failure) {
-      return names_equal(failure.unreachable, primary.row.name);
-    };
-    if (std::ranges::none_of(node.rehearsal->failures, names_primary)) return false;
-    has_evidence = true;
-  }
-  return has_evidence;
-}
-
-}  // namespace
-
-Advices situations::primary_is_unreachable(const Cluster_View& view) {
-  if (!view.primary || !is_unreachable_for_standbys(view.all, *view.primary)) return {};
-  return {{Repair::by_hand, *view.primary,
-           "Check listen_addresses and the firewall on {node}: its PostgreSQL is running, but no "
-           "standby can connect to it."}};
-}
-
 Advices situations::checks_are_too_slow(const Cluster_View& view) {
   if (!view.primary) return {};
   const std::vector<Load_Balancer>& balancers = view.primary->balancers;

@@ -189,9 +189,12 @@ Wal_Account reported_account(const std::vector<Node_Status>& nodes, const Node_S
 std::string find_reported_veto(const std::vector<Node_Status>& nodes,
                                const Node_Status& candidate) {
   const Loss_Limit& limit = candidate.conf.max_loss;
-  if (!limit) return {};
-  const Wal_Account account = reported_account(nodes, candidate);
-  return find_veto(*limit, account, *account.find(candidate.row.name));
+  std::string veto;
+  if (limit) {
+    const Wal_Account account = reported_account(nodes, candidate);
+    veto = find_veto(*limit, account, *account.find(candidate.row.name));
+  }
+  return veto.empty() && candidate.is_vetoed_for(Veto_Cause::loss) ? candidate.veto->reason : veto;
 }
 
 Loss_Limit strictest_loss_limit(const std::vector<Node_Status>& nodes) {

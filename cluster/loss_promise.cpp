@@ -61,9 +61,12 @@ Advices failover_is_vetoed(const Cluster_View& view, const Advices& start,
                            const Node_Status& best) {
   const Node_Status& last = *view.last;
   if (const Node_Status* approved = find_approved_standby(view, best)) {
-    if (approved == &best && view.promotion.veto.empty()) return {};
-    const std::string veto =
-        view.promotion.veto.empty() ? find_reported_veto(view.all, best) : view.promotion.veto;
+    // repmgrd may have elected another standby than the forecast expects.
+    const Node_Status* winner = find_vetoed_standby(view.all, Veto_Cause::loss);
+    const std::string veto = view.promotion.veto.empty()
+                                 ? find_reported_veto(view.all, winner ? *winner : best)
+                                 : view.promotion.veto;
+    if (veto.empty()) return {};
     return or_else({Advice(Repair::promote, *approved, last,
                            "Promote {node}, which is within the limit. primgr vetoes another "
                            "standby: {value}.")

@@ -61,11 +61,7 @@ const Node_Status* find_gone_node(const Cluster_View& view, bool declared_lost) 
   for (const Node_Status& node : view.all) {
     const bool is_lost = std::ranges::count(primary.lost, node.row.name) > 0;
     if (node.answered || is_lost != declared_lost) continue;
-    const bool is_reached = std::ranges::any_of(view.all, [&](const Node_Status& other) {
-      return other.is_up() &&
-             std::ranges::count(other.unanswered, node.row.name, &Missing_Vote::name) == 0;
-    });
-    if (is_reached) continue;
+    if (is_reached(view.all, node)) continue;
     // repmgr does not unregister a node that is the upstream of another.
     if (!gone || std::ranges::count(primary.nodes, gone->row.id, &Node::upstream) > 0) gone = &node;
   }

@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include "base/time.hpp"
+#include "cluster/failover_loss.hpp"
 #include "cluster/situations.hpp"
 #include "cluster/succession.hpp"
+#include "cluster/waits.hpp"
 #include "node/rules/voting.hpp"
 
 namespace primgr::situations {
@@ -103,20 +105,35 @@ double expected_failover_seconds(const Promotion& promotion, const Node_Status& 
   return promotion.longest().value_or(promotion.obstacle ? 0 : 60);
 }
 
-// Waits while repmgrd can still be expected to promote a standby.
-Advices await_repmgrd(const Cluster_View& view, const Node_Status& best) {
+// How long ago the last primary failed. The clock of the repmgrd that has to act runs whichever
+// node is lost. It stands still only while that repmgrd sees a server which the daemons cannot use,
+// and then the age of the primary's position grows.
+Time time_since_failure(const Node_Status& last, const Node_Status& candidate) {
+  const std::optional<Primary_Position>& position = candidate.primary_position;
+  const bool has_position = position && names_equal(position->name, last.row.name);
+  return std::max({candidate.time_without_upstream(), candidate.lag.stale.value_or(Time::zero()),
+                   has_position ? position->age : Time::zero(), last.time_in_state});
+}
+
+// Waits while repmgrd can still be expected to promote a standby. Empty: it cannot be at all.
+Advices await_repmgrd(const Cluster_View& view) {
   const Node_Status& last = *view.last;
-  const Promotion& promotion = view.promotion;
-  const Node_Status* candidate = view.find(promotion.by);
-  if (!candidate) return {};
-  const double expected = expected_failover_seconds(promotion, last);
-  const double elapsed =
-      std::max({in_seconds(best.lag.stale.value_or(Time::zero())),
-                best.notes.upstream_seen.value_or(0), in_seconds(last.time_in_state)});
-  if (expected <= 0 || elapsed >= 2 * expected + 10) return {};
-  return {Advice(Repair::wait, *candidate, last,
-                 "Wait: repmgrd will promote {node} about {value} after {other} failed.")
-              .with_value(describe_duration(from_seconds(expected)))};
+  const Node_Status* candidate = view.find(view.promotion.by);
+  const Time expected = from_seconds(expected_failover_seconds(view.promotion, last));
+  if (!candidate || expected <= 0s) return {};
+  return {wait_until(
+      Advice(Repair::wait, *candidate, last,
+             "Wait: repmgrd will promote {node} about {value} after {other} failed.")
+          .with_value(describe_duration(expected)),
+      time_since_failure(last, *candidate), 2 * expected + 10s,
+      "repmgrd should have promoted {node} about {value} after {other} failed, which is overdue. "
+      "Start the host of {other}, or check repmgrd's log on {node}.")};
+}
+
+bool is_proven_lossless(const Cluster_View& view, const Node_Status& standby) {
+  const Wal_Account account = reported_account(view.all, standby);
+  return standby.conf.max_loss == 0U &&
+         find_gap_in_proof(account, *account.find(standby.row.name)).empty();
 }
 
 Advices no_standby_runs(const Cluster_View& view, Advices start) {
@@ -132,7 +149,9 @@ Advices no_standby_runs(const Cluster_View& view, Advices start) {
   return start;
 }
 
-Advices start_or_promote(const Cluster_View& view, const Advices& start, const Node_Status& best) {
+// `overdue`: the failover that repmgrd should have made; empty: none was expected.
+Advices start_or_promote(const Cluster_View& view, const Advices& start, const Node_Status& best,
+                         const Advices& overdue) {
   const Node_Status& last = *view.last;
   // After this time, a start has been tried already or nobody is in a hurry.
   constexpr Time long_stopped = 30s;
@@ -149,7 +168,7 @@ Advices start_or_promote(const Cluster_View& view, const Advices& start, const N
                    "If the primary was stopped on purpose", start);
   }
   std::string_view why = promote_instead;
-  if (start.empty()) {
+  if (start.empty() && overdue.empty()) {
     why =
         "Promote {node}: {other} does not answer, and repmgrd will not promote a standby. If the "
         "host of {other} can come back soon, wait for it instead.";
@@ -164,9 +183,10 @@ Advices start_or_promote(const Cluster_View& view, const Advices& start, const N
     return or_else(start, may_run ? if_no_partition : "If it does not start", promote);
   }
   if (view.starting) {
-    return or_else({{Repair::wait, *view.starting, last,
-                     "Wait: PostgreSQL on {node} is starting, and may have more WAL."}},
-                   may_run ? if_no_partition : "If its log says that WAL is missing", promote);
+    return or_else(
+        {wait_for_recovery({Repair::wait, *view.starting, last,
+                            "Wait: PostgreSQL on {node} is starting, and may have more WAL."})},
+        may_run ? if_no_partition : "If its log says that WAL is missing", promote);
   }
   // A standby that has never streamed has just booted, and the primary's host may boot next.
   if (may_run || !best.streamed) {
@@ -174,15 +194,16 @@ Advices start_or_promote(const Cluster_View& view, const Advices& start, const N
                      "Start the host of {node}, the last primary, or repair the network to it."}},
                    if_gone_for_good, promote);
   }
-  return promote;
+  if (overdue.empty() || &last == view.lacks_wal || is_proven_lossless(view, best)) return promote;
+  return or_else(overdue, if_clients_cannot_wait, promote);
 }
 
 Advices replace_or_start(const Cluster_View& view, const Advices& start) {
   const Node_Status* best = view.best_standby();
   if (!best) return no_standby_runs(view, start);
   if (Advices vetoed = failover_is_vetoed(view, start, *best); !vetoed.empty()) return vetoed;
-  if (Advices wait = await_repmgrd(view, *best); !wait.empty()) return wait;
-  return start_or_promote(view, start, *best);
+  const Advices wait = await_repmgrd(view);
+  return wait.empty() || is_overdue(wait) ? start_or_promote(view, start, *best, wait) : wait;
 }
 
 }  // namespace
@@ -207,10 +228,13 @@ Advices promotion_is_pending(const Cluster_View& view) {
                "over.")
             .with_value(cause)};
   }
-  Advices wait = {Advice(Repair::wait, node,
-                         "Wait: {node} is being promoted, and waits for {value}. Do not start the "
-                         "old primary: what it commits from now on would be lost.")
-                      .with_value(cause)};
+  const Advices wait = {wait_for_recovery(
+      Advice(Repair::wait, node,
+             "Wait: {node} is being promoted, and waits for {value}. Do not start the old primary: "
+             "what it commits from now on would be lost.")
+          .with_value(cause),
+      "{node} is being promoted, and waits for {value}, which is overdue. Check its log. Do not "
+      "start the old primary: what it commits from now on would be lost.")};
   if (cause == "queries") {
     return or_else(
         wait, if_clients_cannot_wait,
@@ -223,8 +247,9 @@ Advices promotion_is_pending(const Cluster_View& view) {
 Advices failover_under_way(const Cluster_View& view) {
   if (view.primary) return {};
   if (view.starting && (!view.last || view.starting == view.last)) {
-    Advices wait = {{Repair::wait, *view.starting, "Wait: PostgreSQL on {node} is starting."}};
-    const Node_Status* best = view.starting->time_in_state > 5min ? view.best_standby() : nullptr;
+    Advices wait = {wait_for_recovery(
+        {Repair::wait, *view.starting, "Wait: PostgreSQL on {node} is starting."})};
+    const Node_Status* best = is_overdue(wait) ? view.best_standby() : nullptr;
     if (!best || !view.last) return wait;
     return or_else(wait, if_clients_cannot_wait,
                    {{Repair::promote, *best, *view.last, promote_instead}});
@@ -236,12 +261,18 @@ Advices failover_under_way(const Cluster_View& view) {
                    if_clients_cannot_wait, {end_shutdown(*last)});
   }
   for (const Node_Status* writer : view.writers) {
-    const Reason& reason = writer->decision.reason;
-    if (reason.cause() != Cause::awaits_promotion) continue;
+    if (writer->decision.reason.cause() != Cause::awaits_promotion) continue;
+    const auto promoted = std::ranges::find_if(view.writers, [&](const Node_Status* other) {
+      return other != writer && !is_overtaken(view, *other);
+    });
+    const bool is_known = promoted != view.writers.end();
+    if (!writer->clients_blocked.empty())
+      return is_known ? old_primary_gives_way(view, *writer, **promoted) : admit_clients(*writer);
+    // Its daemon ends this wait after promotion_wait.
     return {Advice(Repair::wait, *writer,
                    "Wait: {value} has been promoted, and {node}, the old primary, is waiting for "
                    "the outcome. Within seconds, one of them becomes the primary.")
-                .with_value(std::string(reason.detail()))};
+                .with_value(is_known ? (*promoted)->row.name : "another node")};
   }
   for (const Node_Status* writer : view.writers) {
     if (writer->time_in_state >= 6s) continue;
@@ -252,8 +283,11 @@ Advices failover_under_way(const Cluster_View& view) {
 
 Advices no_writer(const Cluster_View& view) {
   if (view.primary || !view.writers.empty()) return {};
+  // A promotion or a start that is overdue may still finish.
+  if (std::ranges::any_of(view.standbys, &Node_Status::is_promoting)) return {};
   Advices start = start_a_server(view);
-  if (!view.last) return start;  // no primgr has read repmgr.nodes since it started
+  // Without `last`, no primgr has read repmgr.nodes since it started.
+  if (!view.last || view.last == view.starting) return start;
   const Node_Status& last = *view.last;
   if (last.is_standby() && !last.notes.recovery_target.empty()) {
     return {Advice(Repair::by_hand, last,

@@ -4,6 +4,7 @@
 
 #include "cluster/situations.hpp"
 #include "cluster/succession.hpp"
+#include "cluster/waits.hpp"
 
 namespace primgr::situations {
 
@@ -78,6 +79,7 @@ Advices win_quorum(const Cluster_View& view, const Node_Status& writer) {
 
   std::vector<std::string> silent;
   const Node_Status* newer = nullptr;
+  Step_Choice choice;
   for (const Node_Status* voter : view.up_first) {
     const Voter* missing = find_missing_vote(writer, voter->row.name);
     if (!missing || voter == &writer) continue;
@@ -89,16 +91,17 @@ Advices win_quorum(const Cluster_View& view, const Node_Status& writer) {
     if (names_newer) newer = named;
     // A witness that knows of a newer primary must not be registered with this one.
     if (voter->is_witness() && (names_newer || knows_newer_timeline(*missing))) continue;
-    if (Advices advices = win_vote(view, *voter, writer); !advices.empty()) return advices;
+    if (choice.offer(win_vote(view, *voter, writer))) return choice.steps();
   }
-  if (Advices advices = await_start(view, writer); !advices.empty()) return advices;
+  if (choice.offer(await_start(view, writer))) return choice.steps();
   for (const Voter& voter : writer.voters) {
     const bool is_unregistered = !view.find(voter.name);
     if (!voter.counts && is_unregistered && is_silence(voter.why.cause())) {
       silent.push_back(voter.name);
     }
   }
-  if (!silent.empty()) return voters_are_unreachable(view, writer, silent, newer);
+  if (!silent.empty()) choice.offer(voters_are_unreachable(view, writer, silent, newer));
+  if (!choice.steps().empty()) return choice.steps();
   if (writer.time_in_state < 20s) {
     return {{Repair::wait, writer, "Wait: {node} is asking the other nodes for their votes."}};
   }
@@ -109,15 +112,25 @@ Advices win_quorum(const Cluster_View& view, const Node_Status& writer) {
 // The writer has just been promoted, and a vote that it lacks is on its way.
 Advices await_voters(const Cluster_View& view, const Node_Status& writer) {
   if (writer.reigned() || !names_as_primary(writer, writer)) return {};
+  Step_Choice choice;
   for (const Node_Status& voter : view.all) {
     if (!find_missing_vote(writer, voter.row.name)) continue;
     const Advices wait = await_voter(voter, writer);
     if (wait.empty()) continue;
     Advices repairs = win_vote(view, voter, writer);
-    std::erase_if(repairs, [](const Advice& advice) { return advice.repair == Repair::wait; });
-    return or_else(wait, if_it_stands_still, repairs);
+    std::erase_if(repairs, [](const Advice& advice) {
+      return advice.repair == Repair::wait || advice.is_overdue;
+    });
+    if (choice.offer(or_else(wait, if_it_stands_still, repairs))) break;
   }
-  return {};
+  return choice.steps();
+}
+
+// `steps`, unless a vote for the writer is on its way.
+Advices after_voters(const Cluster_View& view, const Node_Status& writer, const Advices& steps) {
+  Step_Choice choice;
+  if (!choice.offer(await_voters(view, writer))) choice.offer(steps);
+  return choice.steps();
 }
 
 Advice step_back(const Cluster_View& view, const Node_Status& writer, const Node_Status& better) {
@@ -126,11 +139,13 @@ Advice step_back(const Cluster_View& view, const Node_Status& writer, const Node
 
 // The operator prefers the overtaken node to the commits since its promotion.
 Advices keep_overtaken_promotion(const Cluster_View& view, const Node_Status& writer) {
-  const auto voter = std::ranges::find_if(
-      view.all, [&](const Node_Status& node) { return holds_void(node, writer); });
-  Advices keep = voter == view.all.end()
+  // The vote of a node whose server is down would not count.
+  const auto voter = std::ranges::find_if(view.up_first, [&](const Node_Status* node) {
+    return node->is_up() && holds_void(*node, writer);
+  });
+  Advices keep = voter == view.up_first.end()
                      ? win_quorum(view, writer)
-                     : Advices{{Repair::forget_timeline, *voter, writer,
+                     : Advices{{Repair::forget_timeline, **voter, writer,
                                 "Let {node} vote for {other}, although its promotion is void."}};
   for (Advice& advice : keep) {
     advice.warning = "Any commits that were acknowledged after the promotion of {other} are lost.";
@@ -145,7 +160,10 @@ Advices undo_overtaken_promotion(const Cluster_View& view, const Node_Status& wr
              : Advice(Repair::by_hand, *find_overtaker(view, writer), writer,
                       "Bring {node} back, or repair the network to it. The promotion of {other} "
                       "counts as overtaken by {node}, so {other} may lack acknowledged commits.");
-  return or_else({undo}, if_commits_are_gone, keep_overtaken_promotion(view, writer));
+  return or_else({undo},
+                 "Only if those commits cannot be recovered, or you have stopped the last primary "
+                 "in order to fail over",
+                 keep_overtaken_promotion(view, writer));
 }
 
 // A voter that was down while the writer rejoined may refuse it because of an outdated record.
@@ -177,12 +195,11 @@ Advices keep_or_replace(const Cluster_View& view, const Node_Status& writer) {
         "Stop {node}, an old primary: {other} follows a node that was promoted after it.")};
   }
   if (is_overtaken(view, writer)) return undo_overtaken_promotion(view, writer);
-  if (Advices wait = await_voters(view, writer); !wait.empty()) return wait;
   const Node_Status* better = find_better_primary(view, writer);
-  if (!better) return win_quorum(view, writer);
+  if (!better) return after_voters(view, writer, win_quorum(view, writer));
   const Advices back =
       or_else({step_back(view, writer, *better)}, if_commits_are_gone, win_quorum(view, writer));
-  return better->is_standby() ? back : after_replay(view, writer, back);
+  return after_voters(view, writer, better->is_standby() ? back : after_replay(view, writer, back));
 }
 
 }  // namespace
@@ -190,6 +207,18 @@ Advices keep_or_replace(const Cluster_View& view, const Node_Status& writer) {
 Advice register_as_primary(const Node_Status& node) {
   return {Repair::register_node, node,
           "Register {node}: it accepts writes, but repmgr.nodes does not name it as the primary."};
+}
+
+// The old primary does not return while it admits no clients and `promoted` runs, so one of those
+// has to change. A standby that has streamed past the promotion has commits that only a restart of
+// the old primary keeps.
+Advices old_primary_gives_way(const Cluster_View& view, const Node_Status& old,
+                              const Node_Status& promoted) {
+  const bool has_forked = std::ranges::any_of(view.standbys, [&](const Node_Status* standby) {
+    return has_wal_past_promotion(*standby, promoted);
+  });
+  if (has_forked && !is_timeline_taken_up(view, promoted)) return admit_clients(old);
+  return after_voters(view, promoted, win_quorum(view, promoted));
 }
 
 Advices no_quorum(const Cluster_View& view) {

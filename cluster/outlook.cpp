@@ -6,8 +6,10 @@
 #include <utility>
 
 #include "base/text.hpp"
+#include "cluster/contact.hpp"
 #include "cluster/diagnosis.hpp"
 #include "cluster/doubts.hpp"
+#include "cluster/failover_loss.hpp"
 #include "node/rules/voting.hpp"
 
 namespace primgr {
@@ -64,6 +66,20 @@ std::size_t count_losses(const Vote_Count& now, std::vector<std::size_t> spare) 
   std::size_t survived = 0;
   while (survived < std::min(now.spare(), spare.size()) && spare[survived] >= survived) ++survived;
   return survived;
+}
+
+// No node that answers would get a quorum. A standby that does not answer may still be promoted.
+std::string describe_lack_of_successor(const std::vector<Node_Status>& nodes,
+                                       const Node_Status* primary) {
+  const Node_Status* cut_off = primary ? find_cut_off_standby(nodes, *primary) : nullptr;
+  if (cut_off && cut_off->row.priority > 0) {
+    return cut_off->row.name + " may take over, although " + primary->row.name +
+           " cannot reach it. Every commit since it was cut off would then be lost" +
+           (strictest_loss_limit(nodes) ? ", unless --max-loss vetoes that." : ".");
+  }
+  const bool has_silent_standby = std::ranges::any_of(
+      nodes, [](const Node_Status& node) { return !node.answered && node.row.type == "standby"; });
+  return has_silent_standby ? "no node that answers can take over." : "no node can take over.";
 }
 
 // Reports nodes with different values.
@@ -205,7 +221,7 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
     outlook.summary += "the outcome is unknown, because " + listed(silent) +
                        " do not answer this node. Ask one of them (--url).";
   } else {
-    outlook.summary += "no node can take over.";
+    outlook.summary += describe_lack_of_successor(nodes, primary);
   }
   find_mistakes(nodes, outlook.problems);
   for (std::string& lack : describe_lacks(nodes, primary)) {

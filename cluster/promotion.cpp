@@ -4,6 +4,7 @@
 #include <functional>
 
 #include "base/text.hpp"
+#include "cluster/contact.hpp"
 #include "cluster/failover_loss.hpp"
 #include "cluster/synchronous.hpp"
 
@@ -56,7 +57,8 @@ std::vector<std::string> left_behind(const std::vector<Node_Status>& nodes, cons
     // The repmgrd of a witness always does. A standby of another one learns it from that.
     const bool is_told = member.is_witness() || member.row.upstream != primary.id ||
                          (member.notes.repmgrd_paused != true && member.conf.automatic != false);
-    const bool follows = member.repmgrd_runs() != false && !member.repmgrd_hangs() && is_told;
+    const bool follows =
+        member.repmgrd_runs() != false && !has_hung_repmgrd(nodes, member) && is_told;
     const bool is_other = member.row.id != primary.id && &member != &promoted;
     if (is_other && votes && !follows &&
         !std::ranges::count(counted.missing, member.row.name, &Missing_Vote::name)) {
@@ -181,7 +183,7 @@ std::optional<Promotion_Obstacle> find_election_obstacle(const std::vector<Node_
   const auto obstacle = [&](Kind kind) { return Promotion_Obstacle{kind, chosen.row.name}; };
   if (chosen.conf.automatic == false) return obstacle(Kind::winner_is_manual);
   if (chosen.repmgrd_runs() != true) return obstacle(Kind::winner_lacks_repmgrd);
-  if (chosen.repmgrd_hangs()) return obstacle(Kind::winner_hangs);
+  if (has_hung_repmgrd(nodes, chosen)) return obstacle(Kind::winner_hangs);
   if (chosen.notes.repmgrd_paused == true) return obstacle(Kind::winner_is_paused);
   const auto is_near = [&](const Node_Status* node) { return node->row.site == primary.site; };
   if (std::ranges::none_of(electorate.visible, is_near))

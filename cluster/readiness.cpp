@@ -130,6 +130,9 @@ Node_Pointers find_nodes_lacking(const Prerequisite& prerequisite,
     if (must_step_down && prerequisite.repair == Repair::register_node) continue;
     const bool is_for_setup = prerequisite.repair == Repair::set_up && prerequisite.by_hand.empty();
     if (is_for_setup && node.lacks_setup) continue;
+    const bool blames_repmgrd =
+        prerequisite.repair == Repair::restart_repmgrd && node.repmgrd_runs() == true;
+    if (blames_repmgrd && is_election_vetoed(nodes)) continue;
     if (prerequisite.is_missing(node)) found.push_back(&node);
   }
   return found;

@@ -30,6 +30,9 @@ const Node_Status* find_better_primary(const Cluster_View& view, const Node_Stat
 // ---- no_quorum.cpp: one server accepts writes, and lacks votes
 
 Advices no_quorum(const Cluster_View& view);
+// `old` admits no new clients, and has left the state Primary because of that promotion.
+Advices old_primary_gives_way(const Cluster_View& view, const Node_Status& old,
+                              const Node_Status& promoted);
 Advice register_as_primary(const Node_Status& node);
 
 // ---- no_primary.cpp: no server accepts writes
@@ -76,6 +79,13 @@ Advices read_only_database(const Cluster_View& view);
 // Ends what keeps new clients out of a server. REQUIRES: node.clients_blocked is not empty.
 Advices admit_clients(const Node_Status& node);
 
+// ---- cut_off_standbys.cpp: the primary has a quorum, but standbys cannot reach it
+
+Advices primary_is_unreachable(const Cluster_View& view);
+Advices link_is_broken(const Cluster_View& view);
+// The standby whose promotion is vetoed because view.primary is still in use; null: there is none.
+const Node_Status* find_vetoed_successor(const Cluster_View& view);
+
 // ---- membership.cpp: repmgr.nodes does not match the cluster
 
 Advices nodes_table_is_locked(const Cluster_View& view);
@@ -99,7 +109,6 @@ Advices loss_limit_is_not_kept(const Cluster_View& view);
 
 // ---- doubts.cpp: what speaks against a failover
 
-Advices primary_is_unreachable(const Cluster_View& view);
 Advices checks_are_too_slow(const Cluster_View& view);
 Advices limit_is_too_low(const Cluster_View& view);
 Advices rehearsal_has_failed(const Cluster_View& view);

@@ -5,6 +5,7 @@
 #include "cluster/doubts.hpp"
 #include "cluster/situations.hpp"
 #include "cluster/succession.hpp"
+#include "cluster/waits.hpp"
 
 namespace primgr::situations {
 
@@ -25,7 +26,7 @@ Advice cancel_queries(const Node_Status& standby) {
 }
 
 Advice await_replay(const Node_Status& standby) {
-  return {Repair::wait, standby, "Wait: {node} is still replaying WAL."};
+  return wait_for_recovery({Repair::wait, standby, "Wait: {node} is still replaying WAL."});
 }
 
 // Makes a standby continue to replay WAL.
@@ -82,9 +83,13 @@ Advices restore_streaming(const Cluster_View& view, const Node_Status& standby,
              "{other} lacks the replication slot that primary_slot_name on {node} names."}};
   }
   if (standby.position && standby.position < writer.notes.oldest_wal) {
-    const Advices wait = {{Repair::wait, standby, writer,
-                           "{other} no longer has the WAL that {node} needs. If {node} has a "
-                           "restore_command, wait while its position advances."}};
+    const Advices wait = {wait_for_recovery(
+        {Repair::wait, standby, writer,
+         "{other} no longer has the WAL that {node} needs. If {node} has a restore_command, wait "
+         "while its position advances."},
+        "{other} no longer has the WAL that {node} needs, and WAL from an archive is overdue "
+        "there. "
+        "If {node} has a restore_command, check its log.")};
     const Advices rejoin = rejoin_for_vote(view, writer);
     return or_else(or_else(wait, if_it_stands_still, rejoin),
                    rejoin.empty() ? if_it_stands_still : "If that rejoin is not possible",
@@ -253,8 +258,10 @@ Advices win_vote(const Cluster_View& view, const Node_Status& voter, const Node_
   if (std::ranges::count(writer.replication.standbys, "backup", &Attached_Standby::state) == 0) {
     return back;
   }
-  return or_else({{Repair::wait, voter, writer,
-                   "Wait: a base backup of {other} is running, perhaps to clone {node}."}},
+  // primgr sees neither whom the backup is for, nor how far it has come.
+  return or_else({{Repair::by_hand, voter, writer,
+                   "A base backup of {other} is running. If it is a clone for {node}, let it "
+                   "finish; pg_stat_progress_basebackup on {other} shows whether it advances."}},
                  "If that backup is not for {node}", back);
 }
 
@@ -281,23 +288,23 @@ Advices after_replay(const Cluster_View& view, const Node_Status& promoted, cons
                "Start the standby {node}, to see whether it follows the promotion of {other}."}};
     }
     if (Advices advices = resume_replay(view, node); !advices.empty()) return advices;
-    if (node.server == Server::starting || is_replaying(node) ||
-        (node.notes.has_restore_command && is_just_archived)) {
-      return or_else({{Repair::wait, node, promoted,
-                       "Wait: {node} is still replaying WAL, and may then follow the promotion of "
-                       "{other}."}},
-                     if_it_stands_still, back);
-    }
+    const Advice wait(
+        Repair::wait, node, promoted,
+        "Wait: {node} is still replaying WAL, and may then follow the promotion of {other}.");
+    if (node.notes.has_restore_command && is_just_archived)
+      return or_else({wait}, if_it_stands_still, back);
+    if (node.server == Server::starting || is_replaying(node))
+      return or_else({wait_for_recovery(wait)}, if_it_stands_still, back);
   }
   return back;
 }
 
 Advices await_start(const Cluster_View& view, const Node_Status& writer) {
   if (!view.starting) return {};
-  return or_else(
-      {{Repair::wait, *view.starting, writer, "Wait: PostgreSQL on {node} is starting."}},
-      "If its log says that WAL is missing",
-      {{Repair::clone, *view.starting, writer, "Clone {node} from {other}."}});
+  return or_else({wait_for_recovery({Repair::wait, *view.starting, writer,
+                                     "Wait: PostgreSQL on {node} is starting."})},
+                 "If its log says that WAL is missing",
+                 {{Repair::clone, *view.starting, writer, "Clone {node} from {other}."}});
 }
 
 Advices reattach(const Cluster_View& view, const Node_Status& node) {
@@ -323,21 +330,22 @@ Advices detached_node(const Cluster_View& view) {
   if (!view.primary) return {};
   // A rewind stops the server, so writes go on only if another node has got its vote back first.
   Advices postponed;
+  Step_Choice choice;
   for (const Node_Pointers* nodes : {&view.writers, &view.up_first}) {
     for (const Node_Status* node : *nodes) {
       Advices advices = reattach(view, *node);
       if (advices.empty()) continue;
       const bool stops_writes =
           advices.front().repair == Repair::rejoin && is_vote_needed(*node, *view.primary);
-      if (!stops_writes) return advices;
-      if (postponed.empty()) postponed = std::move(advices);
+      if (!stops_writes && choice.offer(advices)) return choice.steps();
+      if (stops_writes && postponed.empty()) postponed = std::move(advices);
     }
   }
-  if (!postponed.empty()) return postponed;
+  if (choice.offer(postponed)) return choice.steps();
   for (const Node_Status* writer : view.writers) {
-    if (writer != view.primary) return demote_needed_writer(view, *writer);
+    if (writer != view.primary && choice.offer(demote_needed_writer(view, *writer))) break;
   }
-  return {};
+  return choice.steps();
 }
 
 Advices no_reads(const Cluster_View& view) {

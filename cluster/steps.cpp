@@ -33,6 +33,7 @@ Step make_step(const Advice& advice) {
   step.when = advice.fill(advice.when);
   step.why = advice.fill(advice.why);
   step.risk = advice.risk();
+  step.is_overdue = advice.is_overdue;
   const Repair_Definition* repair = find_repair(advice.repair);
   if (!repair) return step;
 

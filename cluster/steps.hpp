@@ -24,8 +24,9 @@ struct Step {
   std::string config;                // the argument of --config; empty: none
 
   std::string why;
-  std::string risk;  // what can be lost; empty: nothing
-  std::string when;  // for an alternative: the condition under which it is right
+  std::string risk;         // what can be lost; empty: nothing
+  std::string when;         // for an alternative: the condition under which it is right
+  bool is_overdue = false;  // it says that something which was awaited has not happened
 
   std::string prompt_and_command() const { return with_prompt(user, node, command); }
 };

@@ -153,7 +153,7 @@ Cluster_Verdict judge_with_primary(const Assessment& assessment) {
     return degraded("is the primary, but clients cannot write to it");
   }
   if (!situations::primary_is_unreachable(view).empty())
-    return degraded("is the primary, but its standbys cannot connect to it, nor perhaps clients");
+    return degraded("is the primary, but a standby cannot connect to it, nor perhaps clients");
   if (const std::string weakness = find_weakness(assessment); !weakness.empty()) {
     return degraded("accepts writes, but " + weakness);
   }

@@ -94,6 +94,16 @@ std::string judge_step(const Cluster& cluster, const Advice& advice, const Step&
   return "";
 }
 
+// The operator may have stopped the primary that overtook that node, in order to fail over.
+bool stops_last_writer(const Cluster& cluster, const Advice& advice) {
+  const int on = advice.on->row.id - 1;
+  if (advice.repair != Repair::stop || !cluster.is_overtaken(on)) return false;
+  for (int i = 0; i < model::size; ++i) {
+    if (cluster.takes_writes(i) != (i == on)) return false;
+  }
+  return true;
+}
+
 // Runs what a bare --repair offers on each host whose daemon is off. Returns as the next one does.
 std::string run_without_daemon(const Cluster& cluster, const Known& known) {
   for (int i = 0; i < model::size; ++i) {
@@ -134,6 +144,31 @@ std::string run_out_of_order(const Cluster& cluster, const Known& known) {
   return "";
 }
 
+// Advances the clocks of the reports, as if nothing else happened in that time.
+void let_reports_age(std::vector<Node_Status>& nodes, Time time, const Known& known) {
+  const auto advance = [&](std::optional<double>& seconds) {
+    if (seconds) *seconds += in_seconds(time);
+  };
+  for (Node_Status& node : nodes) {
+    if (!node.answered) continue;
+    node.time_in_state += time;
+    node.uptime += time;
+    advance(node.notes.started);
+    if (node.replay_idle && known.progress) *node.replay_idle += time;
+    for (Reported_Change& change : node.history) {
+      if (change.ago >= 0s) change.ago += time;
+    }
+    // The daemon ends that wait, unless its server admits no clients.
+    if (node.decision.reason.cause() == Cause::awaits_promotion && node.clients_blocked.empty())
+      node.decision.reason = "it has no quorum";
+    const Node_Status* primary = find_status(nodes, node.primary);
+    if (primary && primary->is_up()) continue;
+    advance(node.notes.upstream_seen);
+    if (node.lag.stale) *node.lag.stale += time;
+    if (node.primary_position) node.primary_position->age += time;
+  }
+}
+
 // Types the first line until all is well. Returns what is wrong; empty: nothing.
 std::string operate(Cluster cluster, const Known& known, std::string& story) {
   const unsigned had = is_decided(cluster) ? 0 : most_rows(cluster);
@@ -148,6 +183,12 @@ std::string operate(Cluster cluster, const Known& known, std::string& story) {
       return had & ~primary.rows ? "rows are lost that another order keeps" : "";
     }
     if (!seen.insert(cluster).second) return "it does not come to an end";
+    Known just_now = known;
+    just_now.since = 1s;
+    for (const Known& moment : {just_now, known}) {
+      std::string wrong = find_endless_wait(model::tell(cluster, moment), known);
+      if (!wrong.empty()) return wrong;
+    }
     const std::vector<Node_Status> told = model::tell(cluster, known);
     const std::vector<Advice> advices = diagnose(Cluster_View(told));
     if (advices.empty()) return "nothing is offered";
@@ -163,6 +204,8 @@ std::string operate(Cluster cluster, const Known& known, std::string& story) {
     if (const std::string wrong = judge_step(cluster, advice, words); !wrong.empty()) {
       return wrong + ": " + words.why;
     }
+    if (advices.size() == 1 && stops_last_writer(cluster, advice))
+      return "the only step is to stop the only server that accepts writes";
     const bool wrote = cluster.primary() >= 0;
     const Cluster before = cluster;
     if (const std::string why = obey(cluster, advice, known); !why.empty()) {
@@ -235,6 +278,21 @@ Cluster cluster_with_past(Layout layout) {
 }
 
 }  // namespace
+
+std::string find_endless_wait(std::vector<Node_Status> nodes, const Known& known) {
+  const Advices now = diagnose(Cluster_View(nodes));
+  if (now.empty() || now.front().repair != Repair::wait) return "";
+  const std::string wait = now.front().fill(now.front().why);
+  let_reports_age(nodes, 1h, known);
+  const Cluster_View view(nodes);
+  const Advices later = diagnose(view);
+  if (later.empty()) return view.primary ? "" : "nothing is offered after: " + wait;
+  if (later.front().repair == Repair::wait) return "a wait has no end: " + wait;
+  const bool has_way_out = std::ranges::count(later, false, &Advice::is_overdue) > 0;
+  // Without a standby that runs, there is nothing to do but to see to the server that is awaited.
+  if (has_way_out || view.primary || view.standbys.empty()) return "";
+  return "only an overdue wait is offered after: " + wait;
+}
 
 Operator_Result search_losses(int events, Layout layout, Known known, std::size_t most_stories) {
   const std::vector<Fault> faults = model::diverging_faults();

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/time.hpp"
+#include "cluster/node_status.hpp"
 
 namespace primgr::prove {
 
@@ -29,6 +30,7 @@ struct Known {
   bool promotion_times = true;  // the histories show who was the primary after a promotion
   bool voids = true;            // the voters refuse a promotion that was overtaken
   bool records = true;          // they report that
+  bool progress = true;         // a standby reports when its replay last advanced
   Time since = std::chrono::seconds(100);  // how long each state has lasted
 };
 
@@ -46,6 +48,10 @@ enum class Layout { standbys, witness, two_sites, archive };
 // of --status until all is well. At most `most_stories` are told.
 Operator_Result search_cures(int faults, Layout layout, Known known = {},
                              std::size_t most_stories = 20);
+
+// What is wrong with the advice for these nodes, if it is to wait and then nothing happens for an
+// hour. Empty: nothing, or the first step is no wait.
+std::string find_endless_wait(std::vector<Node_Status> nodes, const Known& known = {});
 
 // Tries every sequence of so many events: faults, runs of the timer, and repairs that are typed
 // without --yes. No acknowledged commit may disappear from all nodes without consent. In each

@@ -355,6 +355,8 @@ std::vector<Reported_Change> history_of(const Cluster& cluster, int i, const Kno
 }  // namespace
 
 std::vector<Node_Status> tell(const Cluster& cluster, const Known& known) {
+  // A fault has either just happened, or repmgrd has had all its time.
+  const Time outage = known.since > 1s ? 1000s : known.since;
   std::vector<Node_Status> nodes;
   for (int i = 0; i < size; ++i) {
     const Host& host = cluster.hosts[i];
@@ -410,6 +412,8 @@ std::vector<Node_Status> tell(const Cluster& cluster, const Known& known) {
       told.replication.received = told.position;
       told.replication.position = *told.position - (host.has_backlog && known.backlogs ? 0x100 : 0);
       told.notes.has_restore_command = cluster.archive && known.archives;
+      told.replay_idle = 0s;
+      told.notes.upstream_seen = cluster.is_up(host.named) ? 0 : in_seconds(outage);
     }
     told.replication.paused = standby && host.paused;
     told.lag.streaming = cluster.streams(i);
@@ -418,7 +422,7 @@ std::vector<Node_Status> tell(const Cluster& cluster, const Known& known) {
     told.notes.configured = host.configured == Host::before ? 2000
                             : host.configured == Host::now  ? 1
                                                             : 100;
-    if (standby && !cluster.streams(i)) told.lag.stale = 1000s;
+    if (standby && !cluster.streams(i)) told.lag.stale = outage;
     for (int other = 0; other < size; ++other) {
       const Host& peer = cluster.hosts[other];
       if (peer.lacks_wal) told.notes.oldest_wal = position_of(peer.rows) + 1;

@@ -12,6 +12,7 @@
 
 #include "cluster/diagnosis.hpp"
 #include "cluster/steps.hpp"
+#include "prove/operator.hpp"
 #include "tests/world.hpp"
 
 inline Json rows(int primary, int size) {
@@ -124,6 +125,7 @@ struct Nodes {
   // What --status offers first, and then.
   std::vector<std::string> steps() const {
     const std::vector<Node_Status> members = told();
+    CHECK(primgr::prove::find_endless_wait(members) == "");
     std::vector<std::string> texts;
     for (const Step& step : make_steps(diagnose(Cluster_View(members)))) {
       CAPTURE(step.why);

@@ -234,7 +234,8 @@ TEST_CASE("a failed promotion by repmgrd is not waited for without end") {
   }
   CHECK(nodes.next().starts_with("Wait: repmgrd will promote n2"));
   nodes.at(2)["repmgr"]["primarySeenSeconds"] = 600;
-  CHECK(nodes.next() == "root@n2 primgr --repair promote");
+  CHECK(nodes.next().starts_with("repmgrd should have promoted n2"));
+  CHECK(nodes.alternative() == "root@n2 primgr --repair promote");
 }
 
 TEST_CASE("a second failure before the first one is mended") {
@@ -552,7 +553,7 @@ TEST_CASE("a data directory that is being filled is not deleted") {
   nodes.down(3, "stopped");
   nodes.at(3)["history"] = {{{"from", "Primary"}, {"to", "Down"}, {"agoSeconds", 300}}};
   nodes.at(1)["standbys"] = {{{"name", "n2"}}, {{"name", "pg_basebackup"}, {"state", "backup"}}};
-  CHECK(nodes.next().starts_with("Wait: a base backup of n1 is running"));
+  CHECK(nodes.next().starts_with("A base backup of n1 is running"));
 }
 
 TEST_CASE("a primary that is restored to a point in time is neither replaced nor driven past it") {

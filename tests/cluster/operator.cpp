@@ -43,6 +43,7 @@ TEST_CASE("each rule for advice is found missing when it is left out") {
   CHECK_FALSE(search_cures(3, Layout::standbys, {.logs_in_first = false}).stories.empty());
   CHECK_FALSE(search_cures(3, Layout::archive, {.archives = false}, 1).stories.empty());
   CHECK_FALSE(search_cures(2, Layout::standbys, {.backlogs = false}, 1).stories.empty());
+  CHECK_FALSE(search_cures(2, Layout::standbys, {.progress = false}, 1).stories.empty());
   CHECK_FALSE(search_cures(3, Layout::archive, {.records = false}, 1).stories.empty());
 }
 

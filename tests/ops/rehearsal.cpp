@@ -204,7 +204,7 @@ TEST_CASE_FIXTURE(Rehearsed_Nodes, "standbys that cannot connect count against t
   fail(2, {{"unreachable", "n1"}});
   CHECK(verdict().starts_with("n1 accepts writes"));
   fail(3, {{"unreachable", "n1"}});
-  CHECK(verdict().starts_with("n1 is the primary, but its standbys cannot connect to it"));
+  CHECK(verdict().starts_with("n1 is the primary, but a standby cannot connect to it"));
   at(1)["startedSeconds"] = 5;
   CHECK(verdict().starts_with("n1 accepts writes"));
 }

@@ -1,0 +1,201 @@
+// The end of each wait, and what --status says of a primary that is neither healthy nor dead.
+// Nodes::steps() also checks, for every test of the diagnosis, that its wait has an end.
+
+#include "cluster/waits.hpp"
+
+#include <doctest/doctest.h>
+
+#include "cluster/assessment.hpp"
+#include "cluster/veto_record.hpp"
+#include "tests/nodes.hpp"
+
+TEST_SUITE_BEGIN("waits");
+
+namespace {
+
+// n1 has been lost for that long, by the clock of repmgrd on n2 alone.
+Nodes after_loss_of_primary(int seconds) {
+  Nodes nodes;
+  nodes.gone(1);
+  for (const int id : {2, 3}) {
+    nodes.at(id)["replication"] = {{"streaming", false}, {"streamedAgoSeconds", seconds}};
+  }
+  nodes.at(2)["repmgr"]["primarySeenSeconds"] = seconds;
+  // It has more WAL, and no repmgrd, like an old primary in the middle of its rejoin.
+  nodes.at(3)["position"] = "0/5000000";
+  nodes.at(3)["repmgr"]["running"] = nodes.at(3)["repmgr"]["registered"] = false;
+  return nodes;
+}
+
+// n1 has a quorum, and repmgrd has not seen it for a minute on either standby.
+Nodes behind_firewall(bool streams) {
+  Nodes nodes;
+  for (const int id : {2, 3}) {
+    nodes.at(id)["repmgr"]["primarySeenSeconds"] = 60;
+    nodes.at(id)["replication"]["streaming"] = streams;
+  }
+  if (!streams) nodes.at(1)["standbys"] = Json::array();
+  return nodes;
+}
+
+Json veto_of(const char* cause, const char* reason, int lasted = 0) {
+  return {{"reason", reason}, {"cause", cause}, {"agoSeconds", 1}, {"lastedSeconds", lasted}};
+}
+
+// n2 has been promoted beside n1, whose postmaster hangs.
+Nodes after_promotion_beside_hung_postmaster() {
+  Nodes nodes;
+  nodes.writes(1, "Unknown", 1);
+  nodes.at(1)["cause"] = "awaitsPromotion";
+  nodes.at(1)["reason"] =
+      "it has a quorum, but waits for the outcome of the promotion of n2 (2 of 3)";
+  nodes.at(1)["clientsBlocked"] = "new clients hang";
+  nodes.writes(2, "Unknown", 0);
+  nodes.promoted(2);
+  nodes.at(2)["promotedAt"] = "0/3000000";
+  return nodes;
+}
+
+std::string forecast_of(const Nodes& nodes) {
+  const std::vector<Node_Status> told = nodes.told();
+  const Assessment assessment(told);
+  const Outlook& outlook = assessment.outlooks.begin()->second;
+  return outlook.summary + " " + joined(texts_of(outlook.problems));
+}
+
+}  // namespace
+
+TEST_CASE("the wait for repmgrd ends by the clock of the standby that it would promote") {
+  CHECK(after_loss_of_primary(5).next().starts_with("Wait: repmgrd will promote n2"));
+  const std::vector<std::string> steps = after_loss_of_primary(200).steps();
+  REQUIRE(steps.size() == 2);
+  CHECK(steps[0].starts_with("repmgrd should have promoted n2"));
+  CHECK(steps[1] == "root@n3 primgr --repair promote");
+}
+
+TEST_CASE("a wait for replay lasts while it advances, and then hides no other step") {
+  Nodes nodes;
+  nodes.at(1)["oldestWal"] = "0/4000000";
+  nodes.at(2)["replication"] = {{"streaming", false}, {"replayIdleSeconds", 1}};
+  nodes.at(1)["standbys"].erase(0);
+  nodes.at(3)["repmgr"]["running"] = false;
+  CHECK(nodes.steps().front().ends_with("wait while its position advances."));
+
+  nodes.at(2)["replication"]["replayIdleSeconds"] = 30;
+  const std::vector<std::string> steps = nodes.steps();
+  REQUIRE(steps.size() == 3);
+  CHECK(steps[0] == "root@n3 primgr --repair restart-repmgrd");
+  CHECK(count(steps[1], "overdue") == 1);
+  CHECK(steps[2] == "root@n2 primgr --repair clone n1");
+}
+
+TEST_CASE("a deadline alone does not make a step that loses commits the first one") {
+  Node_Status node, other;
+  const Advice wait(Repair::wait, node, "Wait.");
+  Step_Choice choice;
+  CHECK_FALSE(choice.offer({wait_until(wait, 2s, 1s, "It is overdue.")}));
+  CHECK(choice.offer({{Repair::rejoin, other, node, "Rejoin {node}."}}));
+  const std::vector<Step> steps = make_steps(choice.steps());
+  REQUIRE(steps.size() == 2);
+  CHECK(steps[0].is_overdue);
+  CHECK(steps[1].when == "Besides");
+}
+
+TEST_CASE("a start of the last primary that is overdue hides no daemon that is down") {
+  Nodes nodes;
+  nodes.down(1, "starting");
+  nodes.gone(3, Cause::refused);
+  CHECK(nodes.steps().front() == "Wait: PostgreSQL on n1 is starting.");
+  nodes.at(1)["stateSeconds"] = 600;
+  CHECK(nodes.steps().front().starts_with("root@n3 systemctl restart primgr"));
+  CHECK(nodes.steps().back() == "root@n2 primgr --repair promote");
+}
+
+TEST_CASE("a firewall is named without a rehearsal and without a veto") {
+  CHECK(behind_firewall(false).next().starts_with("Check listen_addresses and the firewall on n1"));
+}
+
+TEST_CASE("while a veto stands, the step has its reason and a way out, and repmgrd is not blamed") {
+  for (const bool streams : {false, true}) {
+    Nodes nodes = behind_firewall(streams);
+    nodes.at(2)["repmgr"]["veto"] = veto_of("primaryInUse", "n1 still has a quorum");
+    const std::vector<std::string> steps = nodes.steps();
+    REQUIRE(steps.size() == 2);
+    CHECK(steps[0].starts_with("Check the firewall"));
+    CHECK(steps[0].ends_with("vetoes the promotion of n2, because n1 still has a quorum."));
+    CHECK(steps[1].starts_with(streams ? "Stop PostgreSQL on n1" : "root@n1 primgr --repair stop"));
+    CHECK(count(forecast_of(nodes), "hangs") == 0);
+  }
+  CHECK(count(forecast_of(behind_firewall(true)), "hangs") > 0);
+}
+
+TEST_CASE("a past veto degrades nothing") {
+  Nodes nodes;
+  nodes.at(2)["repmgr"]["primarySeenSeconds"] = 0.5;
+  for (const char* cause : {"primaryInUse", "loss", "other"}) {
+    nodes.at(2)["repmgr"]["veto"] = veto_of(cause, "n1 is running", 60);
+    CHECK(nodes.next() == "");
+  }
+}
+
+TEST_CASE("a veto of --max-loss that the forecast misses is reported once it is repeated") {
+  Nodes nodes = after_loss_of_primary(12);
+  nodes.at(3)["position"] = nodes.at(2)["position"];
+  nodes.at(2)["repmgr"]["veto"] = veto_of("loss", "the loss cannot be determined");
+  CHECK(nodes.next().starts_with("Wait: repmgrd will promote n2"));
+  nodes.at(2)["repmgr"]["veto"]["lastedSeconds"] = 8;
+  CHECK(nodes.next().starts_with("primgr vetoes the failover: the loss cannot be determined."));
+  CHECK(nodes.alternative().ends_with("--repair promote --yes"));
+}
+
+TEST_CASE("a primary that gives way is restarted if a standby has streamed past the promotion") {
+  Nodes nodes = after_promotion_beside_hung_postmaster();
+  CHECK(nodes.next() == "root@n3 primgr --repair follow n2");
+  nodes.at(3)["position"] = nodes.at(3)["replication"]["replayedPosition"] = "0/3000100";
+  CHECK(nodes.next() == "root@n1 primgr --repair restart");
+}
+
+TEST_CASE("the wait of a primary that returns names the promoted node, and no votes") {
+  Nodes nodes = after_promotion_beside_hung_postmaster();
+  nodes.at(1).erase("clientsBlocked");
+  CHECK(nodes.next().starts_with("Wait: n2 has been promoted, and n1"));
+}
+
+TEST_CASE("a primary that does not listen at its address gets a step that names listen_addresses") {
+  Nodes nodes;
+  nodes.at(1)["clientsBlocked"] = "PostgreSQL does not listen at its registered address, n1:5432";
+  nodes.at(1)["clientsBlockedCause"] = "notListening";
+  CHECK(nodes.next().starts_with("Check listen_addresses and port on n1"));
+}
+
+TEST_CASE(
+    "a standby that only the primary cannot reach may take over, and the network comes first") {
+  Nodes nodes;
+  nodes.gone(2);
+  // Its WAL sender remains for wal_sender_timeout.
+  nodes.at(1)["standbys"] = {{{"name", "n2"}, {"silentSeconds", 5}, {"flushLagBytes", 800}}};
+  nodes.at(3)["state"] = "Unknown";
+  nodes.at(3)["replication"] = nullptr;
+  for (const int id : {1, 3}) nodes.at(id)["nodes"][2]["type"] = "witness";
+  CHECK(forecast_of(nodes).starts_with("If n1 fails: no node that answers can take over."));
+
+  nodes.at(3)["unanswered"] = Json::array();
+  CHECK(forecast_of(nodes).starts_with("If n1 fails: n2 may take over"));
+  CHECK(count(forecast_of(nodes), "would then be lost") == 1);
+  CHECK(nodes.next().starts_with("Repair the network between n1 and n2"));
+}
+
+TEST_CASE("the record of a veto is read back, bounded, and expires") {
+  const std::string text = print_veto({std::string(1000, 'x'), Veto_Cause::loss, 0s, 7s}, 100s);
+  const Veto_Record read = parse_veto(text, 103s).value_or(Veto_Record());
+  CHECK(read.reason.size() == 600);
+  CHECK(read.cause == Veto_Cause::loss);
+  CHECK(read.ago == 3s);
+  CHECK(read.lasted == 7s);
+  CHECK_FALSE(parse_veto(text, 101s + veto_lifetime));
+  CHECK_FALSE(parse_veto(text, 50s));
+  for (const char* other : {"", "[]", "{\"boottime\":1}", "{\"reason\":\"x\"}"})
+    CHECK_FALSE(parse_veto(other, 2s));
+}
+
+TEST_SUITE_END();
