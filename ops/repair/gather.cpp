@@ -177,8 +177,15 @@ void read_own_server(const Host& host, Server_Evidence& self) {
     std::vector<Query> queries;
     add_queries(login, queries);
     read_results(host.queries(queries, inspection_limit).data(), self);
-    self.is_stalled = self.role == Server_Evidence::Role::writer &&
-                      host.try_query({login, is_stalled_sql}).rows == Rows{{"t"}};
+    const Query_Result stall = self.role == Server_Evidence::Role::writer
+                                   ? host.try_query({login, is_stalled_sql})
+                                   : Query_Result();
+    self.is_stalled = stall.rows == Rows{{"t"}};
+    // A hanging disk may block this query alone, which must not pass for a healthy server.
+    if (!stall.error.empty()) {
+      self.role = Server_Evidence::Role::silent;
+      self.error = without_passwords(stall.error);
+    }
   }
   // A server that is silent may have to be stopped because its disk hangs.
   try {
