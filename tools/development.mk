@@ -2,7 +2,7 @@
 # need, through sudo if necessary.
 
 .PHONY: need-root lab-deps test-deps check check-long check-alone $(CROSS:%=check-%) check-build check-httplib check-deploy check-ansible \
-        check-postgresql check-major-upgrade check-updates check-rehearsal check-health-check simulate prove faults robot repairs second-events lifetime forecasts harm fuzz sanitize sanitize-lab demo bench outage developer-programs \
+        check-postgresql check-major-upgrade check-updates check-rehearsal check-health-check check-haproxy simulate prove faults robot repairs second-events lifetime forecasts harm fuzz sanitize sanitize-lab demo bench outage developer-programs \
         lint check-style tidy docs pictures format
 
 # ---- compiling the tests ------------------------------------------------------------------------
@@ -147,6 +147,16 @@ check-health-check: need-root primgr lab-deps ## install only the health check a
 	tests/lab/health_check.sh debian
 	tests/lab/health_check.sh redhat witness
 	tests/lab/health_check.sh debian witness own-role
+
+# The lab's hosts must be able to see these.
+HAPROXY_SUITES = bookworm trixie
+OTHER_HAPROXY  = /var/tmp/primgr-haproxy/%/bin/haproxy
+$(OTHER_HAPROXY): ; @tools/fetch-haproxy $* /var/tmp/primgr-haproxy/$*
+
+check-haproxy: need-root primgr $(B)/tests lab-deps $(HAPROXY_SUITES:%=$(OTHER_HAPROXY)) ## test our HAProxy lines with the HAProxy of Debian 12 and 13: HAPROXY_SUITES=trixie
+	for haproxy in $(filter %/haproxy,$^); do \
+	  $$haproxy -v && PATH=$${haproxy%/*}:$$PATH LAB_HAPROXY=$$haproxy $(B)/tests --source-file='*lab/haproxy.cpp,*lab/haproxy_events.cpp,*lab/manual.cpp' || exit; \
+	done
 
 check-rehearsal: need-root primgr lab-deps ## leave the rehearsal running for 30 minutes, and measure its cost
 	@tests/lab/rehearsal_cost.sh
