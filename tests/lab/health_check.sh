@@ -163,7 +163,7 @@ add_time_limits() {
   local screen limits node role
   await 'the missing timeout is the next step' says n1 'primgr --status | grep ^Next' tcp_user_timeout
   screen=$(on n1 root 'primgr --status')
-  mentions_setup_once "$screen"
+  [[ $screen != *--setup* ]] || fail "--status does not recommend --setup: $screen"
   limits=$(grep ^Next <<<"$screen" | cut -d '`' -f 2)
   for node in "${nodes[@]}"; do
     [[ $node != n3 ]] || ! is witness || continue
