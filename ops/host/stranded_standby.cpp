@@ -29,9 +29,10 @@ std::optional<Registered_Node> find_promoted_standby(const Host& host, const Log
   const auto node = std::ranges::find(nodes, writers[0].name, &Registered_Node::name);
   if (node == nodes.end()) return std::nullopt;
   // Its type does not tell, because this standby may have replayed the promotion from an archive.
-  const Query is_new{own,
-                     "SELECT upstream_node_id <> $2 FROM repmgr.nodes WHERE node_id = $1",
-                     {std::to_string(host.repmgr.conf.node_id), std::to_string(node->id)}};
+  const Query is_new{
+      own,
+      "SELECT upstream_node_id IS DISTINCT FROM $2 FROM repmgr.nodes WHERE node_id = $1",
+      {std::to_string(host.repmgr.conf.node_id), std::to_string(node->id)}};
   return host.try_query(is_new).rows == Rows{{"t"}} ? std::optional(*node) : std::nullopt;
 }
 
