@@ -28,8 +28,8 @@ CREATE FUNCTION repmgr.repmgrd_pause(boolean) RETURNS void LANGUAGE sql
   AS 'SELECT repmgr.real_pause($1) WHERE repmgr.trap()';
 CREATE FUNCTION repmgr.create_key() RETURNS void LANGUAGE sql AS '')";
 
-const std::string server_logs =
-    "$(find /var/log/postgresql /var/lib/pgsql -name 'postgresql-*.log' 2>/dev/null)";
+// The lab's Red Hat hosts log to the journal.
+const std::string server_log = "{ cat /var/log/postgresql/postgresql-*.log; journalctl; } 2>&1";
 
 class Demoted_Cluster : public Repair_Lab {
  public:
@@ -66,7 +66,7 @@ class Demoted_Cluster : public Repair_Lab {
     return ran.output;
   }
   std::string trapped(const std::string& node) const {
-    return hosts.run(node, "root", "grep -hE 'LOG: +trapped' " + server_logs).output;
+    return hosts.run(node, "root", server_log + " | grep -E 'LOG: +trapped'").output;
   }
 };
 
@@ -74,7 +74,6 @@ void use_every_command(const Demoted_Cluster& cluster, const std::string& node) 
   CAPTURE(node);
   cluster.hosts.must(node, "root", "primgr --setup");
   cluster.hosts.must(node, "postgres", "primgr --rehearse");
-  CHECK(mentions(cluster.hosts.run(node, "root", "primgr --check-cluster"), "OK"));
   if (node == "n1") return;
   cluster.as_repmgr(node, "SELECT repmgr.notify_follow_primary(1)");
   CHECK(eventually(
@@ -94,6 +93,7 @@ TEST_CASE("no command and no service runs code of the role repmgr as a superuser
   const Hosts& hosts = cluster.hosts;
   cluster.lab.sql("n1", "COMMENT ON SCHEMA primgr IS 'to be created again'");
   for (const std::string& node : cluster.lab.nodes()) use_every_command(cluster, node);
+  CHECK(mentions(hosts.run("n2", "root", "primgr --check-cluster"), "no problems"));
   CHECK(cluster.lab.sql(
             "n1", "SELECT proowner FROM pg_proc WHERE oid = 'primgr.create_key'::regproc") == "10");
   CHECK(mentions(hosts.run("n2", "postgres", "PGPASSWORD=secret primgr --validate-failover any"),

@@ -21,9 +21,9 @@ TEST_CASE("the watch keeps one session on a standby, and follows with the PATH o
   };
   // Only the shell that starts repmgrd can tell this PATH.
   hosts.must("n3", "root",
-             "mkdir /opt/own && printf '#!/bin/sh\\ntouch /tmp/followed; exec \"$@\"\\n'"
-             " >/opt/own/wrap && chmod 755 /opt/own /opt/own/wrap &&"
-             " echo 'export PATH=$PATH:/opt/own' >>/etc/default/repmgrd &&"
+             "mkdir /usr/own && printf '#!/bin/sh\\ntouch /tmp/followed; exec \"$@\"\\n'"
+             " >/usr/own/wrap && chmod 755 /usr/own /usr/own/wrap &&"
+             " echo 'export PATH=$PATH:/usr/own' >>/etc/default/repmgrd &&"
              " sed -i \"s/^follow_command *= *'/&wrap /\" /etc/repmgr.conf &&"
              " systemctl restart repmgrd primgr-watch");
   CHECK(await_session());
@@ -51,7 +51,7 @@ TEST_CASE("the watch keeps one session on a standby, and follows with the PATH o
     journal = hosts.run("n3", "root", "journalctl -u primgr-watch | grep 'repeat its election'");
     return journal.status == 0;
   }));
-  CHECK_MESSAGE(std::regex_search(journal.output, std::regex(R"(primary for 1?\d s)")),
+  CHECK_MESSAGE(std::regex_search(journal.output, std::regex(R"(primary for 1?\d\.\d s)")),
                 journal.output);
   hosts.must("n3", "root", "systemctl kill --kill-who=main -s KILL repmgrd");
   hosts.must("n3", "root", "systemctl stop repmgrd");
