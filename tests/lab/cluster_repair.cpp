@@ -10,6 +10,7 @@
 #include <thread>
 
 #include "tests/daemon/http_client.hpp"
+#include "tests/lab/overdue_wait.hpp"
 
 namespace {
 
@@ -102,6 +103,7 @@ bool Cluster_Repair::converge() {
     if (!led && waited(attempt) > attempt.patience + 10) {  // repmgrd has given up, too
       ++repmgr_trouble_;
       attempt.patience += 40;
+      note_overdue_wait();
       repair_without_leader(attempt);
     }
     std::this_thread::sleep_for(100ms);
@@ -110,6 +112,16 @@ bool Cluster_Repair::converge() {
   // Before the next fault every standby has to name the leader, or repmgrd cannot follow.
   eventually(15, [&] { return watch_.all_name(watch_.name(watch_.leader())); });
   return true;
+}
+
+void Cluster_Repair::note_overdue_wait() {
+  if (!overdue_wait_.empty()) return;
+  const auto read_status = [&] {
+    return primgr::parse_cluster_status(lab_.ask(watch_.name(0), "/cluster").body)
+        .value_or(primgr::Cluster_Status());
+  };
+  overdue_wait_ =
+      find_overdue_wait(read_status, [&] { return watch_.status(watch_.leader()) == 200; });
 }
 
 // On each server that takes writes: which of them stays primary is not settled yet.

@@ -39,6 +39,9 @@ class Cluster_Repair {
   int repmgr_trouble() const { return repmgr_trouble_; }
   int postgres_trouble() const { return postgres_trouble_; }
 
+  // See overdue_wait.hpp. It is looked for when repmgrd has had its time. Empty: there was none.
+  const std::string& overdue_wait() const { return overdue_wait_; }
+
   // Prints the facts about each node, and the verdict.
   void diagnose() const;
   // Copies the lab's logs and configuration into that folder, which is created anew, and prints its
@@ -56,6 +59,7 @@ class Cluster_Repair {
   void repair_members(Attempt& attempt) const;
   void repair_node(Attempt& attempt, std::size_t node, bool led);
   void repair_without_leader(Attempt& attempt);
+  void note_overdue_wait();
   // The node of the newest timeline that accepts writes.
   std::optional<std::size_t> newest_primary() const;
   Node_Facts facts(std::size_t node) const;
@@ -68,4 +72,5 @@ class Cluster_Repair {
   // down.
   std::vector<double> down_since_, started_;
   int repmgr_trouble_ = 0, postgres_trouble_ = 0;
+  std::string overdue_wait_;
 };

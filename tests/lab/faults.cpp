@@ -155,6 +155,7 @@ class Campaign {
         {"no row sent to a standby", writers_->sent_to_standbys() == 0},
         {"no read from a server that primgr refused", misread == 0},
         {"reads continue", read_on},
+        {repair_.overdue_wait(), repair_.overdue_wait().empty()},
         {"no false alarm", false_alarms_ == 0},
         {"a crashed primary is reported in time", percentile(crashed_, 0.95) <= crashed_p95},
         {"an isolated primary steps down in time", percentile(isolated_, 1) <= isolated_max},

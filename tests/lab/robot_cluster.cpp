@@ -12,6 +12,7 @@
 #include <stdexcept>
 
 #include "base/text.hpp"
+#include "tests/lab/overdue_wait.hpp"
 
 namespace robot {
 
@@ -36,6 +37,15 @@ constexpr const char* unify_local_logins = R"sh(
   sed -i -E -e '$a local all,replication all peer' \
     -e '/^local\s+\S+\s+(all|postgres|primgr)\s/d' "$file"
   kill -HUP "$(head -n 1 $files/data/postmaster.pid)")sh";
+
+// Both run on the host of HAProxy.
+constexpr const char* open_session = R"sh(
+  setsid timeout 300 psql -X -h lb -p 5000 -U app postgres >/tmp/session 2>&1 \
+    <<<'INSERT INTO robot VALUES (0) \watch 0.25' &)sh";
+constexpr const char* await_commit_of_session = R"sh(
+  touch /tmp/session; before=$(grep -c '^INSERT' /tmp/session)
+  for i in $(seq 100); do (($(grep -c '^INSERT' /tmp/session) > before)) && exit; sleep 0.1; done
+  tail -n 3 /tmp/session; exit 1)sh";
 
 // A commit may wait for a synchronous standby for ever.
 Ran call_lab_briefly(const std::string& verb) {
@@ -109,6 +119,13 @@ Ran Scene_Cluster::act(const std::string& action) {
   if (verb == "healthy") return {"the verdict is not HEALTHY", await_healthy_verdict() ? 0 : 1};
   if (verb == "haproxy-file") return install_haproxy_file();
   if (verb == "blackout") return cut_all_power();
+  if (verb == "session") hosts_.must("lb", "root", open_session);
+  if (verb == "session" || verb == "session-commits")
+    return hosts_.run("lb", "root", await_commit_of_session);
+  if (std::string node, pattern; verb == "says") {
+    std::getline(words >> node >> std::ws, pattern);
+    return await_text(node, pattern);
+  }
   if (verb == "votes") {
     const auto has_all = [](const primgr::Cluster_Node* node) {
       return node->is_primary() && node->votes.counted == node->votes.of;
@@ -136,13 +153,16 @@ Ran Scene_Cluster::act(const std::string& action) {
     words >> how >> successor;
     return fail_over(how, successor);
   }
-  if (verb != "rows" && verb != "sleep" && verb != "later") return lab_.attempt(action);
+  if (verb != "rows" && verb != "writes" && verb != "sleep" && verb != "later")
+    return lab_.attempt(action);
 
   double number = 0;
   if (!(words >> number) || number < 0) return {"a number must follow " + verb, 1};
   std::string rest;
   std::getline(words >> std::ws, rest);
   if (verb == "rows") return write_rows(static_cast<int>(number), rest);
+  if (verb == "writes")
+    return {"writes do not resume", eventually(number, [&] { return accepts_writes(); }) ? 0 : 1};
   const std::chrono::duration<double> delay(number);
   if (verb == "sleep") {
     std::this_thread::sleep_for(delay);
@@ -154,6 +174,17 @@ Ran Scene_Cluster::act(const std::string& action) {
     }));
   }
   return {"", 0};
+}
+
+Ran Scene_Cluster::await_text(const std::string& node, const std::string& pattern) const {
+  const std::regex wanted(pattern), spaces(R"(\s+)");
+  std::string shown;
+  const bool is_shown = eventually(60, [&] {
+    std::this_thread::sleep_for(500ms);
+    shown = hosts_.run(node, "root", "primgr --status").output;
+    return std::regex_search(std::regex_replace(shown, spaces, " "), wanted);
+  });
+  return {shown, is_shown ? 0 : 1};
 }
 
 Ran Scene_Cluster::install_haproxy_file() {
@@ -223,6 +254,10 @@ std::vector<std::string> Scene_Cluster::find_primaries() const {
     if (lab_.ask(node, "/state?name=robot").status == 200) primaries.push_back(node);
   }
   return primaries;
+}
+
+std::string Scene_Cluster::find_overdue_wait() {
+  return ::find_overdue_wait([&] { return read_status(); }, [&] { return accepts_writes(); });
 }
 
 std::string Scene_Cluster::find_illness() {

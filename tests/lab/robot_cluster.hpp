@@ -40,6 +40,10 @@ class Scene_Cluster {
   // Whether the verdict is HEALTHY.
   bool is_healthy() const;
 
+  // Whether a new client can write a row through HAProxy.
+  bool accepts_writes() { return write_rows(1, "").status == 0; }
+  // See overdue_wait.hpp.
+  std::string find_overdue_wait();
   // Why the cluster does not serve clients with all its nodes; empty: it does. This writes a row.
   std::string find_illness();
   // The problems of `primgr --check-cluster` that the scene does not allow, and the commands of
@@ -76,6 +80,7 @@ class Scene_Cluster {
   // Makes the primary fail by that verb of the lab, and compares what follows with the estimate.
   // `successor`: the only standby that can be expected to win; empty: any candidate can.
   Ran fail_over(const std::string& verb, const std::string& successor);
+  Ran await_text(const std::string& node, const std::string& pattern) const;
   Ran install_haproxy_file();
   Ran cut_all_power() const;
   std::set<int> read_numbers(const std::string& node, const std::string& sql) const;

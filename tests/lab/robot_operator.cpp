@@ -24,6 +24,7 @@ struct Advice_Shown {
   std::string text;  // their reasons
   std::string gist;  // the same with the commands and without times, to tell whether it has changed
   bool starts_with_command = false;
+  bool starts_with_wait = false;
   bool has_command = false;
 };
 
@@ -36,7 +37,10 @@ Advice_Shown read_advice(const Scene_Cluster& cluster) {
     const bool only_shows = primgr::text_at(step, "repair") == "rehearse";
     const std::string command = only_shows ? "" : primgr::text_at(step, "command");
     const std::string why = primgr::text_at(step, "why");
-    if (advice.text.empty()) advice.starts_with_command = !command.empty();
+    if (advice.text.empty()) {
+      advice.starts_with_command = !command.empty();
+      advice.starts_with_wait = why.starts_with("Wait") || primgr::at(step, "overdue") == true;
+    }
     advice.has_command = advice.has_command || !command.empty();
     advice.text += (advice.text.empty() ? "" : " Or: ") + why;
     advice.gist += primgr::text_at(step, "node") + command + std::regex_replace(why, duration, "");
@@ -65,10 +69,12 @@ std::vector<Typed_Command> follow_manual(const std::string& advice,
   return commands;
 }
 
+enum class Goal { health, writes };
+
 class Robot {
  public:
-  Robot(Scene_Cluster& cluster, const Scene& scene, bool is_experienced)
-      : cluster_(cluster), scene_(scene), is_experienced_(is_experienced) {}
+  Robot(Scene_Cluster& cluster, const Scene& scene, bool is_experienced, Goal goal)
+      : cluster_(cluster), scene_(scene), is_experienced_(is_experienced), goal_(goal) {}
 
   Outcome repair() {
     while (await_command()) {
@@ -108,13 +114,17 @@ class Robot {
     std::string gist;
     auto since = Steady::now();
     while (true) {
-      outcome_.failure = cluster_.find_illness();
+      outcome_.failure = goal_ == Goal::health       ? cluster_.find_illness()
+                         : cluster_.accepts_writes() ? ""
+                                                     : "writes through HAProxy fail";
+      if (goal_ == Goal::writes && outcome_.failure.empty()) return false;
       const Advice_Shown advice = read_advice(cluster_);
       outcome_.last_advice = advice.text;
       if (std::exchange(gist, advice.gist) != advice.gist) since = Steady::now();
       const double unchanged = seconds_since(since);
       if (advice.starts_with_command && unchanged >= reading_time) return true;
       if (unchanged >= reading_time && unchanged < patience && work_by_hand(advice.text)) continue;
+      if (unchanged >= reading_time && gives_up_at(advice)) return false;
 
       if (!advice.starts_with_command && outcome_.failure.empty()) {
         if (cluster_.await_delayed_actions()) continue;
@@ -126,6 +136,19 @@ class Robot {
       if (unchanged >= patience) return false;
       std::this_thread::sleep_for(unchanged < 10 ? 1500ms : 4s);
     }
+  }
+
+  // For advice that does not begin with a command. Sets the failure if the answer is yes.
+  bool gives_up_at(const Advice_Shown& advice) {
+    if (advice.starts_with_wait) {
+      const std::string overdue = cluster_.find_overdue_wait();
+      if (!overdue.empty()) outcome_.failure = overdue;
+      return !overdue.empty();
+    }
+    if (goal_ == Goal::health || advice.text.empty() || asks_for_consent(advice)) return false;
+    std::cout << "  " << advice.text << '\n' << std::flush;
+    outcome_.failure.clear();
+    return true;
   }
 
   // The last command is offered again with --yes, so waiting would change nothing.
@@ -174,6 +197,7 @@ class Robot {
   Scene_Cluster& cluster_;
   const Scene& scene_;
   bool is_experienced_;
+  Goal goal_;
   int refusals_ = 0;
   Outcome outcome_;
 };
@@ -192,7 +216,11 @@ bool has_advice(const Scene_Cluster& cluster) {
 }
 
 Outcome follow_advice(Scene_Cluster& cluster, const Scene& scene, bool is_experienced) {
-  return Robot(cluster, scene, is_experienced).repair();
+  return Robot(cluster, scene, is_experienced, Goal::health).repair();
+}
+
+Outcome restore_writes(Scene_Cluster& cluster, const Scene& scene) {
+  return Robot(cluster, scene, true, Goal::writes).repair();
 }
 
 }  // namespace robot

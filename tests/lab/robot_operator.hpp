@@ -29,4 +29,8 @@ bool has_advice(const Scene_Cluster& cluster);
 // of `make repairs`, it always follows the manual.
 Outcome follow_advice(Scene_Cluster& cluster, const Scene& scene, bool is_experienced = false);
 
+// The same as an experienced operator, for a cluster that lacks a host. It ends when clients can
+// write, or when the first step has to be done by hand.
+Outcome restore_writes(Scene_Cluster& cluster, const Scene& scene);
+
 }  // namespace robot

@@ -25,6 +25,10 @@
 //   later SECONDS VERB   a verb of lab/lab that runs while the repairs are under way
 //   workload             starts the clients of workload.hpp
 //   healthy              waits for the verdict HEALTHY
+//   writes SECONDS       waits that long at most until a new client can write through HAProxy
+//   says NODE REGEX      waits until --status on that node, read as one line, contains this
+//   session              opens a session through HAProxy that commits until it is closed
+//   session-commits      fails unless that session commits another row
 //   failover VERB [NODE] applies that verb of lab/lab to the primary, and fails unless the estimate
 //                        of --status comes true. NODE must be the estimated and the real successor
 //   ready                waits until --status says that the loss of a node is tolerated
