@@ -252,6 +252,21 @@ TEST_CASE("--repair follow attaches a standby that waits for the rest of a long 
   play_all(read_scenes(own_scenes, "archive-ends-within-long-record"), "--hosts debian");
 }
 
+TEST_CASE("a primary that does not listen at its address is replaced" *
+          doctest::test_suite("lab-long")) {
+  play_all(read_scenes(own_scenes, "primary-does-not-listen"), "--hosts debian");
+}
+
+TEST_CASE("a primary whose postmaster hangs is not replaced while its sessions commit" *
+          doctest::test_suite("lab-long")) {
+  play_all(read_scenes(own_scenes, "postmaster-hangs-under-load"), "--hosts debian");
+}
+
+TEST_CASE("the veto of --max-loss outlasts a reboot of the witness" *
+          doctest::test_suite("lab-long")) {
+  play_all(read_scenes(own_scenes, "witness-reboots-during-veto"), "--hosts debian");
+}
+
 TEST_CASE("robot: the scenes of a directory" * doctest::skip(std::getenv("ROBOT") == nullptr)) {
   const std::string words = variable_or("ROBOT", "all");
   play_on_copies(read_scenes(variable_or("SCENES", own_scenes), words == "all" ? "" : words));
