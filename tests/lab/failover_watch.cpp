@@ -24,7 +24,8 @@ constexpr std::pair<const char*, Failover_Step> step_messages[] = {
     {"followers to notify", Failover_Step::notifies},
     {"attempting to follow new primary", Failover_Step::follows},
     {"now following new primary", Failover_Step::follows},
-    {"unable to reach a qualified majority", Failover_Step::cancels}};
+    {"unable to reach a qualified majority", Failover_Step::cancels},
+    {"resuming monitoring", Failover_Step::resumes}};
 
 // The root directory of a host, as this machine sees it. It changes with each boot.
 std::string root_of_host(const std::string& name) {
@@ -41,8 +42,8 @@ std::string find_postgres_log(const std::string& host) {
 }  // namespace
 
 const char* describe(Failover_Step step) {
-  constexpr const char* words[] = {"notices",  "gives up", "elects",  "checks",
-                                   "promotes", "notifies", "follows", "cancels"};
+  constexpr const char* words[] = {"notices",  "gives up", "elects",  "checks", "promotes",
+                                   "notifies", "follows",  "cancels", "resumes"};
   return words[static_cast<int>(step)];
 }
 

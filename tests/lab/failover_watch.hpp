@@ -10,7 +10,8 @@
 #include <thread>
 #include <vector>
 
-// In the order in which repmgrd takes them. The last one ends a failover early.
+// In the order in which repmgrd takes them. After it has cancelled an election, it holds no other
+// until it has seen a primary and resumes monitoring.
 enum class Failover_Step {
   notices,
   gives_up,
@@ -19,7 +20,8 @@ enum class Failover_Step {
   promotes,
   notifies,
   follows,
-  cancels
+  cancels,
+  resumes
 };
 
 // What repmgrd does in that step, such as "gives up".

@@ -55,7 +55,7 @@ void Row_Writers::write(const std::string& hub, long first, bool keep) {
     if (!connection || !keep) {
       connection = connect_through_haproxy(5000);
     }
-    if (!connection) continue;
+    if (!connection || (keep && is_session_idle_)) continue;
     const double sent = seconds_now();
     const Result result =
         query(connection, "INSERT INTO written VALUES (" + std::to_string(number) +

@@ -14,6 +14,9 @@ struct Row {
   long number;
   double sent, acknowledged;
   std::string server, timeline;
+
+  // Whether it was written by the client that opens a new connection for each row.
+  bool is_of_new_session() const { return number % 2 == 0; }
 };
 
 // `row`: a row that an old primary accepted after the first row of a new primary was acknowledged.
@@ -38,6 +41,9 @@ class Row_Writers {
   Row_Writers(const Row_Writers&) = delete;
   Row_Writers& operator=(const Row_Writers&) = delete;
 
+  // From now on, the client that keeps its connection leaves it idle, as a pool does at night.
+  void leave_session_idle() { is_session_idle_ = true; }
+
   std::vector<Row> rows() const;
   // When a server first acknowledged a row after `time`. None: it has not.
   std::optional<double> first_after(const std::string& server, double time) const;
@@ -51,6 +57,7 @@ class Row_Writers {
   mutable std::mutex mutex_;  // guards rows_; never held while a row is written
   std::vector<Row> rows_;
   std::atomic<std::size_t> sent_to_standbys_{0};
+  std::atomic<bool> is_session_idle_{false};
   std::atomic<bool> ending_{false};
   std::thread kept_, fresh_;
 };

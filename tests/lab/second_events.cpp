@@ -2,20 +2,25 @@
 //
 // A round passes if all of this holds:
 // - With --setup, writes resume without an operator, unless a guarantee demands one or repmgrd
-//   cannot hold an election.
+//   cannot hold an election. Only a new session counts.
+// - Where the veto must stand, no standby is promoted, and --status gives the way out.
+// - While writes are down, --status never offers only an overdue wait.
 // - The steps of --status make the cluster HEALTHY.
-// - No commit is lost beyond the guarantee, and primgr has counted those that are lost.
+// - No commit is lost beyond the guarantee or --max-loss, and primgr has counted those that are
+// lost.
 // - The next crash of the primary ends in a failover.
 
 #include <doctest/doctest.h>
 
 #include <algorithm>
+#include <cmath>
 #include <csignal>
 #include <filesystem>
 #include <future>
 #include <iomanip>
 #include <iostream>
 #include <iterator>
+#include <limits>
 #include <map>
 #include <regex>
 #include <sstream>
@@ -49,11 +54,15 @@ void trace(const std::string& text) {
   std::cout << "  " + primgr::print_time() + " " + text + "\n" << std::flush;
 }
 
-// Whether one server has acknowledged rows all the time from `since` until now. A busy machine
-// makes the client wait for a moment.
+// Whether one server has acknowledged rows all the time from `since` until now, and admits new
+// clients. A busy machine makes the client wait for a moment.
 bool has_served_since(const std::vector<Row>& rows, double since) {
   constexpr double longest_pause = 2;
   double later = seconds_now();
+  const auto is_of_new_client = [&](const Row& row) {
+    return row.is_of_new_session() && row.sent > later - longest_pause;
+  };
+  if (std::ranges::none_of(rows, is_of_new_client)) return false;
   for (auto row = rows.rbegin(); row != rows.rend(); ++row) {
     if (later - row->acknowledged > longest_pause || row->server != rows.back().server) break;
     if (row->acknowledged <= since) return true;
@@ -67,12 +76,23 @@ class Player {
   // `round` must outlive this object. Throws std::runtime_error, as does play().
   explicit Player(const Round& round) : round_(round), cluster_(round.scene, "") {}
 
+  ~Player() {
+    if (!round_.fault.clean_up.empty()) cluster_.lab().attempt(round_.fault.clean_up);
+  }
+
   void play() {
     prepare();
-    inject_events();
+    if (!round_.prelude.name.empty()) story.push_back(round_.prelude.name);
+    apply(round_.prelude.actions);
+    begin_fault();
+    if (round_.rejoin) {
+      interrupt_rejoin(*round_.rejoin);
+    } else {
+      interrupt_failover();
+    }
     await_writes();
-    if (round_.fault.is_unreachable) bring_primary_back();
-    const robot::Outcome outcome = robot::follow_advice(cluster_, round_.scene, true);
+    judge_veto();
+    const robot::Outcome outcome = act_as_operator();
     story.push_back("steps of --status: " + std::to_string(outcome.commands.size()));
     if (!outcome.failure.empty()) {
       failures.push_back("the steps do not suffice: " + outcome.failure + ". " +
@@ -80,6 +100,7 @@ class Player {
     }
     const std::size_t lost = judge_losses(outcome.has_accepted_loss());
     if (!outcome.failure.empty()) return;
+    judge_limit(outcome.has_accepted_loss());
     judge_report(lost, outcome.has_accepted_loss());
     crash_again(lost);
   }
@@ -133,13 +154,21 @@ class Player {
 
   void bring_primary_back() {
     fault_.get();
-    if (!std::exchange(is_primary_back_, true)) apply(round_.fault.comeback);
+    if (is_primary_back()) return;
+    comeback_began_ = seconds_now();
+    apply(round_.fault.comeback);
   }
 
-  void inject_events() {
+  bool is_primary_back() const { return std::isfinite(comeback_began_); }
+
+  void begin_fault() {
+    if (round_.fault.is_session_idle) writers_->leave_session_idle();
     story.push_back(round_.fault.name);
     fault_began_ = seconds_now();
     fault_ = std::async(std::launch::async, [this] { apply(round_.fault.actions); });
+  }
+
+  void interrupt_failover() {
     const std::optional<std::string> node = await_step();
     const std::future<void> stall = node ? stall_repmgrd(*node) : std::future<void>();
     const std::string step = describe(round_.step);
@@ -152,12 +181,36 @@ class Player {
     fault_.get();
   }
 
+  void interrupt_rejoin(const Rejoin_Moment& moment) {
+    fault_.get();
+    apply({"writes 60"});
+    successor_ = cluster_.read_status().real_primary;
+    const auto named = [&](const Actions& actions) {
+      return name_nodes({"", actions}, successor_).actions;
+    };
+    apply(named(moment.hold));
+    rejoin_ = std::async(std::launch::async, [this] {
+      const std::string command = "primgr --repair rejoin " + successor_ + " --yes";
+      trace(command);
+      const Ran ran = cluster_.type({"root", "n1", command});
+      trace("the rejoin ends with " + std::to_string(ran.status) + ":\n" + ran.output);
+    });
+    apply(named(moment.await));
+    if (moment.await.empty()) rejoin_.wait();
+    was_rejoining_ = rejoin_.wait_for(0s) != std::future_status::ready;
+    const Second_Event event = name_nodes(round_.event, successor_);
+    story.push_back("when n1 " + moment.name + ", " + event.name);
+    end_of_event_ = event.end;
+    apply(event.actions);
+    apply(named(moment.release));
+  }
+
   // The first node that takes the drawn step. None: the fault has passed without it.
   std::optional<std::string> await_step() const {
     double deadline = seconds_now() + patience_for_step;
     for (; seconds_now() < deadline; std::this_thread::sleep_for(5ms)) {
       for (const Seen_Step& seen : watch_->seen(round_.step)) {
-        if (seen.node != "n1") return seen.node;
+        if (seen.node != "n1" && seen.time > fault_began_) return seen.node;
       }
       if (round_.fault.comeback.empty() && fault_.wait_for(0s) == std::future_status::ready)
         deadline = std::min(deadline, seconds_now() + 3);
@@ -190,6 +243,7 @@ class Player {
     };
     fill(event.name);
     std::ranges::for_each(event.actions, fill);
+    std::ranges::for_each(event.end, fill);
     return event;
   }
 
@@ -207,11 +261,50 @@ class Player {
       }
       if (seconds_now() < next_look || has_served_since(rows, seconds_now())) continue;
       next_look = seconds_now() + 5;
+      if (const std::string overdue = cluster_.find_overdue_wait(); !overdue.empty()) {
+        std::cout << cluster_.status() << '\n' << std::flush;
+        throw std::runtime_error(overdue);
+      }
       if (!(reason = find_need_for_operator(rows)).empty()) break;
     }
     std::cout << cluster_.status() << '\n' << std::flush;
     if (reason.empty()) failures.emplace_back("writes do not resume without an operator");
     story.push_back("NEEDS AN OPERATOR" + (reason.empty() ? "" : ", because " + reason));
+  }
+
+  // Whether the first fault lasts, and is one for which the veto keeps n1.
+  bool is_primary_kept() const {
+    return round_.fault.veto != Veto::may_approve && !is_primary_back() &&
+           cluster_.lab().ask("n1", "/state?name=robot").status == 200;
+  }
+
+  void judge_veto() {
+    const bool must_stand =
+        round_.fault.veto == Veto::stands || (round_.fault.veto == Veto::stands_while_wal_arrives &&
+                                              !round_.event.interrupts_replication);
+    for (const Seen_Step& promotion : watch_->seen(Failover_Step::promotes)) {
+      if (must_stand && promotion.time < comeback_began_)
+        failures.push_back(promotion.node + " is promoted, although the veto must stand");
+    }
+    if (is_primary_kept()) apply({"says n2 " + round_.fault.advice});
+  }
+
+  // First ends what no command can end. The result includes the commands that precede that.
+  robot::Outcome act_as_operator() {
+    robot::Outcome first;
+    if (round_.fault.is_veto_overruled && is_primary_kept()) {
+      story.emplace_back("the operator stops n1 nonetheless");
+      first.commands = {"root@n1# primgr --repair stop"};
+      apply({"says n2 " + first.commands.front(), first.commands.front()});
+    }
+    if (!end_of_event_.empty()) first = robot::restore_writes(cluster_, round_.scene);
+    if (!first.failure.empty()) return first;
+    apply(end_of_event_);
+    apply(round_.prelude.end);
+    if (round_.fault.is_unreachable) bring_primary_back();
+    robot::Outcome outcome = robot::follow_advice(cluster_, round_.scene, true);
+    outcome.commands.insert(outcome.commands.begin(), first.commands.begin(), first.commands.end());
+    return outcome;
   }
 
   double find_longest_outage(const std::vector<Row>& rows) const {
@@ -241,8 +334,21 @@ class Player {
         return "of --max-loss (" + site.failover.veto + ")";
     }
     if (round_.setup.empty()) return "--setup was not run";
+    if (is_primary_kept()) return "n1 has its quorum, and the veto stands";
+    if (lacks_vote_of_rejoining_node(status))
+      return successor_ + " has failed before n1 had rejoined";
     const std::string reason = find_two_histories(status);
     return reason.empty() ? find_missing_election(status, rows) : reason;
+  }
+
+  // repmgrd neither promotes a node that is still rejoining, nor makes it follow. Of three
+  // voters, the next primary needs that node.
+  bool lacks_vote_of_rejoining_node(const primgr::Cluster_Status& status) const {
+    if (!was_rejoining_ || cluster_.remaining().size() != 3) return false;
+    const bool is_replaced = watch_->seen(Failover_Step::promotes).size() > 1;
+    return is_replaced || std::ranges::any_of(status.nodes(), [&](const auto* node) {
+             return node->row.name == successor_ && !node->is_up();
+           });
   }
 
   // A standby that has received more of the old primary's WAL after a promotion cannot vote for the
@@ -283,9 +389,20 @@ class Player {
       has_candidate = has_candidate || node->notes.repmgrd_runs != false;
     }
     for (const Seen_Step& seen : watch_->seen(Failover_Step::cancels)) {
-      if (is_since_writes(seen)) return "repmgrd on " + seen.node + " has reached no majority";
+      if (is_since_writes(seen) || keeps_only_standby_out(seen))
+        return "repmgrd on " + seen.node + " has reached no majority";
     }
     return has_candidate ? "" : "no standby's repmgrd can start";
+  }
+
+  // The only standby has cancelled an election while it was cut off before the fault, and its
+  // repmgrd has not seen the primary since.
+  bool keeps_only_standby_out(const Seen_Step& cancellation) const {
+    const auto is_later = [&](const Seen_Step& seen) {
+      return seen.node == cancellation.node && seen.time > cancellation.time;
+    };
+    return cancellation.time < fault_began_ && addresses_.contains("w") &&
+           std::ranges::none_of(watch_->seen(Failover_Step::resumes), is_later);
   }
 
   bool has_limit(const std::string& limit = "") const {
@@ -330,6 +447,14 @@ class Player {
     return lost->count;
   }
 
+  // primgr's own figures do not show a loss that it has overlooked.
+  void judge_limit(bool has_accepted_loss) {
+    if (round_.prelude.name.empty() || !has_limit() || has_accepted_loss) return;
+    const std::string query = std::string("SELECT count(*) FROM ") + bulk_table;
+    if (cluster_.lab().attempt("write " + shell_word(query)).status != 0)
+      failures.emplace_back("more is lost than --max-loss allows");
+  }
+
   // A daemon learns of a repair's count with its next refresh.
   void judge_report(std::size_t lost, bool has_accepted_loss) {
     std::string found;
@@ -366,7 +491,11 @@ class Player {
   std::map<std::string, std::string> addresses_;
   std::map<std::string, std::optional<int>> repmgrd_pids_;  // as this machine sees them
   double fault_began_ = 0;
-  bool is_primary_back_ = false;
+  double comeback_began_ = std::numeric_limits<double>::infinity();
+  std::string successor_;       // the node that n1 rejoins
+  bool was_rejoining_ = false;  // when the second event began
+  Actions end_of_event_;
+  std::future<void> rejoin_;
   std::shared_future<void> fault_;  // the actions of the first fault
 };
 

@@ -1,6 +1,7 @@
 #include "tests/lab/second_events_draw.hpp"
 
 #include <initializer_list>
+#include <iterator>
 #include <random>
 
 namespace second_events {
@@ -124,11 +125,127 @@ First_Fault draw_failure(Dice& dice) {
        {"n1 is cut off", {"cut n1"}, last_step, {"heal n1"}, true}});
 }
 
-First_Fault draw_first_fault(Dice& dice, bool has_setup) {
-  const std::size_t kind = dice.below(8);
-  if (kind < 2) return draw_restart(dice, has_setup);
-  if (kind == 2) return draw_interruption(dice);
-  return kind == 3 ? broken_link() : draw_failure(dice);
+// As if its address had not been up yet, so the next start ends the fault.
+First_Fault wrong_listen_address() {
+  const std::string file = " $files/data/postgresql.auto.conf";
+  const std::string restart = "root@n1# " + control_server("restart");
+  return {"n1 restarts, and does not listen at its address",
+          {"postgres@n1$ echo \"listen_addresses = 'localhost'\" >>" + file, restart,
+           "postgres@n1$ sed -i /^listen_addresses/d" + file},
+          Failover_Step::follows,
+          {restart}};
+}
+
+// A routing rule discards what n1 sends from port 5432, and needs no packet filter. The addresses
+// of the nodes are in the lower half of the lab's network, and that of HAProxy in the upper.
+First_Fault draw_firewall(Dice& dice, bool has_setup) {
+  const bool admits_clients = dice.one_in(2);
+  const std::string rule = std::string(admits_clients ? "to 10.99.0.0/25" : "to 10.99.0.0/24") +
+                           " ipproto tcp sport 5432 blackhole";
+  return {.name = std::string("a firewall closes port 5432 of n1 to ") +
+                  (admits_clients ? "the other nodes" : "everybody"),
+          .actions = {"exec-node n1 ip rule add " + rule},
+          .last_step = has_setup ? Failover_Step::checks : Failover_Step::follows,
+          .comeback = {"exec-node n1 ip rule del " + rule},
+          .is_unreachable = true,
+          .veto = has_setup ? Veto::stands : Veto::may_approve,
+          .advice = "firewall",
+          .is_veto_overruled = dice.one_in(2)};
+}
+
+std::string signal_postmaster(const std::string& signal) {
+  return "root@n1# kill -" + signal + " $(head -n 1 $files/data/postmaster.pid)";
+}
+
+// n1 admits no new clients, but its open sessions and its standbys continue.
+First_Fault draw_closed_server(Dice& dice, bool has_setup, First_Fault fault) {
+  fault.is_session_idle = dice.one_in(3);
+  fault.name += fault.is_session_idle ? " while a session is idle" : " while a session commits";
+  if (has_setup && !fault.is_session_idle) {
+    fault.last_step = Failover_Step::checks;
+    fault.veto = Veto::stands_while_wal_arrives;
+    fault.advice = "n1# primgr --repair restart";
+  }
+  return fault;
+}
+
+First_Fault hung_postmaster() {
+  return {"the postmaster of n1 hangs",
+          {signal_postmaster("STOP")},
+          Failover_Step::follows,
+          {signal_postmaster("CONT") + " || true"}};
+}
+
+First_Fault smart_shutdown() {
+  return {"a smart shutdown of n1 waits",
+          {signal_postmaster("TERM")},
+          Failover_Step::follows,
+          {"root@n1# " + control_server("restart")}};
+}
+
+// Only a file system of its own can be frozen.
+Prelude move_data_to_own_disk() {
+  return {.actions = {"postgres@n1$ repmgr service pause",
+                      "root@n1# set -e; data=$(realpath $files/data); " + control_server("stop") +
+                          "; truncate -s 1G /tmp/disk; mkfs.ext4 -q /tmp/disk; mv $data /tmp/data"
+                          "; mkdir $data; mount -o loop /tmp/disk $data; rmdir $data/lost+found"
+                          "; cp -a /tmp/data/. $data; rm -r /tmp/data; " +
+                          control_server("start"),
+                      "postgres@n1$ repmgr service unpause", "writes 60", "healthy"}};
+}
+
+// repmgrd notices nothing, so the failover begins with the step that --status advises.
+First_Fault hanging_disk() {
+  const std::string thaw = "type n1 root 'fsfreeze -u $files/data/ || true'";
+  return {.name = "the disk of n1 hangs, and the operator stops n1",
+          .actions = {"root@n1# mountpoint -q $files/data/ && fsfreeze -f $files/data/",
+                      "says n2 root@n1# primgr --repair stop", "root@n1# primgr --repair stop"},
+          .last_step = Failover_Step::follows,
+          .comeback = {thaw, "root@n1# " + control_server("restart")},
+          .is_unreachable = true,
+          .clean_up = thaw};
+}
+
+// After a minute, wal_sender_timeout has passed, and n1 no longer lists the standby. Without the
+// veto, a broken link would cause a failover before the fault.
+Prelude draw_cut_off_standby(Dice& dice, bool has_setup) {
+  const std::string load =
+      std::string("write 'CREATE TABLE ") + bulk_table + " AS SELECT generate_series(1, 50000)'";
+  if (has_setup && !dice.one_in(3)) {
+    return {
+        "n2 has had no link to n1 for a minute", {"cut n1 n2", load, pause_of(60)}, {"heal n1 n2"}};
+  }
+  return {"n2 has just been cut off for a minute", {"cut n2", load, pause_of(60), "heal n2"}};
+}
+
+// For a host's shell: waits until the command succeeds.
+std::string await_success(const std::string& command) {
+  return "until " + command + "; do ((SECONDS < 60)) || exit 1; sleep 0.05; done";
+}
+
+Rejoin_Moment before_registration() {
+  const auto await_row = [](const std::string& view, const std::string& condition) {
+    return "postgres@@C$ " + await_success("psql -XAtc \"SELECT 1 FROM " + view + " WHERE " +
+                                           condition + "\" | grep -q 1");
+  };
+  // The lock on n1's row stands for the time that a busy cluster needs to catch up.
+  return {
+      "streams but is not registered yet",
+      {await_row("pg_stat_replication", "application_name = 'n1' AND state = 'streaming'"),
+       pause_of(2)},
+      {"postgres@@C$ PGAPPNAME=holder setsid psql -Xd repmgr -c \"SELECT FROM repmgr.nodes WHERE "
+       "node_name = 'n1' FOR UPDATE; SELECT pg_sleep(90)\" >/dev/null 2>&1 &",
+       await_row("pg_stat_activity", "application_name = 'holder' AND wait_event = 'PgSleep'")},
+      {"sh timeout 5 lab/lab psql @C -c \"SELECT pg_terminate_backend(pid) FROM pg_stat_activity "
+       "WHERE application_name = 'holder'\" || true"}};
+}
+
+Rejoin_Moment draw_rejoin_moment(Dice& dice) {
+  return dice.one_of<Rejoin_Moment>(
+      {{"has just begun to rejoin", {"sleep 0.5"}},
+       {"is about to start as a standby",
+        {"root@n1# " + await_success("test -e $files/data/standby.signal")}},
+       {"has just rejoined", {}}});
 }
 
 // `is_away`: n1 does not come back by itself.
@@ -148,6 +265,7 @@ Second_Event draw_return(Dice& dice, bool is_away) {
 // Keeps a node out of the failover. It always ends, so that a quorum of the voters is left.
 struct Obstacle {
   std::string name, begin, end;
+  bool interrupts_replication = false;
 };
 
 Obstacle draw_obstacle(Dice& dice, const std::string& node) {
@@ -155,8 +273,8 @@ Obstacle draw_obstacle(Dice& dice, const std::string& node) {
   const std::string signal_replay =
       "root@" + node + "# " + find_process("startup") + " | xargs -r kill ";
   return dice.one_of<Obstacle>(
-      {{node + " is without power", "poweroff " + node, "boot " + node},
-       {node + " is cut off", "cut " + node, "heal " + node},
+      {{node + " is without power", "poweroff " + node, "boot " + node, true},
+       {node + " is cut off", "cut " + node, "heal " + node, true},
        {"@C and @V lose their link", "cut @C @V", "heal @C @V"},
        {node + " does not replay", signal_replay + "-STOP", signal_replay + "-CONT"}});
 }
@@ -164,7 +282,9 @@ Obstacle draw_obstacle(Dice& dice, const std::string& node) {
 Second_Event draw_delay(Dice& dice) {
   const Obstacle obstacle = draw_obstacle(dice, dice.one_of({"@C", "@V"}));
   const int seconds = dice.one_of({2, 12});
-  return {obstacle.name + lasting(seconds), {obstacle.begin, pause_of(seconds), obstacle.end}};
+  return {obstacle.name + lasting(seconds),
+          {obstacle.begin, pause_of(seconds), obstacle.end},
+          obstacle.interrupts_replication};
 }
 
 // The longer time lets n1 serve beyond the seconds that a change of primary may lose.
@@ -172,13 +292,14 @@ Second_Event draw_race(Dice& dice) {
   const Obstacle obstacle = draw_obstacle(dice, dice.one_of({"@C", "@C", "@V"}));
   const int seconds = dice.one_of({2, 14, 14});
   return {obstacle.name + " until " + std::to_string(seconds) + " s after n1 returns",
-          {obstacle.begin, await_comeback, pause_of(seconds), obstacle.end}};
+          {obstacle.begin, await_comeback, pause_of(seconds), obstacle.end},
+          obstacle.interrupts_replication};
 }
 
 Second_Event draw_service_restart(Dice& dice) {
   const std::string node = dice.one_of({"@C", "@V"}), there = "root@" + node + "# ";
   return dice.one_of<Second_Event>(
-      {{"PostgreSQL restarts on " + node, {there + control_server("restart")}},
+      {{"PostgreSQL restarts on " + node, {there + control_server("restart")}, true},
        // It cannot start while its upstream is down.
        {"repmgrd restarts on " + node, {there + "systemctl restart repmgrd || true"}},
        {"primgr crashes on " + node, {there + "systemctl kill --signal=KILL primgr"}}});
@@ -189,6 +310,75 @@ Second_Event draw_second_event(Dice& dice, bool is_away) {
   if (kind < 3) return draw_return(dice, is_away);
   if (kind < 5) return draw_service_restart(dice);
   return kind < 7 ? draw_delay(dice) : draw_race(dice);
+}
+
+// n1 is neither healthy nor dead, and most rounds should see what becomes of that.
+Second_Event draw_event_beside_lasting_fault(Dice& dice) {
+  if (dice.one_in(3)) return draw_second_event(dice, true);
+  return dice.one_in(2) ? draw_service_restart(dice) : draw_delay(dice);
+}
+
+Second_Event draw_event_in_rejoin(Dice& dice) {
+  const std::size_t kind = dice.below(7);
+  if (kind == 0) return draw_service_restart(dice);
+  if (kind == 1) return draw_delay(dice);
+  if (kind == 2)
+    return {"n1 is without power" + lasting(2), {"poweroff n1", pause_of(2), "boot n1"}};
+  return dice.one_of<Second_Event>(
+      {{.name = "@C crashes", .actions = {"kill @C"}},
+       {.name = "@C loses power", .actions = {"poweroff @C"}, .end = {"boot @C"}},
+       {.name = "@C is cut off", .actions = {"cut @C"}, .end = {"heal @C"}}});
+}
+
+enum class Kind {
+  failure,
+  restart,
+  interruption,
+  link,
+  listen_address,
+  firewall,
+  postmaster,
+  shutdown,
+  disk,
+  cut_off_standby,
+  rejoin,
+  registration
+};
+
+// The seeds take the kinds in turn, so that a short campaign leaves none to chance.
+constexpr Kind kinds[] = {
+    Kind::failure, Kind::listen_address, Kind::restart,      Kind::firewall,
+    Kind::failure, Kind::postmaster,     Kind::link,         Kind::registration,
+    Kind::failure, Kind::shutdown,       Kind::restart,      Kind::cut_off_standby,
+    Kind::failure, Kind::disk,           Kind::interruption, Kind::rejoin};
+
+First_Fault draw_first_fault(Dice& dice, Kind kind, bool has_setup) {
+  switch (kind) {
+    case Kind::failure:
+      return draw_failure(dice);
+    case Kind::restart:
+      return draw_restart(dice, has_setup);
+    case Kind::interruption:
+      return draw_interruption(dice);
+    case Kind::link:
+      return broken_link();
+    case Kind::listen_address:
+      return wrong_listen_address();
+    case Kind::firewall:
+      return draw_firewall(dice, has_setup);
+    case Kind::postmaster:
+      return draw_closed_server(dice, has_setup, hung_postmaster());
+    case Kind::shutdown:
+      return draw_closed_server(dice, has_setup, smart_shutdown());
+    case Kind::disk:
+      return hanging_disk();
+    case Kind::cut_off_standby:
+      return dice.one_in(4) ? draw_restart(dice, has_setup) : draw_failure(dice);
+    case Kind::rejoin:
+    case Kind::registration:
+      break;
+  }
+  return {"n1 crashes", {"kill n1"}, Failover_Step::follows};
 }
 
 }  // namespace
@@ -202,11 +392,20 @@ Round draw_round(unsigned seed) {
   Round round;
   round.setup = draw_setup(dice, layout);
   const bool has_setup = !round.setup.empty();
-  round.fault = draw_first_fault(dice, has_setup);
+  const Kind kind = kinds[seed % std::size(kinds)];
+  if (kind == Kind::disk) round.prelude = move_data_to_own_disk();
+  if (kind == Kind::cut_off_standby) round.prelude = draw_cut_off_standby(dice, has_setup);
+  if (kind == Kind::rejoin) round.rejoin = draw_rejoin_moment(dice);
+  if (kind == Kind::registration) round.rejoin = before_registration();
+  round.fault = draw_first_fault(dice, kind, has_setup);
   round.step =
       static_cast<Failover_Step>(dice.below(static_cast<std::size_t>(round.fault.last_step) + 1));
   round.stall_seconds = dice.one_of({0, 3});
-  round.event = draw_second_event(dice, !round.fault.comeback.empty());
+  const bool is_lasting = kind == Kind::listen_address || kind == Kind::firewall ||
+                          kind == Kind::postmaster || kind == Kind::shutdown;
+  round.event = round.rejoin ? draw_event_in_rejoin(dice)
+                : is_lasting ? draw_event_beside_lasting_fault(dice)
+                             : draw_second_event(dice, !round.fault.comeback.empty());
 
   round.scene.name = "seed " + std::to_string(seed);
   round.scene.description =
