@@ -29,11 +29,12 @@ bool may_have_wrong_repmgr_conf(const Node_Status& node) {
   return node.is_up() && !node.nodes.empty() && !find_node(node.nodes, node.row.name);
 }
 
-// On a managed node, --setup restores the role and its rule in pg_hba.conf.
+// On a managed node, --setup restores the role and its rule in pg_hba.conf. A login that has worked
+// and now lacks a privilege was no wrong guess.
 bool is_guessed_login_refused(const Node_Status& node) {
   const Cause cause = node.decision.reason.cause();
   return node.lacks_setup && !node.guesses.conninfo.empty() && node.server == Server::refuses &&
-         (cause == Cause::login || cause == Cause::right);
+         (cause == Cause::login || (cause == Cause::right && !node.guesses.has_connected));
 }
 
 Advices name_socket(const Node_Status& node) {
@@ -50,8 +51,9 @@ Advices name_socket(const Node_Status& node) {
 }
 
 Advices name_login(const Node_Status& node) {
-  std::string text = "PostgreSQL on " + node.row.name +
-                     " is running, but refuses the logins that primgr has guessed.";
+  std::string text =
+      "PostgreSQL on " + node.row.name +
+      " is running, but refuses the logins that primgr has guessed. Do not promote another node.";
   text += " Set conninfo in " + config_file_of(node) + " there, such as `conninfo = '" +
           node.guesses.conninfo + "'`, and restart primgr.";
   text += " primgr then takes the password from ~/.pgpass of its system user, as psql does.";

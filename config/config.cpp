@@ -178,6 +178,8 @@ Repmgr_Conf find_repmgr_conf(Config& config, Repmgr_Conf_Reader read) {
       if (why.empty()) why = error.what();
     }
   }
+  // Setting repmgr_conf to a file that cannot be read would keep the daemon from starting.
+  config.lacks_repmgr_conf = why.empty();
   if (!why.empty()) config.warnings.push_back(why + ": the node_name is the host name");
   return {};
 }
@@ -245,7 +247,6 @@ void complete_node_name(Config& config, Repmgr_Conf_Reader read) {
   char host[256] = {};
   gethostname(host, sizeof host - 1);
   node.node_name = conf.node_name.empty() ? host : conf.node_name;
-  config.lacks_repmgr_conf = conf.node_name.empty();
   config.repmgr_id = conf.node_id;
   const bool is_own = !config.found_repmgr_conf || !config.has_conninfo ||
                       is_server_of(conf, node.conninfo).value_or(false);

@@ -9,17 +9,26 @@ namespace primgr {
 
 namespace {
 
-bool is_believed(const Port_Guess& guess, const Core& core, const std::string& claimant) {
-  const Node* named = named_primary(core.nodes);
-  return names_equal(claimant, core.settings.node_name) || !guess.covers(claimant) ||
-         (named && names_equal(named->name, claimant));
-}
-
 // 0: not known. A witness's own server has another identifier than its cluster.
 std::uint64_t own_system_identifier(const Core& core) {
   const Node* self = core.self();
   if (self && self->type == "witness") return 0;
   return core.facts.system != 0 ? core.facts.system : core.voted.last.system;
+}
+
+// The database of an old primary names that node itself, and contradicts its rightful successor.
+bool is_successor(const Core& core, const std::string& claimant) {
+  const Node* node = find_node(core.nodes, claimant);
+  const std::uint64_t own = own_system_identifier(core);
+  if (!node || own == 0 || core.is_copy()) return false;
+  const State_Report report = core.members[node->id].report();
+  return report.system == own && report.timeline > core.timeline;
+}
+
+bool is_believed(const Port_Guess& guess, const Core& core, const std::string& claimant) {
+  const Node* named = named_primary(core.nodes);
+  return names_equal(claimant, core.settings.node_name) || !guess.covers(claimant) ||
+         (named && names_equal(named->name, claimant)) || is_successor(core, claimant);
 }
 
 // One node with the same system identifier is enough, since they differ during a major upgrade.

@@ -19,6 +19,7 @@ struct Second_Cluster {
       const bool claims = name == claimant;
       const Json state = {{"state", claims ? "Primary" : "Standby"},
                           {"unbound", nullptr},
+                          {"timeline", peers_timeline},
                           {"system", std::to_string(peers_system)}};
       world.states[name] = {claims ? 200 : 202, state.dump(), ""};
     }
@@ -26,11 +27,14 @@ struct Second_Cluster {
         make_facts({make_node(1, "n1"), make_node(2, "n2", "primary"), make_node(3, "n3", type)},
                    type == "standby");
     facts.system = own_system;
+    facts.replication.known = true;
+    facts.replication.timeline = 1;
     world.look(facts);
     world.pass(1s);
   }
 
   static constexpr int own_system = 7;
+  int peers_timeline = 1;
   World world{World::named("n3")};
   Port_Guess port{{}, 6999};
 };
@@ -74,6 +78,16 @@ TEST_CASE("a guessed port that leads to this cluster keeps working") {
   }
   CHECK(get_reported_real_primary(second.world.node, second.port).body ==
         R"({"realPrimary":"n2"})");
+}
+
+TEST_CASE("on a guessed port, a node that was promoted in this cluster is believed") {
+  Second_Cluster second;
+  second.peers_timeline = 2;
+  second.look("n1", 8);
+  CHECK(second.port.is_in_doubt(second.world.node));
+  second.look("n1", Second_Cluster::own_system);
+  CHECK_FALSE(second.port.is_in_doubt(second.world.node));
+  CHECK(get_reported_real_primary(second.world.node, second.port).status == 200);
 }
 
 TEST_CASE("/cluster names a doubtful peer_port, and does not use what is answered there") {
