@@ -123,6 +123,12 @@ void perform(const Host& host, const Wait_For_Streaming& wait) {
     });
     if (has_advanced) advanced = boottime();
     if (has_advanced || (is_archive_slow && boottime() - advanced < longest_silence)) continue;
+    // Otherwise the positions below would show a primary that has failed as one that has lost WAL.
+    if (!run_queries({{wait.login}}).front().logged_in) {
+      fail_with_log(
+          wait.upstream + " no longer answers, so " + host.name() + " cannot stream from it.",
+          server_log(host));
+    }
     const bool receives_in_vain =
         state.last_received != before.last_received && !state.is_streaming && !state.is_delayed;
     if (state.replayed && (state.replayed > goal || receives_in_vain)) {

@@ -181,7 +181,7 @@ TEST_CASE(
 
   nodes.at(3)["unanswered"] = Json::array();
   CHECK(forecast_of(nodes).starts_with("If n1 fails: n2 may take over"));
-  CHECK(count(forecast_of(nodes), "would then be lost") == 1);
+  CHECK(count(forecast_of(nodes), "would lose every commit") == 1);
   CHECK(nodes.next().starts_with("Repair the network between n1 and n2"));
 }
 
