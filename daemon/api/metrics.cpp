@@ -161,8 +161,8 @@ void write_database(Metrics& m, const Report& report, const Process& process) {
           process.config.node.max_connections_in_pool);
   m.family("clients_blocked", "gauge",
            "1 for the cause for which new clients cannot work, although PostgreSQL is up.");
-  for (const Cause cause :
-       {Cause::silent, Cause::connections, Cause::stopping, Cause::wal_stalled, Cause::refused}) {
+  for (const Cause cause : {Cause::silent, Cause::connections, Cause::stopping, Cause::wal_stalled,
+                            Cause::refused, Cause::not_listening}) {
     m.sample(report.clients_blocked.cause() == cause, {{"cause", std::string(to_string(cause))}});
   }
   m.gauge("archiver_failing", "1 if WAL archiving fails, or has made no progress for a minute.",

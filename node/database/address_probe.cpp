@@ -13,33 +13,41 @@ namespace primgr {
 
 namespace {
 
-// An attempt that is refused costs the server nothing.
+// An attempt costs the server nothing, because no connection is made to a port on which it listens.
 constexpr Time address_probe_interval = 1s;
 // The look-up blocks the refresher. One that takes longer continues in the background.
 constexpr Time address_look_up_limit = 20ms;
 
-// `own_port`: the field of `address` for the port, which is still zero.
+// Only an address of this host can be bound, and with SO_REUSEADDR only a listener prevents that.
+// The socket is closed at once, and would not keep a server from listening.
+bool is_free_port_of_host(int family, const sockaddr* address, socklen_t size) {
+  const Descriptor socket(::socket(family, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const int yes = 1;
+  return socket && setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes) == 0 &&
+         bind(socket.get(), address, size) == 0;
+}
+
 template <class Socket_Address>
-Descriptor connect_within_host(int family, Socket_Address& address, in_port_t& own_port, int port) {
-  Descriptor socket(::socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+Descriptor connect_to_free_port(int family, const Socket_Address& address) {
   const auto* generic = reinterpret_cast<const sockaddr*>(&address);
-  // Only an address of this host can be bound.
-  if (!socket || bind(socket.get(), generic, sizeof address) != 0) return {};
-  own_port = htons(static_cast<in_port_t>(port));
-  if (connect(socket.get(), generic, sizeof address) != 0 && errno != EINPROGRESS) return {};
+  if (!is_free_port_of_host(family, generic, sizeof address)) return {};
+  Descriptor socket(::socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  if (!socket || (connect(socket.get(), generic, sizeof address) != 0 && errno != EINPROGRESS))
+    return {};
   return socket;
 }
 
-// None: the address is not one of this host, or no connection could be started.
+// None: the address is not one of this host, something listens there, or the attempt has failed.
 Descriptor start_local_connection(const std::string& address, int port) {
   sockaddr_in version4{};
-  version4.sin_family = AF_INET;
-  if (inet_pton(AF_INET, address.c_str(), &version4.sin_addr) == 1)
-    return connect_within_host(AF_INET, version4, version4.sin_port, port);
   sockaddr_in6 version6{};
+  version4.sin_family = AF_INET;
   version6.sin6_family = AF_INET6;
+  version4.sin_port = version6.sin6_port = htons(static_cast<in_port_t>(port));
+  if (inet_pton(AF_INET, address.c_str(), &version4.sin_addr) == 1)
+    return connect_to_free_port(AF_INET, version4);
   if (inet_pton(AF_INET6, address.c_str(), &version6.sin6_addr) == 1)
-    return connect_within_host(AF_INET6, version6, version6.sin6_port, port);
+    return connect_to_free_port(AF_INET6, version6);
   return {};
 }
 

@@ -15,12 +15,12 @@
 namespace primgr {
 
 // The result lets a failover proceed, so only positive evidence counts:
-// - Only addresses of this host are tried, and each must refuse the connection. An address behind
-//   NAT says nothing about the server.
-// - A registered standby that is connected shows that the server can be reached, for example
-//   through a port that is translated only for other hosts.
-// - A server opens its sockets when it starts. Once it has been reached, it is not probed again
-//   until it restarts, so a firewall rule that is added later is not taken for a missing socket.
+// - Each address of the node must be one of this host, at whose port nothing listens. An address
+//   behind NAT says nothing about the server, and a firewall may reject a connection to a socket
+//   that clients still reach.
+// - A connection to each must be refused, because the kernel may redirect that port to the server.
+// - No registered standby may have connected since the server started, as it could through a port
+//   that is redirected only for other hosts.
 //
 // Not thread-safe: it belongs to the refresher. It never waits for a connection.
 class Address_Probe {

@@ -4,6 +4,7 @@
 
 #include <doctest/doctest.h>
 #include <netinet/in.h>
+#include <poll.h>
 #include <sys/socket.h>
 
 TEST_SUITE_BEGIN("database");
@@ -12,7 +13,7 @@ namespace address_probe {
 
 using namespace primgr;
 
-// The primary n1, whose port is bound on 127.0.0.1, so that no other process can listen there.
+// The primary n1, whose port is bound on 127.0.0.1, so that the kernel gives it to no other socket.
 struct Probed_Primary {
   Probed_Primary() {
     sockaddr_in address{};
@@ -20,6 +21,8 @@ struct Probed_Primary {
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     socklen_t size = sizeof address;
     auto* generic = reinterpret_cast<sockaddr*>(&address);
+    const int yes = 1;
+    REQUIRE(setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes) == 0);
     REQUIRE(bind(socket.get(), generic, size) == 0);
     REQUIRE(getsockname(socket.get(), generic, &size) == 0);
     facts.reachable = facts.replication.known = true;
@@ -46,8 +49,16 @@ TEST_CASE("a primary that refuses connections at its address is reported until i
   REQUIRE(listen(primary.socket.get(), 8) == 0);
   CHECK(primary.probe() == Cause::none);
 
-  // As with a firewall rule that rejects connections, which is no missing socket.
-  REQUIRE(shutdown(primary.socket.get(), SHUT_RDWR) == 0);
+  // A firewall could reject a connection, so none is made to a socket that listens.
+  pollfd pending{primary.socket.get(), POLLIN, 0};
+  CHECK(::poll(&pending, 1, 0) == 0);
+}
+
+TEST_CASE("a standby that has connected vouches for the primary until it restarts") {
+  Probed_Primary primary;
+  primary.facts.replication.standbys.emplace_back().name = "n2";
+  CHECK(primary.probe() == Cause::none);
+  primary.facts.replication.standbys.clear();
   CHECK(primary.probe() == Cause::none);
   primary.facts.replication.server_started = "second";
   CHECK(primary.probe() == Cause::not_listening);
@@ -55,9 +66,6 @@ TEST_CASE("a primary that refuses connections at its address is reported until i
 
 TEST_CASE("a refused connection alone raises no alarm") {
   Probed_Primary primary;
-  SUBCASE("a standby is connected") {
-    primary.facts.replication.standbys.emplace_back().name = "n2";
-  }
   SUBCASE("the standbys have not been read since the start") {
     primary.facts.replication.asked_at = 1s;
   }
