@@ -82,7 +82,10 @@ void plan_stop(const Repair_Context& context, Plan& plan) {
   const bool is_stalled = self.role == Server_Evidence::Role::silent
                               ? context.advice.on->clients_blocked.cause() == Cause::wal_stalled
                               : self.is_stalled;
-  if (!is_stalled) add_pause_if_replaceable(context, true, plan);
+  // So is one whose operator fails over in spite of the veto.
+  const bool lifts_veto = context.advice.on == context.view.primary &&
+                          context.advice.other == situations::find_vetoed_successor(context.view);
+  if (!is_stalled && !lifts_veto) add_pause_if_replaceable(context, true, plan);
   // With archive_mode, a clean shutdown fills the current segment with zeros, and archives it with
   // the commits that the cluster has left behind. If the server has lost WAL, its standbys also
   // receive those zeros, which destroy the commits that only they have.
