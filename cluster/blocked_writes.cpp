@@ -66,9 +66,10 @@ Advice await_catch_up(const Cluster_View& view, const std::string& name) {
                   "Commits resume when {value} has caught up. Check there that it advances.")
         .with_value(name);
   }
-  return wait_for_recovery({Repair::wait, *node, "Wait: commits resume when {node} has caught up."},
-                           "Commits resume when {node} has caught up, which is overdue. Check in "
-                           "its log what it waits for.");
+  return wait_for_recovery(
+      {Repair::wait, *node, *view.primary, "Wait: commits resume when {node} has caught up."},
+      "Commits resume when {node} has caught up, which is overdue. Check in "
+      "its log what it waits for.");
 }
 
 Advices synchronous_standby_is_missing(const Cluster_View& view) {

@@ -194,6 +194,7 @@ void fields(Fields& f, Node_Status& status) {
   f.reason("reason", "cause", status.decision.reason);
   problem_fields(f, status.problems);
   f("drain", status.drain)("database", server)("startedSeconds", notes.started);
+  f("startingSeconds", status.time_starting);
   f("shutDown", notes.end.was_shut_down)("earlierCrashSeconds", notes.end.earlier_crashes);
   f("configuredSeconds", notes.configured)("rewindable", notes.rewindable);
   f("readOnly", notes.read_only)("synchronousStandbyNames", notes.synchronous);

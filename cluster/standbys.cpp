@@ -25,8 +25,8 @@ Advice cancel_queries(const Node_Status& standby) {
   return {Repair::cancel_queries, standby, "Long transactions on {node} block WAL replay."};
 }
 
-Advice await_replay(const Node_Status& standby) {
-  return wait_for_recovery({Repair::wait, standby, "Wait: {node} is still replaying WAL."});
+Advice await_replay(const Node_Status& standby, const Node_Status& writer) {
+  return wait_for_recovery({Repair::wait, standby, writer, "Wait: {node} is still replaying WAL."});
 }
 
 // Makes a standby continue to replay WAL.
@@ -101,7 +101,7 @@ Advices restore_streaming(const Cluster_View& view, const Node_Status& standby,
                        "when it was promoted."}};
     // Replay may still show that this WAL is only a part of a record.
     if (!is_replaying_towards(standby, writer)) return rewind;
-    return or_else({await_replay(standby)}, if_it_stands_still, rewind);
+    return or_else({await_replay(standby, writer)}, if_it_stands_still, rewind);
   }
   if (timeline_of(writer) != 0 && timeline_of(standby) > timeline_of(writer)) {
     return {{Repair::rejoin, standby, writer,
@@ -267,7 +267,7 @@ Advices win_vote(const Cluster_View& view, const Node_Status& voter, const Node_
 
 Advices await_voter(const Node_Status& voter, const Node_Status& writer) {
   if (!voter.is_up() || names_as_primary(voter, writer)) return {};
-  if (is_replaying_towards(voter, writer)) return {await_replay(voter)};
+  if (is_replaying_towards(voter, writer)) return {await_replay(voter, writer)};
   const bool can_follow =
       voter.is_witness() || (voter.is_standby() && voter.promotes_itself() &&
                              !is_held_back(voter) && !has_wal_past_promotion(voter, writer));

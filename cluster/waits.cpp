@@ -13,6 +13,16 @@ bool is_same(const Advice& one, const Advice& other) {
   return one.targets() == other.targets();
 }
 
+// For a node that reports no progress, because it is starting or runs an older version.
+Time longest_possible_wait(const Advice& wait) {
+  const Node_Status& node = *wait.on;
+  if (node.server == Server::starting) return node.time_starting.value_or(node.time_in_state);
+  // It may have been a standby for days. The wait began when the other node took its role, or when
+  // the primary was lost.
+  if (wait.other != wait.on) return std::min(node.time_in_state, wait.other->time_in_state);
+  return node.notes.upstream_seen ? node.time_without_upstream() : node.time_in_state;
+}
+
 }  // namespace
 
 Advice wait_until(Advice wait, Time waited, Time limit, std::string_view overdue) {
@@ -25,9 +35,8 @@ Advice wait_until(Advice wait, Time waited, Time limit, std::string_view overdue
 
 Advice wait_for_recovery(const Advice& wait, std::string_view overdue) {
   const Node_Status& node = *wait.on;
-  // A node that is starting reports no progress, and neither does an older version.
   if (node.replay_idle) return wait_until(wait, *node.replay_idle, longest_replay_pause, overdue);
-  return wait_until(wait, node.time_in_state, longest_start, overdue);
+  return wait_until(wait, longest_possible_wait(wait), longest_start, overdue);
 }
 
 Advice wait_for_recovery(const Advice& wait) {

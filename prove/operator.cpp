@@ -154,6 +154,7 @@ void let_reports_age(std::vector<Node_Status>& nodes, Time time, const Known& kn
     node.time_in_state += time;
     node.uptime += time;
     advance(node.notes.started);
+    if (node.time_starting) *node.time_starting += time;
     if (node.replay_idle && known.progress) *node.replay_idle += time;
     for (Reported_Change& change : node.history) {
       if (change.ago >= 0s) change.ago += time;

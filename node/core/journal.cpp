@@ -90,6 +90,8 @@ void Journal::looked(const Core& core, Time now) {
   if (facts.replication.status == "streaming") streamed_at_ = now;
   note_wal_progress(facts);
   note_replay_progress(facts);
+  const bool is_starting = !facts.reachable && facts.problem.cause() == Cause::starting;
+  starting_since_ = is_starting ? std::optional(starting_since_.value_or(now)) : std::nullopt;
   if (const Reason blocked = why_clients_are_blocked(facts); blocked.cause() != logged_block_) {
     if (!blocked.empty()) lines.emplace_back(Log_Level::warning, blocked);
     logged_block_ = blocked.cause();
@@ -419,6 +421,7 @@ Report Journal::report(const Core& core, Now at) const {
   report.primary_position = primary_position_;
   if (primary_position_) report.primary_position->age = now - primary_read_at_;
   if (replay_ && is_up) report.replay_idle = now - replay_->at;
+  if (starting_since_) report.time_starting = now - *starting_since_;
   if (streamed_at_) report.streamed = now - *streamed_at_;
   report.position = report.replication.position;
   if (report.position && report.in_recovery) {

@@ -88,6 +88,7 @@ class Journal {
   std::optional<Wal_Sample> wal_awaited_;
   std::optional<Wal_Sample> replay_;  // the start of Report::replay_idle, and the position then
   bool was_promoting_ = false;
+  std::optional<Time> starting_since_;  // the start of Report::time_starting
   // What was logged or waits for the log, so that each change is logged once.
   bool superuser_logged_ = false;
   Cause logged_block_ = Cause::none;

@@ -158,6 +158,7 @@ struct Report {
   // For a standby: since its replay last advanced, or it last streamed with nothing to replay. A
   // request to promote starts this time anew.
   std::optional<Time> replay_idle;
+  std::optional<Time> time_starting;  // since when its server has been starting without a break
   Replication replication;
   Lag lag;
   // since the start of the database query that the cache rests on

@@ -105,8 +105,11 @@ TEST_CASE("a start of the last primary that is overdue hides no daemon that is d
   Nodes nodes;
   nodes.down(1, "starting");
   nodes.gone(3, Cause::refused);
+  // The time for which it was stopped does not count.
+  nodes.at(1)["stateSeconds"] = 3600;
+  nodes.at(1)["startingSeconds"] = 3;
   CHECK(nodes.steps().front() == "Wait: PostgreSQL on n1 is starting.");
-  nodes.at(1)["stateSeconds"] = 600;
+  nodes.at(1)["startingSeconds"] = 600;
   CHECK(nodes.steps().front().starts_with("root@n3 systemctl restart primgr"));
   CHECK(nodes.steps().back() == "root@n2 primgr --repair promote");
 }
