@@ -47,7 +47,7 @@ std::string judge_loss(const ops::Host& host, Lsn limit, const std::vector<Node_
   if (limit > 0 && !own)
     throw std::runtime_error(problem.empty() ? "primgr does not report this node" : problem);
   Wal_Account account = own ? reported_account(reports, *own) : Wal_Account();
-  if (limit == 0) account = ops::gather_account(host, account.primary);
+  if (limit == 0) account = ops::gather_account(host, account.primary, reports);
   const Standby_Wal* self = account.find(host.name());
   if (!self) throw std::runtime_error("this node is no running standby");
   return find_veto(limit, account, *self);

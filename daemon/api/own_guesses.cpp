@@ -22,7 +22,8 @@ bool is_successor(const Core& core, const std::string& claimant) {
   const std::uint64_t own = own_system_identifier(core);
   if (!node || own == 0 || core.is_copy()) return false;
   const State_Report report = core.members[node->id].report();
-  return report.system == own && report.timeline > core.timeline;
+  const int own_timeline = core.timeline != 0 ? core.timeline : core.voted.last.number;
+  return report.system == own && report.timeline > own_timeline;
 }
 
 bool is_believed(const Port_Guess& guess, const Core& core, const std::string& claimant) {

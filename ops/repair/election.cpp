@@ -92,7 +92,8 @@ Primary_Answer ask_primary(const Host& host, const Registered_Node& primary,
 
 }  // namespace
 
-Wal_Account gather_account(const Host& host, const Primary_Wal& primary) {
+Wal_Account gather_account(const Host& host, const Primary_Wal& primary,
+                           const std::vector<Node_Status>& reports) {
   const Login own_login = login_by(host, host.repmgr.conf.conninfo);
   const std::string sql = standby_wal_sql(2 * read_times(host.repmgr.conf.settings).monitor);
   std::vector<Query> queries = {{own_login, sql}};
@@ -105,6 +106,8 @@ Wal_Account gather_account(const Host& host, const Primary_Wal& primary) {
                                         " type = 'standby' OR type = 'primary' AND NOT active"})) {
     if (row.at(2) == "standby") addresses.push_back(conninfo_host(row.at(1)));
     if (row.at(0) == host.name()) continue;
+    // The host of an old primary may be lost for good, and would delay every later failover.
+    if (row.at(2) == "primary" && is_host_silent(reports, row.at(0))) continue;
     names.push_back(row.at(0));
     queries.push_back({login_by(host, row.at(1)), sql});
   }

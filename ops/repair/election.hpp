@@ -13,7 +13,8 @@ namespace primgr::ops {
 // be lost: `primary` is what the daemons last heard from it, which can only add to a veto. It needs
 // only inspect_configuration(). Throws std::runtime_error unless this node's server is a running
 // standby.
-Wal_Account gather_account(const Host& host, const Primary_Wal& primary);
+Wal_Account gather_account(const Host& host, const Primary_Wal& primary,
+                           const std::vector<Node_Status>& reports);
 
 // Asks no server whose host is silent according to the daemons' `reports`, which may be empty. It
 // needs only inspect_configuration(). Throws std::runtime_error unless this node's server answers.

@@ -98,7 +98,7 @@ void check_loss(const Repair_Context& context, Plan& plan) {
   const Host& host = context.host;
   const Loss_Limit limit = host.loss_limit();
   Wal_Account account = reported_account(context.view.all, *context.advice.on);
-  if (limit == 0U) account = gather_account(host, account.primary);
+  if (limit == 0U) account = gather_account(host, account.primary, context.view.all);
   const Standby_Wal* self = account.find(host.name());
   if (!self) throw Plan_Error("primgr does not report " + host.name() + " as a standby.");
   if (const std::string veto = limit ? find_veto(*limit, account, *self) : ""; !veto.empty()) {
