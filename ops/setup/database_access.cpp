@@ -21,7 +21,9 @@ SELECT r.rolcanlogin AND obj_description(n.oid, 'pg_namespace') = 'primgr schema
   AND has_function_privilege(r.oid, 'pg_ls_waldir()', 'EXECUTE')
   AND (SELECT bool_and(has_function_privilege(r.oid, p.oid, 'EXECUTE') AND p.proowner = coalesce(
            (SELECT min(proowner) FROM pg_proc
-            WHERE pronamespace = 'repmgr'::regnamespace AND proname = p.proname),
+            WHERE pronamespace = 'repmgr'::regnamespace AND proname = p.proname
+              AND proname IN ('repmgrd_is_running', 'repmgrd_is_paused', 'get_repmgrd_pid',
+                              'get_upstream_last_seen', 'get_new_primary')),
            (SELECT relowner FROM pg_class WHERE oid = 'repmgr.nodes'::regclass AND relname = p.proname),
            n.nspowner))
          AND bool_or(p.proname = 'get_new_primary')
