@@ -74,8 +74,8 @@ class Repmgrd_Watch {
     has_run_ = state.runs;
   }
 
-  // Commands and logins to other nodes need repmgrd's. It takes a full inspection, too much for
-  // every tick.
+  // Adds repmgrd's environment: follow_command may need its PATH, and a login to another node its
+  // PGPASSFILE. Reading it takes a full inspection of the host, which is too costly for every tick.
   ops::Host with_environment(ops::Host host) {
     if (!environment_) environment_ = ops::inspect_host(config_file_, true).repmgrd.environment;
     host.repmgrd.environment = *environment_;

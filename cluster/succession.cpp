@@ -19,8 +19,11 @@ std::optional<Time> time_since_promotion(const Node_Status& node) {
   return std::nullopt;
 }
 
-// A voter whose record shows that a promotion of the node is void. The records also have nodes that
-// are merely down, and that of an old primary may be from before a failover. Null: there is none.
+// A voter whose record shows that a promotion of the node is void. Null: there is none.
+//
+// A record alone does not show that. It also has standbys that are merely down, so the node must
+// have been promoted. And the record of an old primary does not count: n1 records n2 while n2 is
+// down, and then fails; n2 returns as a standby and is promoted rightly, but n1 has not seen that.
 const Node_Status* find_refusing_voter(const Cluster_View& view, const Node_Status& node) {
   const auto had_quorum = [](const Node_Status& of) { return of.reigned() && !of.is_standby(); };
   const bool was_promoted = node.writes() || node.is_promoting() || (!node.is_up() && node.wrote());

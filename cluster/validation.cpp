@@ -11,6 +11,8 @@ Validation veto_because(std::string reason) {
 }
 
 // A notice to repeat the election makes repmgrd skip its attempts to reconnect, and ignore a pause.
+// So if n3 has left such a notice on n2, and n1 later restarts for one second, n2 holds an election
+// at once. That election has to wait as long as the attempts would have taken.
 bool is_premature(const Repmgrd_State& self, const Repmgrd_Times& times) {
   return self.notice == rerun_notice && self.unseen && *self.unseen < times.shortest_fault();
 }

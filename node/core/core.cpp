@@ -144,7 +144,7 @@ void Core_Step::operator()(const Looked& event) {
   if (const Node* self = core_.self()) core_.scope.site = self->site;
   if (core_.settings.consensus_cluster) core_.scope.site.reset();
   have_own_part();
-  note_following(before);
+  note_role_and_confirmations(before);
   forget_others();
 }
 
@@ -525,8 +525,8 @@ State_Report Core::state_report(Now at) const {
     report.wal = stored_wal(at);
     report.commit_wait = facts.notes.commit_wait;
   }
-  if (const std::optional<Followed>& own = members[id].followed) {
-    report.followed = {now - own->at + at.missed, own->primary};
+  if (const std::optional<Regular_Role>& own = members[id].regular_role) {
+    report.regular_role = {now - own->at + at.missed, own->primary};
   }
   report.promoting = is_promoting();
   report.absentees = absentees(at);

@@ -1,4 +1,6 @@
-// One history: when the rules of node/rules/overtaking.hpp are applied, and to what.
+// One history: when the rules of node/rules/overtaking.hpp are applied, and to what. The numbers of
+// the rules, and the nodes in the examples, are those of that header: n1 is the primary, n2 is
+// promoted, and n3 is the other voter.
 
 #include <algorithm>
 #include <iterator>
@@ -35,13 +37,18 @@ bool reports_promotion(const Core& core, int id, int in_place_of_timeline) {
          is_being_promoted({report.state, report.promoting, report.timeline}, in_place_of_timeline);
 }
 
-// The report of the Primary that this node has voted for, and until when this node is known to have
-// kept it in that state. None: it is not Primary, is of another site, or runs an older version.
-std::optional<std::pair<Absentees, Time>> find_evidence(const Core& core, Now now) {
+// What the Primary that this node has voted for reports of its voters (rule 1).
+struct Absence_Report {
+  Absentees absentees;
+  Time kept_until;  // until when this node's vote is known to have kept it Primary
+};
+
+// None: that node is not Primary, is of another site, or runs an older version.
+std::optional<Absence_Report> find_absence_report(const Core& core, Now now) {
   const Primary_Timeline& voted = core.voted.last;
   if (voted.node == core.id) {
     const std::optional<Absentees> own = core.absentees(now);
-    return own ? std::optional(std::pair(*own, now.time)) : std::nullopt;
+    return own ? std::optional(Absence_Report{*own, now.time}) : std::nullopt;
   }
   const Known_Node& primary = core.members[voted.node];
   if (!primary.reported || !primary.granted_at) return std::nullopt;
@@ -51,22 +58,28 @@ std::optional<std::pair<Absentees, Time>> find_evidence(const Core& core, Now no
       !lists::has(core.voters_in(core.scope), voted.node)) {
     return std::nullopt;
   }
-  return std::pair(*report.absentees, std::min(asked_at, *primary.granted_at));
+  // Both are needed: n3 may grant a vote to an n1 that lacks a quorum, and may see n1 as Primary
+  // by the votes of others.
+  return Absence_Report{*report.absentees, std::min(asked_at, *primary.granted_at)};
 }
 
-// find_overtaken() by the latest reports. REQUIRES: the database has been queried.
+// Those of `suspects` that had no regular role during the grace period before this node's last vote
+// for a Primary (rule 2), nor since (rule 3). REQUIRES: the database has been queried.
 lists::Members overtaken_among(const Core& core, const lists::Members& suspects) {
   if (suspects.empty()) return {};
-  std::map<int, Followed> followed;
+  std::map<int, Regular_Role> roles;
   for (const auto& [id, member] : core.members.all) {
-    if (member.followed) followed.emplace(id, *member.followed);
+    if (member.regular_role) roles.emplace(id, *member.regular_role);
   }
-  // An earlier process has voted until this one started, at the latest.
+  // The record is stored, but the time of the vote is not. Suppose that n3 records n2, and then
+  // restarts. Its last vote for n1 may be as late as that restart, so it assumes that moment. An
+  // earlier one could let n2 clear itself with a regular role from before its promotion.
   const Time kept_until = core.overtaking.kept_until.value_or(*core.looks.first_over);
-  return find_overtaken(suspects, followed, kept_until - grace_period(core.lease()));
+  return find_overtaken(suspects, roles, kept_until - grace_period(core.lease()));
 }
 
 // The other voter whose promotion is under way or has finished, and is not void; 0: there is none.
+// It is the node for which rule 6 waits.
 int find_valid_promotion(const Core& core) {
   const lists::Members overtaken = overtaken_among(core, core.voted.last.overtaken);
   for (const Node& node : other_database_nodes(core)) {
@@ -76,8 +89,9 @@ int find_valid_promotion(const Core& core) {
   return 0;
 }
 
-// A server whose postmaster hangs or shuts down still answers in open sessions. repmgrd is right to
-// replace it, so it must not overtake that promotion, however long the voters take to follow.
+// Rule 6 also for a primary whose quorum is unbroken. Suppose that the postmaster of n1 hangs. Its
+// open sessions still answer, so n1 remains Primary, and repmgrd rightly promotes n2. If n3 took
+// longer than the grace period to follow, rule 2 would void the only server that admits clients.
 bool gives_way(const Core& core) {
   return !core.facts.login_problem.empty() && find_valid_promotion(core);
 }
@@ -85,6 +99,30 @@ bool gives_way(const Core& core) {
 bool is_in_membership(const Core& core, int id) {
   return std::ranges::any_of(core.required(),
                              [&](const Voter_List& list) { return find_node(list, id); });
+}
+
+// Rule 3: a recorded node that the Primary no longer reports as absent confirms WAL to it.
+//
+// That does not hold for a node that has left the membership, because the Primary reports only its
+// voters. Suppose that n2 is unregistered on n1, while n3 is a standby of n2, and so still has the
+// row that names n2. If n3 cleared n2, it would vote for it.
+lists::Members without_confirming_nodes(const Core& core, lists::Members record,
+                                        const Absentees& reported) {
+  std::erase_if(record, [&](int id) {
+    const bool has_left_unnoticed = !is_in_membership(core, id) && find_node(core.nodes, id);
+    return !lists::has(reported.absent, id) && !has_left_unnoticed;
+  });
+  return record;
+}
+
+// Rule 2: adds those that the Primary reports as overtaken. A node_id that this voter does not know
+// gets no vote anyway.
+lists::Members with_reported_nodes(const Core& core, const lists::Members& record,
+                                   const Absentees& reported) {
+  lists::Members suspects;
+  std::ranges::set_union(record, reported.overtaken, std::back_inserter(suspects));
+  std::erase_if(suspects, [&](int id) { return !core.members.all.contains(id); });
+  return suspects;
 }
 
 bool was_asked_since(const Known_Node& member, Time since) {
@@ -95,14 +133,18 @@ bool was_asked_since(const Known_Node& member, Time since) {
 
 // ---- what this node reports ---------------------------------------------------------------------
 
-void Core_Step::note_following(const Facts& before) {
+// After each probe of the database: this node's own regular role as a standby, and for rule 1,
+// which standbys confirm WAL to it.
+void Core_Step::note_role_and_confirmations(const Facts& before) {
   const Facts& facts = core_.facts;
   if (facts.reachable && facts.in_recovery && facts.notes.promotion_pending != true) {
     const Node* primary = core_.followed();
     if (core_.id)
-      core_.members.all[core_.id].followed = {facts.asked_at, primary ? primary->id : 0};
+      core_.members.all[core_.id].regular_role = {facts.asked_at, primary ? primary->id : 0};
   }
   const Replication& read = facts.replication;
+  // A probe may repeat the last reading of pg_stat_replication. That would look like standbys that
+  // have stopped advancing, so the earlier result stands until the reading is too old.
   const bool is_news = read.standbys_asked_at != before.replication.standbys_asked_at;
   if (!is_news && facts.asked_at - read.standbys_asked_at <= core_.max_peer_age()) return;
   for (const Node& node : core_.nodes) {
@@ -110,25 +152,30 @@ void Core_Step::note_following(const Facts& before) {
     member.confirms = is_news && !facts.in_recovery &&
                       confirms_wal(flushed_by(read, node.name),
                                    flushed_by(before.replication, node.name), read.stored);
-    // The confirmation may be as old as the previous reading.
-    if (member.confirms) member.unconfirmed = core_.settings.refresh_interval;
+    // The time does not restart at zero: n2 may have confirmed just after the previous reading, and
+    // been promoted at once.
+    if (member.confirms) member.time_unconfirmed = core_.settings.refresh_interval;
   }
 }
 
+// Rule 1 counts only the time in which this node was Primary. If n1 is down for a minute, its
+// standbys confirm nothing, but it has acknowledged no commit that they could lack.
 // REQUIRES: Core::decision is still the previous one.
 void Core_Step::count_time_as_primary(const Decision& next) {
   if (!core_.id) return;
-  std::optional<Followed>& own = core_.members.all[core_.id].followed;
+  std::optional<Regular_Role>& own = core_.members.all[core_.id].regular_role;
   if (core_.decision.state == State::primary && own) {
     const Time elapsed =
         std::max(std::min(now_.time, core_.decision.until) - own->at, Time::zero());
     for (auto& [id, member] : core_.members.all) {
-      member.unconfirmed = std::min(member.unconfirmed + elapsed, grace_period(core_.lease()));
+      member.time_unconfirmed =
+          std::min(member.time_unconfirmed + elapsed, grace_period(core_.lease()));
     }
   }
   if (next.state == State::primary) own = {now_.time, core_.id};
 }
 
+// Rule 1.
 std::optional<Absentees> Core::absentees(Now now) const {
   // A server whose standbys have never been read gives no evidence.
   if (state_at(now) != State::primary || facts.replication.standbys_asked_at == Time()) return {};
@@ -137,7 +184,7 @@ std::optional<Absentees> Core::absentees(Now now) const {
     const Known_Node& member = members[node.id];
     if (member.confirms) continue;
     found.absent.push_back(node.id);
-    if (member.unconfirmed >= grace_period(lease())) found.overtaken.push_back(node.id);
+    if (member.time_unconfirmed >= grace_period(lease())) found.overtaken.push_back(node.id);
   }
   return found;
 }
@@ -145,15 +192,18 @@ std::optional<Absentees> Core::absentees(Now now) const {
 bool Core::is_promoting() const {
   if (!facts.reachable) return false;
   if (facts.in_recovery) return facts.notes.promotion_pending == true;
-  // Until the next decision it still reports Standby, which hides its new timeline. A daemon that
-  // has started during the promotion has no other sign of it.
+  // n2 has just left recovery, and reports Standby until its next decision. If its daemon has
+  // started during the promotion, it knows of no regular role either, so n1 would see no promotion
+  // at all.
   if (decision.state == State::standby) return true;
-  const std::optional<Followed>& own = members[id].followed;
+  // It was a standby of another node, and has not been Primary since.
+  const std::optional<Regular_Role>& own = members[id].regular_role;
   return own && own->primary != id;
 }
 
 // ---- as a voter ---------------------------------------------------------------------------------
 
+// Rules 2 and 4. Core_Step::named_for() applies rule 5.
 bool Core::is_overtaken(int node_id) const {
   return lists::has(voted.last.overtaken, node_id) || lists::has(overtaking.for_now, node_id);
 }
@@ -162,23 +212,18 @@ bool Core::is_overtaken(int node_id) const {
 void Core_Step::watch_overtaking() {
   Core::Overtaking& known = core_.overtaking;
   lists::Members& record = core_.voted.last.overtaken;
-  const auto evidence = find_evidence(core_, now_);
-  lists::Members suspects = record, absent;
-  if (evidence) {
-    const auto& [reported, kept_until] = *evidence;
-    known.kept_until = std::max(known.kept_until, std::optional(kept_until));
-    absent = reported.absent;
-    // The Primary says nothing of a node that has left the membership, which this voter's database
-    // may still name.
-    std::erase_if(suspects, [&](int id) {
-      return !lists::has(absent, id) &&
-             (is_in_membership(core_, id) || !find_node(core_.nodes, id));
-    });
-    const lists::Members kept = std::exchange(suspects, {});
-    std::ranges::set_union(kept, reported.overtaken, std::back_inserter(suspects));
-    std::erase_if(suspects, [&](int id) { return !core_.members.all.contains(id); });
-  }
-  known.for_now = overtaken_among(core_, absent);
+  const std::optional<Absence_Report> report = find_absence_report(core_, now_);
+  if (report) known.kept_until = std::max(known.kept_until, std::optional(report->kept_until));
+
+  // Rule 4: without a Primary, nobody is refused merely for being absent.
+  known.for_now = report ? overtaken_among(core_, report->absentees.absent) : lists::Members();
+
+  // Rules 2 and 3. Without a Primary, a node leaves the record only by a regular role.
+  const lists::Members suspects =
+      report
+          ? with_reported_nodes(core_, without_confirming_nodes(core_, record, report->absentees),
+                                report->absentees)
+          : record;
   record = overtaken_among(core_, suspects);
   log_void_promotions();
 }
@@ -200,7 +245,7 @@ void Core_Step::log_void_promotions() {
   core_.overtaking.logged = std::move(promoted);
 }
 
-// ---- as a primary that returns ------------------------------------------------------------------
+// ---- as a primary that returns: rule 6 ----------------------------------------------------------
 
 // Notes since when this node has had a quorum again without being Primary. `by_votes`: its state if
 // it did not look first. A node that has just been promoted does not look, so that no failover is
@@ -216,7 +261,8 @@ void Core_Step::note_return(const Decision& by_votes) {
   known.returns_since = returns ? known.returns_since.value_or(now_.time) : std::optional<Time>();
 }
 
-// The answer to a question that is under way may be older than the return, so it is not awaited.
+// Asks each voter afresh. A request that is under way does not count: n2 may have answered it as a
+// standby, and been told to promote before n1 returned.
 void Core_Step::look_before_return() {
   if (!core_.candidate()) return;
   if (core_.state_at(now_) != State::primary) note_return(decide_by_votes());
@@ -246,7 +292,8 @@ Reason Core_Step::why_return_waits() const {
     return {Cause::awaits_promotion, core_.node_of(promoted).name};
   }
   if (waited >= core_.settings.peer_timeout) return {};
-  // A node in the record is asked too, because its answer may clear it.
+  // A node in the record is awaited too. n2 may have rejoined while n1 was down, and then have been
+  // promoted: only its answer shows the regular role that clears it.
   for (const Node& node : other_database_nodes(core_)) {
     const Known_Node& member = core_.members[node.id];
     if (std::max(member.something_answered, member.silent) >= since) continue;

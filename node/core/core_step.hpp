@@ -89,7 +89,7 @@ class Core_Step {
   void declare(Core::Storing& next);
   void watch_lost(Core::Storing& next);
   // In node/core/core_overtaking.cpp.
-  void note_following(const Facts& before);
+  void note_role_and_confirmations(const Facts& before);
   void count_time_as_primary(const Decision& next);
   void watch_overtaking();
   void log_void_promotions();

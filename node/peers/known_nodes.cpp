@@ -9,15 +9,15 @@ namespace {
 // The shortest time from one question for a vote to the next.
 constexpr Time min_interval = 50ms;
 
-// When the node `id` last followed, by a report that was requested at `sent_at`. Its clock may tick
-// 1 % slower. Of an earlier version, only the present state tells.
-std::optional<Followed> last_followed(int id, const State_Report& report, Time sent_at) {
-  if (const auto& ago = report.followed) {
-    return Followed{sent_at - ago->age - ago->age / 100, ago->primary};
+// When the node `id` last had a regular role, by a report that was requested at `sent_at`. Its
+// clock may tick 1 % slower. Of an earlier version, only the present state tells.
+std::optional<Regular_Role> last_regular_role(int id, const State_Report& report, Time sent_at) {
+  if (const auto& ago = report.regular_role) {
+    return Regular_Role{sent_at - ago->age - ago->age / 100, ago->primary};
   }
-  if (report.state == State::primary) return Followed{sent_at, id};
+  if (report.state == State::primary) return Regular_Role{sent_at, id};
   if (report.state != State::standby || report.promoting) return std::nullopt;
-  return Followed{sent_at, report.wal ? report.wal->from : 0};
+  return Regular_Role{sent_at, report.wal ? report.wal->from : 0};
 }
 
 // Stores what a reply tells about the node that sent it. `sent_at`: when the question was sent,
@@ -62,9 +62,9 @@ void take_answer(Known_Node& member, const Replied& reply, Time now, Time sent_a
         member.idle_list = report->list;
       }
     }
-    const std::optional<Followed> followed = last_followed(reply.from, *report, sent_at);
-    if (followed && (!member.followed || followed->at >= member.followed->at)) {
-      member.followed = followed;
+    const std::optional<Regular_Role> role = last_regular_role(reply.from, *report, sent_at);
+    if (role && (!member.regular_role || role->at >= member.regular_role->at)) {
+      member.regular_role = role;
     }
     member.reported.emplace(*report, sent_at);
   } else if (const auto* sync = std::get_if<Sync_Report>(&reply.says)) {
@@ -150,7 +150,7 @@ void Known_Nodes::age(Time not_counted) {
     if (member.vote) member.vote->sent_at -= not_counted;
     member.sync.second -= not_counted;
     if (member.reported) member.reported->second -= not_counted;
-    if (member.followed) member.followed->at -= not_counted;
+    if (member.regular_role) member.regular_role->at -= not_counted;
     if (member.granted_at) *member.granted_at -= not_counted;
     if (auto& idle = member.idle) idle = {idle->from - not_counted, idle->to - not_counted};
   }

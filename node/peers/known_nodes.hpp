@@ -83,11 +83,11 @@ struct Known_Node {
   Held held, to_hand_back;   // its promises
 
   // See node/rules/overtaking.hpp. None: not since this process started.
-  std::optional<Followed> followed;
+  std::optional<Regular_Role> regular_role;
   std::optional<Time> granted_at;  // when this node last voted for it
   bool confirms = false;           // it confirms WAL to this node's server
   // For how long this node has been Primary since it did, up to the grace period.
-  Time unconfirmed{};
+  Time time_unconfirmed{};
 
   std::vector<lists::Scope> to_fetch;  // the lists to fetch from it
   std::vector<lists::Served> fetched;  // lists that it has sent, and that are not evaluated yet

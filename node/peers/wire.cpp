@@ -316,9 +316,9 @@ Answer state_answer(const State_Report& report) {
     body["idle"] = report.idle->from / 1ms;
     body["idleUntil"] = report.idle->to / 1ms + 1;
   }
-  if (const auto& followed = report.followed) {
-    body["followed"] = followed->primary;
-    body["followedAge"] = std::chrono::ceil<milliseconds>(followed->age) / 1ms;
+  if (const auto& role = report.regular_role) {
+    body["followed"] = role->primary;
+    body["followedAge"] = std::chrono::ceil<milliseconds>(role->age) / 1ms;
   }
   if (report.promoting) body["promoting"] = true;
   // Lists that would make the answer too long are left out, and are then not known.
@@ -423,7 +423,7 @@ State_Report http_node_reports_state(const Http_Reply& reply) {
   report.late = milliseconds_at(body, "late", year);
   if (const auto primary = positive_at(body, "followed");
       primary && at(body, "followedAge").is_number_unsigned()) {
-    report.followed = {*milliseconds_at(body, "followedAge", year), *primary};
+    report.regular_role = {*milliseconds_at(body, "followedAge", year), *primary};
   }
   report.promoting = at(body, "promoting") == true;
   if (*state != State::primary) return report;

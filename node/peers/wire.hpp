@@ -127,7 +127,7 @@ struct State_Report {
   // The name of the node that answers, if it was asked under another name; else empty.
   std::string name = {};
   // See node/rules/overtaking.hpp. None, or false: not known, or an earlier version.
-  std::optional<Followed_Ago> followed = {};
+  std::optional<Regular_Role_Ago> regular_role = {};
   bool promoting = false;                   // Core::is_promoting()
   std::optional<Absentees> absentees = {};  // of a Primary
 };

@@ -5,14 +5,15 @@
 namespace primgr {
 
 lists::Members find_overtaken(const lists::Members& suspects,
-                              const std::map<int, Followed>& followed, Time since) {
+                              const std::map<int, Regular_Role>& roles, Time since) {
   lists::Members overtaken = suspects;
   const auto is_cleared = [&](int id) {
-    const auto found = followed.find(id);
-    if (found == followed.end() || found->second.at <= since) return false;
+    const auto found = roles.find(id);
+    if (found == roles.end() || found->second.at <= since) return false;
     return found->second.primary == id || !lists::has(overtaken, found->second.primary);
   };
-  // A node that is cleared may clear those that have followed it.
+  // One pass is not enough. If n3 is a standby of n2 and both are suspects, n3 is cleared only
+  // after n2 has been.
   for (;;) {
     const auto cleared = std::ranges::find_if(overtaken, is_cleared);
     if (cleared == overtaken.end()) break;

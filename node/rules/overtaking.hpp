@@ -6,21 +6,36 @@
 // lacks only what it had not received when its promotion was requested, and the commits of at most
 // longest_loss() further.
 //
-// A node *follows* while it is a standby that has not been told to promote, or while it is Primary.
-// Its promotion was therefore requested after it last followed. No node needs to have seen the
-// promotion itself, which matters if the host loses power a moment later.
+// A node has a *regular role* while it is a standby that has not been told to promote, or while it
+// is Primary. Its promotion was therefore requested after it last had one. No node needs to have
+// seen the promotion itself, which matters if the host loses power a moment later.
 //
 // 1. The Primary P reports which voters do not confirm WAL to it, and which of these have not done
 //    so while P was Primary for the grace period (Absentees).
-// 2. A voter that has voted for P records those of the latter that did not follow during the grace
-//    period before that vote (find_overtaken()). It stores the record, and refuses these nodes.
+// 2. A voter that has voted for P records those of the latter that had no regular role during the
+//    grace period before that vote (find_overtaken()). It stores the record, and refuses these
+//    nodes.
 // 3. It removes a node from the record on positive evidence only: the node confirms WAL to the
-//    Primary, or it has followed since. Otherwise only the operator removes it.
+//    Primary, or it has had a regular role since. Otherwise only the operator removes it.
 // 4. As long as P is Primary, the voter treats in the same way the absent nodes for which only the
 //    voter's own condition holds. It stores nothing, so if P fails early, the cluster goes forward.
 // 5. A voter whose database names a node that it refuses continues to vote for P.
 // 6. A primary that has lost its quorum asks the other voters for their states before it returns,
 //    and waits for one that is being promoted (is_being_promoted()), unless that one is refused.
+//
+// An example with the default settings, in which the grace period is 4 s:
+//
+//    0 s  The server of the primary n1 stops. n2 and n3 are standbys.
+//   10 s  repmgrd tells n2 to promote, which ends its regular role. Its host then loses power.
+//   12 s  n1 starts again, and n3 still votes for it. n1 asks n2 for its state, gets no answer, and
+//         becomes Primary a second later (rule 6).
+//   13 s  n1 acknowledges commits, and reports n2 as absent (rule 1). If n2 asked for votes now, n1
+//         and n3 would refuse it, but would forget that if n1 failed (rule 4).
+//   17 s  n1 has been Primary for the grace period, and reports n2 as overtaken (rule 1). n1 and n3
+//         know of no regular role of n2 since 13 s, so both store n2 in their records (rule 2).
+//   60 s  n2 boots as a primary, and repmgrd makes n3 follow it. n3 refuses n2, and continues to
+//         vote for n1 (rule 5). Even if n1 failed now, n2 would get no quorum.
+//   90 s  The operator rejoins n2. It confirms WAL to n1, and leaves the records (rule 3).
 //
 // Why the loss is bounded. Suppose that P was Primary for longer than longest_loss() after the
 // promotion of B was requested. The votes of P's last quorum were granted at most vote_lifetime()
@@ -31,7 +46,8 @@
 //
 // Why no ordinary failover is refused. A standby that confirms WAL is not reported, even if its
 // daemon is down. A standby that only lags is seen as a standby, or else it reports afterwards how
-// long ago it last followed. In both cases that is later than the last vote for the failed primary.
+// long ago its regular role ended. In both cases that is later than the last vote for the failed
+// primary.
 //
 // Rules 4 to 6 are not needed for the bound. They avoid the loss within it where that costs no
 // outage, and the outage where a void promotion would otherwise cause one.
@@ -57,14 +73,14 @@ inline Time longest_loss(const Lease& lease, Time refresh_interval) {
   return grace_period(lease) + refresh_interval + vote_lifetime(lease);
 }
 
-// When a node is last known to have followed, at the earliest.
-struct Followed {
+// When a node last had a regular role. It may have had one later, too.
+struct Regular_Role {
   Time at{};
   int primary = 0;  // the node_id of its primary, or its own if it was Primary; 0: not known
 };
 
 // The same as a node reports it.
-struct Followed_Ago {
+struct Regular_Role_Ago {
   Time age{};
   int primary = 0;
 };
@@ -85,10 +101,10 @@ inline bool confirms_wal(std::optional<Lsn> flushed, std::optional<Lsn> before,
   return flushed && ((end && *flushed >= *end) || (before && *flushed > *before));
 }
 
-// Those of `suspects` that are not known to have followed after `since`. To follow a node that is
-// itself overtaken does not count, because the standby then has the history of that node.
+// Those of `suspects` that are not known to have had a regular role after `since`. To be a standby
+// of a node that is itself overtaken does not count, because the standby has that node's history.
 lists::Members find_overtaken(const lists::Members& suspects,
-                              const std::map<int, Followed>& followed, Time since);
+                              const std::map<int, Regular_Role>& roles, Time since);
 
 // What a voter reports of its server, as far as a primary that returns needs it.
 struct Reported_Server {

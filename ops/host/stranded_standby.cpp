@@ -12,7 +12,7 @@ namespace primgr::ops {
 
 namespace {
 
-// It does not keep the lock, because the parts of follow_command take it themselves.
+// The lock is released at once, because primgr's parts of follow_command take it themselves.
 bool is_being_repaired(const Host& host) try {
   lock_host(host, Lock_Scope::cluster, [] { throw std::runtime_error("the host is locked"); });
   return false;
@@ -20,7 +20,9 @@ bool is_being_repaired(const Host& host) try {
   return true;
 }
 
-// `repmgr standby promote` registers the node last, and repmgrd notifies the others after that.
+// The only server that accepts writes, once its own repmgr.nodes names it as the primary. That is
+// the last step of `repmgr standby promote`, and repmgrd too would notify this standby only
+// afterwards.
 std::optional<Registered_Node> find_promoted_standby(const Host& host, const Login& own) {
   const std::vector<Registered_Node> nodes = read_other_nodes(host, own);
   std::vector<Repmgrd_State> writers = read_repmgrd_states(host, nodes);
@@ -28,7 +30,9 @@ std::optional<Registered_Node> find_promoted_standby(const Host& host, const Log
   if (writers.size() != 1 || writers[0].primary != writers[0].name) return std::nullopt;
   const auto node = std::ranges::find(nodes, writers[0].name, &Registered_Node::name);
   if (node == nodes.end()) return std::nullopt;
-  // Its type does not tell, because this standby may have replayed the promotion from an archive.
+  // The writer is new to this standby unless it is its registered upstream. The writer's type does
+  // not tell: this standby may have replayed the promotion from an archive, without having
+  // followed.
   const Query is_new{
       own,
       "SELECT upstream_node_id IS DISTINCT FROM $2 FROM repmgr.nodes WHERE node_id = $1",

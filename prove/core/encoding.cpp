@@ -241,7 +241,8 @@ class Encoder {
     if (found == members.all.end()) return;
     const auto& [address, polls, reported, idle, idle_list, silent_before, silent,
                  something_answered, sync, seen, its_vote, bound_until, mine, to_hand_back,
-                 followed, granted_at, confirms, unconfirmed, to_fetch, fetched] = found->second;
+                 regular_role, granted_at, confirms, time_unconfirmed, to_fetch, fetched] =
+        found->second;
     for (const Question_Kind kind : {Question_Kind::vote, Question_Kind::state,
                                      Question_Kind::lists, Question_Kind::hand_back}) {
       const auto& [asked_at, under_way, missed_before, content, answered] =
@@ -291,17 +292,17 @@ class Encoder {
       flag(std::max(silent, something_answered) >= returns_since);
     }
     if (!settings_.reads) return;
-    if (id == host_.core.id) flag(followed && followed->primary != id);
+    if (id == host_.core.id) flag(regular_role && regular_role->primary != id);
     if (settings_.histories) {
-      flag(followed.has_value());
-      if (followed) since(followed->at), number(followed->primary);
-      since(granted_at), flag(confirms), number(unconfirmed / std::chrono::milliseconds(1));
+      flag(regular_role.has_value());
+      if (regular_role) since(regular_role->at), number(regular_role->primary);
+      since(granted_at), flag(confirms), number(time_unconfirmed / std::chrono::milliseconds(1));
     }
     flag(reported.has_value());
     if (reported) {
       const auto& [state, unbound_for, idle_ago, list, position, on, wal, system, commit_wait,
-                   instance, node_id, late, detailed, name, followed_ago, promoting, absentees] =
-          reported->first;
+                   instance, node_id, late, detailed, name, regular_role_ago, promoting,
+                   absentees] = reported->first;
       flag(promoting), flag(absentees.has_value());
       if (absentees) ids(absentees->absent), ids(absentees->overtaken);
       byte(static_cast<unsigned>(state));

@@ -262,7 +262,7 @@ Http_Reply Host::serve(const std::string& target, const std::string& fresh, Stor
     if (left_out == Left_Out::lost_wal || !tells) report.wal.reset();
     if (left_out == Left_Out::overtaking) report.absentees.reset();
     if (left_out == Left_Out::following_told && report.state != State::standby) {
-      report.followed.reset();
+      report.regular_role.reset();
     }
     return reply_of(state_answer(report));
   }

@@ -434,7 +434,7 @@ const std::vector<Core_Rule>& core_rules() {
       {Left_Out::stays_with_primary, "stays-with-primary",
        "a voter that follows an overtaken node votes for nobody", "history"},
       {Left_Out::following_told, "following-told",
-       "a promoted node does not report when it last followed", "history-network"},
+       "a promoted node does not report when it last had a regular role", "history-network"},
       {Left_Out::confirmations, "confirmations",
        "a Primary does not see which standbys confirm WAL", "history-daemon"},
   };

@@ -432,12 +432,12 @@ TEST_CASE("a report of absent nodes counts only if it is whole") {
   State_Report report;
   report.state = State::primary;
   report.absentees = {{2, 3}, {3}};
-  report.followed = {2h, 1};
+  report.regular_role = {2h, 1};
   const auto read = [](const Answer& said) {
     return http_node_reports_state({said.status, said.body, {}});
   };
   CHECK(read(state_answer(report)).absentees == report.absentees);
-  CHECK(read(state_answer(report)).followed->age == 2h);
+  CHECK(read(state_answer(report)).regular_role->age == 2h);
   for (const char* absent : {"[3,2]", "[-1]", "[\"2\"]", "[4294967298]", "2", "null"}) {
     CAPTURE(absent);
     const std::string start = R"({"state":"Primary","unbound":null,"overtaken":[],"absent":)";
