@@ -13,10 +13,10 @@
 #include "base/text.hpp"
 #include "cluster/fields.hpp"
 #include "cluster/guesses.hpp"
+#include "config/installation.hpp"
 #include "config/repmgr_conf.hpp"
 #include "daemon/state/failed_repair.hpp"
 #include "node/rules/voting.hpp"
-#include "ops/host/saved_nodes.hpp"
 
 namespace primgr {
 
@@ -204,7 +204,7 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   status.version = PRIMGR_VERSION;
   status.uptime = now - process.started;
   status.can_repair = true;
-  status.lacks_setup = !ops::has_been_set_up(config.file);
+  status.lacks_setup = !has_been_set_up(config.file);
   if (config.file != "/etc/primgr.conf") status.config_file = absolute(config.file);
   status.failed_repair =
       read_failed_repair(failed_repair_path(status.row.name, config.listen.port));

@@ -9,8 +9,8 @@
 
 #include "base/error.hpp"
 #include "base/text.hpp"
+#include "config/installation.hpp"
 #include "ops/host/logins.hpp"
-#include "ops/host/saved_nodes.hpp"
 
 namespace primgr::ops {
 

@@ -1,31 +1,15 @@
 #include "ops/host/saved_nodes.hpp"
 
-#include <filesystem>
 #include <nlohmann/json.hpp>
 
 #include "base/json.hpp"
 #include "base/text.hpp"
+#include "config/installation.hpp"
 
 namespace primgr::ops {
 
-namespace {
-
-std::string path_for_instance(const std::string& instance) {
-  return "/var/lib/primgr-nodes" + (instance.empty() ? "" : "@" + instance);
-}
-
-}  // namespace
-
 std::string saved_nodes_path(const Agent& agent) {
-  return path_for_instance(agent.instance);
-}
-
-bool has_been_set_up(const std::string& config_file) {
-  const auto may_exist = [](const std::string& instance) {
-    std::error_code is_hidden;
-    return std::filesystem::exists(path_for_instance(instance), is_hidden) || is_hidden;
-  };
-  return may_exist("") || may_exist(std::filesystem::path(config_file).stem());
+  return saved_nodes_path_of(agent.instance);
 }
 
 std::string print_saved_nodes(const std::vector<Registered_Node>& rows) {

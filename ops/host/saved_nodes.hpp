@@ -13,10 +13,6 @@ namespace primgr::ops {
 
 std::string saved_nodes_path(const Agent& agent);
 
-// Whether --setup has run on this host for the cluster of that primgr.conf. Every run leaves the
-// copy, and nothing else does. Any user may ask.
-bool has_been_set_up(const std::string& config_file);
-
 // One JSON object on each line.
 std::string print_saved_nodes(const std::vector<Registered_Node>& rows);
 std::vector<Node> read_saved_nodes(const Host& host);
