@@ -125,4 +125,17 @@ std::optional<std::string> url_decoded(std::string_view text) {
   return decoded;
 }
 
+std::string listed(const std::vector<std::string>& names) {
+  if (names.size() < 2) return joined(names);
+  const std::vector<std::string> first(names.begin(), names.end() - 1);
+  return joined(first) + " and " + names.back();
+}
+
+bool is_word(std::string_view text, std::string_view others) {
+  return !text.empty() && std::ranges::all_of(text, [&](char c) {
+    const bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
+    return is_letter || (c >= '0' && c <= '9') || others.find(c) != std::string_view::npos;
+  });
+}
+
 }  // namespace primgr

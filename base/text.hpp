@@ -61,4 +61,10 @@ std::string url_encoded(std::string_view text);
 // Decodes percent-encoding; none if a % is not followed by two hexadecimal digits.
 std::optional<std::string> url_decoded(std::string_view text);
 
+// "n2", "n2 and n3", "n2, n3 and n4".
+std::string listed(const std::vector<std::string>& names);
+
+// Whether a text is not empty and has only ASCII letters, digits and `others`.
+bool is_word(std::string_view text, std::string_view others = "_-.");
+
 }  // namespace primgr

@@ -9,6 +9,7 @@
 #include "cluster/advice.hpp"
 #include "cluster/cluster_status.hpp"
 #include "cluster/cluster_view.hpp"
+#include "cluster/outlook.hpp"
 
 namespace primgr {
 

@@ -7,7 +7,7 @@
 
 #include "cluster/contact.hpp"
 #include "cluster/node_status.hpp"
-#include "cluster/outlook.hpp"
+#include "cluster/promotion.hpp"
 
 namespace primgr {
 

@@ -3,8 +3,7 @@
 #include <algorithm>
 
 #include "base/text.hpp"
-#include "cluster/outlook.hpp"
-#include "cluster/succession.hpp"
+#include "cluster/promotion_times.hpp"
 #include "node/rules/voting.hpp"
 
 namespace primgr {

@@ -14,12 +14,6 @@
 
 namespace primgr {
 
-std::string listed(const std::vector<std::string>& names) {
-  if (names.size() < 2) return joined(names);
-  const std::vector<std::string> first(names.begin(), names.end() - 1);
-  return joined(first) + " and " + names.back();
-}
-
 namespace {
 
 std::string describe_lack_of_votes(const std::string& standby, const Failover_Votes& votes) {

@@ -33,7 +33,4 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
 // The end of the sentence "no node takes over, because …".
 std::string describe_obstacle(const Promotion_Obstacle& obstacle);
 
-// "n2", "n2 and n3", "n2, n3 and n4".
-std::string listed(const std::vector<std::string>& names);
-
 }  // namespace primgr

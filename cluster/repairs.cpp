@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/text.hpp"
+
 namespace primgr {
 
 namespace {
@@ -31,13 +33,6 @@ const Repair_Definition* find_repair(Repair repair) {
 const Repair_Definition* find_repair(std::string_view name) {
   const auto* found = std::ranges::find(repair_definitions, name, &Repair_Definition::name);
   return found == std::end(repair_definitions) ? nullptr : found;
-}
-
-bool is_word(std::string_view text, std::string_view others) {
-  return !text.empty() && std::ranges::all_of(text, [&](char c) {
-    const bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-    return is_letter || (c >= '0' && c <= '9') || others.find(c) != std::string_view::npos;
-  });
 }
 
 bool is_plain_name(std::string_view name) {

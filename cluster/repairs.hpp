@@ -168,9 +168,6 @@ constexpr bool consults_servers(Repair repair) {
 const Repair_Definition* find_repair(Repair repair);
 const Repair_Definition* find_repair(std::string_view name);
 
-// Whether a text is not empty and has only ASCII letters, digits and `others`.
-bool is_word(std::string_view text, std::string_view others = "_-.");
-
 // Whether a node name can stand in a prompt or a command line without quotes.
 bool is_plain_name(std::string_view name);
 

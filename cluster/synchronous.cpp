@@ -8,7 +8,6 @@
 #include <iterator>
 
 #include "base/text.hpp"
-#include "cluster/repairs.hpp"
 #include "node/rules/voting.hpp"
 
 namespace primgr {

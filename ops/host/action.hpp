@@ -146,8 +146,6 @@ struct Start_Server {
   bool was_rewound = false;  // if it does not start, a clone can help
 };
 
-using Settings = std::vector<std::pair<std::string, std::string>>;
-
 // For a configuration that cannot be read until earlier actions have put it in place.
 struct Raise_Limits {
   Settings needed;

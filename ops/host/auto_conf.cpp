@@ -6,6 +6,7 @@
 #include "base/text.hpp"
 #include "ops/host/perform.hpp"
 #include "ops/host/process.hpp"
+#include "ops/host/server_settings.hpp"
 
 namespace primgr::ops {
 
@@ -93,6 +94,16 @@ void perform(const Host& host, const Edit_Primary_Conninfo& edit) {
     if (!conninfo) throw std::runtime_error("the name of the role or database needs quotes");
     return with_setting(text, Syntax::repmgr, "primary_conninfo", *conninfo);
   });
+}
+
+void perform(const Host& host, const Raise_Limits& raise) {
+  Host restored = host;
+  Postgres& postgres = restored.postgres;
+  if (postgres.config_file.empty())
+    postgres.config_file = postgres.data_directory + "/postgresql.conf";
+  const Set_Keys set{auto_conf_path(postgres.data_directory), Syntax::repmgr,
+                     find_low_limits(restored, raise.needed)};
+  if (!set.settings.empty()) replace_file(postgres.owner, set.path, edit_of(set));
 }
 
 }  // namespace primgr::ops

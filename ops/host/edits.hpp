@@ -5,10 +5,15 @@
 
 #include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "node/database/conninfo.hpp"
 
 namespace primgr::ops {
+
+// Names and values.
+using Settings = std::vector<std::pair<std::string, std::string>>;
 
 enum class Syntax {
   repmgr,  // repmgr.conf and postgresql.conf

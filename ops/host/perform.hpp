@@ -12,7 +12,7 @@ namespace primgr::ops {
 // ---- apply.cpp
 void perform(const User& user, const Run_Program& run);
 
-// ---- server.cpp
+// ---- start_stop.cpp
 void perform(const Host& host, const Stop_Server& stop);
 void perform(const Host& host, const Start_Server& start);
 void perform(const Host& host, const Remove_Pid_File& remove);
@@ -31,6 +31,7 @@ void perform(const Host& host, const Resume_Restore_Command& resume);
 // ---- auto_conf.cpp
 void perform(const Host& host, const Rewrite_Auto_Conf& rewrite);
 void perform(const Host& host, const Edit_Primary_Conninfo& edit);
+void perform(const Host& host, const Raise_Limits& raise);
 
 // ---- replay_conflict.cpp
 void perform(const Host& host, const End_Replay_Conflicts& end);
@@ -41,7 +42,6 @@ void perform(const Host& host, const Record_Diverged_Wal& record);
 // ---- archiving.cpp
 void perform(const Host& host, const Archive_Wal& archive);
 void perform(const Host& host, const Archive_Kept_Wal& archive);
-void perform(const Host& host, const Raise_Limits& raise);
 
 // ---- replace_data.cpp
 void perform(const Host& host, const Recover_Server& recover);

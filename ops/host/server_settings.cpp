@@ -1,8 +1,6 @@
 #include "ops/host/server_settings.hpp"
 
 #include "base/text.hpp"
-#include "ops/host/auto_conf.hpp"
-#include "ops/host/perform.hpp"
 
 namespace primgr::ops {
 
@@ -41,16 +39,6 @@ Settings find_low_limits(const Host& host, Settings needed) {
     return !own || own >= whole_number(limit.second);
   });
   return needed;
-}
-
-void perform(const Host& host, const Raise_Limits& raise) {
-  Host restored = host;
-  Postgres& postgres = restored.postgres;
-  if (postgres.config_file.empty())
-    postgres.config_file = postgres.data_directory + "/postgresql.conf";
-  const Set_Keys set{auto_conf_path(postgres.data_directory), Syntax::repmgr,
-                     find_low_limits(restored, raise.needed)};
-  if (!set.settings.empty()) replace_file(postgres.owner, set.path, edit_of(set));
 }
 
 }  // namespace primgr::ops

@@ -5,7 +5,7 @@
 
 #include <string>
 
-#include "ops/host/action.hpp"
+#include "ops/host/edits.hpp"
 #include "ops/host/host.hpp"
 
 namespace primgr::ops {
