@@ -40,6 +40,8 @@ help: ## list the targets
 
 # Each of these directories is compiled as one translation unit, DIRECTORY/all.o, which takes a third of the time.
 FOLDERS = base config cluster cli $(patsubst %/,%,$(wildcard node/*/ ops/*/ daemon/*/))
+# $(call files-of,directory,pattern). A directory that has only subdirectories is one unit with them.
+files-of = $(or $(wildcard $(1)/$(2)),$(wildcard $(1)/*/$(2)))
 # The units of the program, except primgr.cpp.
 UNITS   = repmgr_node $(FOLDERS:=/all)
 
@@ -53,7 +55,7 @@ LIGHT     = $(and $(filter file,$(origin CXXFLAGS)),$(filter-out base/% node/%,$
 FLAGS_obj = $(WARNINGS) -ffunction-sections -fdata-sections $(CXXFLAGS) $(LIGHT)
 
 # A source file embeds deploy/NAME, web/NAME or ./NAME as a string literal with #include "NAME.inc".
-EMBEDDED := $(addprefix $(TOP)/,$(sort $(shell sed -n 's/^.include "\(.*\.inc\)"$$/\1/p' /dev/null $(wildcard $(FOLDERS:=/*.?pp)))))
+EMBEDDED := $(addprefix $(TOP)/,$(sort $(shell sed -n 's/^.include "\(.*\.inc\)"$$/\1/p' /dev/null $(foreach d,$(FOLDERS),$(call files-of,$(d),*.?pp)))))
 embed = @mkdir -p $(@D) && { printf 'R"file('; cat $<; printf ')file"\n'; } >$@
 $(TOP)/%.inc: web/% ; $(embed)
 $(TOP)/%.inc: deploy/% ; $(embed)
@@ -78,8 +80,8 @@ $(B)/$(1)/%.o: %.cpp $(COMPILE_INPUTS) $(4) | $(EMBEDDED) $(B)/packages.stamp
 	$$(call compile,$(2),$$(FLAGS_$(1)))
 endef
 define directory-rule
-$(B)/$(1)/$(3)/all.o: $(wildcard $(3)/*.cpp) $(COMPILE_INPUTS) $(4) | $(EMBEDDED) $(B)/packages.stamp
-	$$(call compile,$(2),$$(FLAGS_$(1)) $$(addprefix -include ,$$(filter-out $$<,$(wildcard $(3)/*.cpp))))
+$(B)/$(1)/$(3)/all.o: $(call files-of,$(3),*.cpp) $(COMPILE_INPUTS) $(4) | $(EMBEDDED) $(B)/packages.stamp
+	$$(call compile,$(2),$$(FLAGS_$(1)) $$(addprefix -include ,$$(filter-out $$<,$(call files-of,$(3),*.cpp))))
 endef
 $(call add-flavor,obj,$$(CXX),$(FOLDERS) prove/core)
 

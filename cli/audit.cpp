@@ -7,7 +7,7 @@
 #include <fstream>
 
 #include "base/text.hpp"
-#include "ops/host/user.hpp"
+#include "ops/host/system/user.hpp"
 
 namespace primgr {
 

@@ -12,7 +12,7 @@
 #include "daemon/http/tls.hpp"
 #include "daemon/state/grant_file.hpp"
 #include "daemon/state/state_directory.hpp"
-#include "ops/host/host.hpp"
+#include "ops/host/inspection/host.hpp"
 
 namespace primgr {
 

@@ -4,7 +4,7 @@
 
 #include "base/text.hpp"
 #include "daemon/api/node_document.hpp"
-#include "ops/host/process.hpp"
+#include "ops/host/system/process.hpp"
 
 namespace primgr {
 

@@ -5,11 +5,11 @@
 #include <optional>
 #include <string>
 
-#include "cluster/cluster_status.hpp"
+#include "cluster/status/cluster_status.hpp"
 #include "config/config.hpp"
 #include "daemon/http/tls.hpp"
 #include "daemon/state/note_folder.hpp"
-#include "ops/host/user.hpp"
+#include "ops/host/system/user.hpp"
 
 namespace primgr {
 

@@ -7,8 +7,8 @@
 
 #include "base/text.hpp"
 #include "cli/shared_texts.hpp"
-#include "cluster/diagnosis.hpp"
-#include "cluster/doubts.hpp"
+#include "cluster/advice/diagnosis.hpp"
+#include "cluster/advice/doubts.hpp"
 
 namespace primgr::checks {
 

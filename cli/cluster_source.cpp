@@ -11,7 +11,7 @@
 #include "daemon/state/file_texts.hpp"
 #include "daemon/state/state_directory.hpp"
 #include "node/auth/signature.hpp"
-#include "ops/host/saved_nodes.hpp"
+#include "ops/host/inspection/saved_nodes.hpp"
 #include "ops/repair/server_keys.hpp"
 
 namespace primgr {

@@ -5,8 +5,8 @@
 
 #include <optional>
 
-#include "cluster/cluster_status.hpp"
-#include "ops/host/host.hpp"
+#include "cluster/status/cluster_status.hpp"
+#include "ops/host/inspection/host.hpp"
 
 namespace primgr {
 

@@ -19,8 +19,8 @@
 #include "cli/watch_repmgrd.hpp"
 #include "daemon/run/daemon.hpp"
 #include "node/database/conninfo.hpp"
-#include "ops/host/partial_record.hpp"
-#include "ops/host/plan_error.hpp"
+#include "ops/host/actions/partial_record.hpp"
+#include "ops/host/system/plan_error.hpp"
 
 namespace primgr {
 

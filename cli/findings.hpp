@@ -7,7 +7,7 @@
 
 #include "base/json.hpp"
 #include "cli/terminal.hpp"
-#include "cluster/cluster_status.hpp"
+#include "cluster/status/cluster_status.hpp"
 
 namespace primgr::checks {
 

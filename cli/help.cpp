@@ -1,7 +1,7 @@
 #include "cli/help.hpp"
 
 #include "cli/terminal.hpp"
-#include "cluster/repairs.hpp"
+#include "cluster/advice/repairs.hpp"
 
 namespace primgr {
 

@@ -7,12 +7,12 @@
 
 #include "cli/client.hpp"
 #include "cli/output.hpp"
-#include "cluster/guesses.hpp"
-#include "cluster/node_status.hpp"
+#include "cluster/advice/guesses.hpp"
+#include "cluster/reports/node_status.hpp"
 #include "daemon/api/endpoints.hpp"
 #include "daemon/run/daemon.hpp"
 #include "node/database/conninfo.hpp"
-#include "ops/host/host.hpp"
+#include "ops/host/inspection/host.hpp"
 
 namespace primgr {
 

@@ -12,10 +12,10 @@
 #include "base/error.hpp"
 #include "base/file.hpp"
 #include "base/text.hpp"
-#include "cluster/repairs.hpp"
+#include "cluster/advice/repairs.hpp"
 #include "config/loss_limit.hpp"
 #include "config/repmgrd_times.hpp"
-#include "ops/host/host.hpp"
+#include "ops/host/inspection/host.hpp"
 
 namespace primgr {
 

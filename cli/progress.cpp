@@ -9,7 +9,7 @@
 #include <thread>
 
 #include "base/json.hpp"
-#include "ops/host/process.hpp"
+#include "ops/host/system/process.hpp"
 
 namespace primgr {
 

@@ -15,7 +15,7 @@
 #include "cli/client.hpp"
 #include "cli/terminal.hpp"
 #include "daemon/api/node_document.hpp"
-#include "ops/host/rehearsal_marks.hpp"
+#include "ops/host/inspection/rehearsal_marks.hpp"
 #include "ops/setup/rehearsal.hpp"
 
 namespace primgr {

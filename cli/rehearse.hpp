@@ -7,8 +7,8 @@
 #include <string>
 
 #include "cli/options.hpp"
-#include "cluster/cluster_status.hpp"
-#include "cluster/rehearsal.hpp"
+#include "cluster/reports/rehearsal.hpp"
+#include "cluster/status/cluster_status.hpp"
 #include "ops/setup/requirements.hpp"
 
 namespace primgr {

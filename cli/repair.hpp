@@ -3,7 +3,7 @@
 #pragma once
 
 #include "cli/options.hpp"
-#include "ops/host/host.hpp"
+#include "ops/host/inspection/host.hpp"
 
 namespace primgr {
 

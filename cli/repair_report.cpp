@@ -5,7 +5,7 @@
 #include "base/error.hpp"
 #include "base/text.hpp"
 #include "cli/output.hpp"
-#include "ops/host/plan_output.hpp"
+#include "ops/host/actions/plan_output.hpp"
 
 namespace primgr {
 

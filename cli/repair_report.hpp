@@ -7,8 +7,8 @@
 
 #include "base/json.hpp"
 #include "cli/runner.hpp"
-#include "cluster/advice.hpp"
-#include "ops/host/plan_error.hpp"
+#include "cluster/advice/advice.hpp"
+#include "ops/host/system/plan_error.hpp"
 
 namespace primgr {
 

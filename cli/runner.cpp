@@ -2,9 +2,9 @@
 
 #include "cli/progress.hpp"
 #include "cli/question.hpp"
-#include "ops/host/apply.hpp"
-#include "ops/host/plan_error.hpp"
-#include "ops/host/server.hpp"
+#include "ops/host/actions/apply.hpp"
+#include "ops/host/inspection/server.hpp"
+#include "ops/host/system/plan_error.hpp"
 
 namespace primgr {
 

@@ -4,8 +4,8 @@
 
 #include <cstddef>
 
-#include "cluster/consent.hpp"
-#include "ops/host/plan.hpp"
+#include "cluster/guards/consent.hpp"
+#include "ops/host/actions/plan.hpp"
 
 namespace primgr {
 

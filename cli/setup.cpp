@@ -13,11 +13,11 @@
 #include "cli/rehearse.hpp"
 #include "cli/runner.hpp"
 #include "config/repmgrd_times.hpp"
-#include "ops/host/apply.hpp"
-#include "ops/host/lock.hpp"
-#include "ops/host/plan_error.hpp"
-#include "ops/host/plan_output.hpp"
-#include "ops/host/shell_words.hpp"
+#include "ops/host/actions/apply.hpp"
+#include "ops/host/actions/lock.hpp"
+#include "ops/host/actions/plan_output.hpp"
+#include "ops/host/system/plan_error.hpp"
+#include "ops/host/system/shell_words.hpp"
 #include "ops/setup/requirements.hpp"
 
 namespace primgr {

@@ -4,7 +4,7 @@
 
 #include "cli/options.hpp"
 #include "cli/terminal.hpp"
-#include "ops/host/plan.hpp"
+#include "ops/host/actions/plan.hpp"
 
 namespace primgr {
 

@@ -7,7 +7,7 @@
 #include <sstream>
 
 #include "base/text.hpp"
-#include "ops/host/host.hpp"
+#include "ops/host/inspection/host.hpp"
 
 namespace primgr {
 

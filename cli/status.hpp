@@ -6,7 +6,7 @@
 #include <string>
 
 #include "cli/terminal.hpp"
-#include "cluster/cluster_status.hpp"
+#include "cluster/status/cluster_status.hpp"
 
 namespace primgr {
 

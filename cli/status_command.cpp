@@ -9,7 +9,7 @@
 #include "cli/client.hpp"
 #include "cli/output.hpp"
 #include "cli/status.hpp"
-#include "ops/host/host.hpp"
+#include "ops/host/inspection/host.hpp"
 
 namespace primgr {
 

@@ -9,11 +9,11 @@
 #include "base/error.hpp"
 #include "cli/client.hpp"
 #include "cli/repair.hpp"
-#include "cluster/failover_loss.hpp"
-#include "ops/host/election_rerun.hpp"
-#include "ops/host/plan_error.hpp"
-#include "ops/host/recorded_veto.hpp"
-#include "ops/repair/election.hpp"
+#include "cluster/failover/failover_loss.hpp"
+#include "ops/host/repmgrd/election.hpp"
+#include "ops/host/repmgrd/election_rerun.hpp"
+#include "ops/host/repmgrd/recorded_veto.hpp"
+#include "ops/host/system/plan_error.hpp"
 
 namespace primgr {
 

@@ -9,11 +9,11 @@
 #include <utility>
 
 #include "base/text.hpp"
-#include "ops/host/plan_error.hpp"
-#include "ops/host/repmgrd_memory.hpp"
-#include "ops/host/server.hpp"
-#include "ops/host/server_environment.hpp"
-#include "ops/host/stranded_standby.hpp"
+#include "ops/host/inspection/server.hpp"
+#include "ops/host/inspection/server_environment.hpp"
+#include "ops/host/repmgrd/repmgrd_memory.hpp"
+#include "ops/host/repmgrd/stranded_standby.hpp"
+#include "ops/host/system/plan_error.hpp"
 
 namespace primgr {
 

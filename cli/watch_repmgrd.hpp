@@ -1,5 +1,5 @@
 // `primgr --look --watch`, the service that keeps repmgrd ready for a failover. The daemon and the
-// rehearsal only read, so this is the process that acts on cluster/repmgrd_state.hpp.
+// rehearsal only read, so this is the process that acts on cluster/failover/repmgrd_state.hpp.
 
 #pragma once
 

@@ -6,8 +6,8 @@
 #include <set>
 #include <vector>
 
-#include "cluster/objections.hpp"
-#include "cluster/veto.hpp"
+#include "cluster/failover/veto.hpp"
+#include "cluster/guards/objections.hpp"
 #include "node/rules/voting.hpp"
 
 namespace primgr::prove {

@@ -6,9 +6,9 @@
 #include <set>
 #include <utility>
 
-#include "cluster/diagnosis.hpp"
-#include "cluster/guards.hpp"
-#include "cluster/steps.hpp"
+#include "cluster/advice/diagnosis.hpp"
+#include "cluster/advice/steps.hpp"
+#include "cluster/guards/guards.hpp"
 #include "prove/operator_model.hpp"
 
 namespace primgr::prove {

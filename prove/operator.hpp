@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/time.hpp"
-#include "cluster/node_status.hpp"
+#include "cluster/reports/node_status.hpp"
 
 namespace primgr::prove {
 

@@ -4,9 +4,9 @@
 #include <bit>
 #include <utility>
 
-#include "cluster/evidence.hpp"
-#include "cluster/guards.hpp"
-#include "cluster/objections.hpp"
+#include "cluster/guards/evidence.hpp"
+#include "cluster/guards/guards.hpp"
+#include "cluster/guards/objections.hpp"
 
 namespace primgr::prove::model {
 

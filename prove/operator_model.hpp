@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "cluster/advice.hpp"
-#include "cluster/consent.hpp"
+#include "cluster/advice/advice.hpp"
+#include "cluster/guards/consent.hpp"
 #include "prove/operator.hpp"
 
 namespace primgr::prove::model {

@@ -10,8 +10,8 @@
 #include <string>
 #include <vector>
 
-#include "cluster/diagnosis.hpp"
-#include "cluster/steps.hpp"
+#include "cluster/advice/diagnosis.hpp"
+#include "cluster/advice/steps.hpp"
 #include "prove/operator.hpp"
 #include "tests/world.hpp"
 

@@ -26,7 +26,7 @@
 #include <vector>
 
 #include "base/mutex.hpp"
-#include "cluster/load_balancers.hpp"
+#include "cluster/reports/load_balancers.hpp"
 #include "daemon/http/http.hpp"
 
 namespace primgr {

@@ -7,7 +7,7 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
-#include "cluster/assessment.hpp"
+#include "cluster/status/assessment.hpp"
 #include "node/rules/report.hpp"
 
 namespace primgr {

@@ -10,7 +10,7 @@
 #include "base/json.hpp"
 #include "base/log.hpp"
 #include "base/mutex.hpp"
-#include "cluster/cluster_status.hpp"
+#include "cluster/status/cluster_status.hpp"
 #include "daemon/api/node_document.hpp"
 #include "daemon/http/http.hpp"
 

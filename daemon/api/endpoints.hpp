@@ -11,7 +11,7 @@
 
 #include "base/log.hpp"
 #include "base/mutex.hpp"
-#include "cluster/load_balancers.hpp"
+#include "cluster/reports/load_balancers.hpp"
 #include "config/config.hpp"
 #include "daemon/api/cluster.hpp"
 #include "daemon/api/node_document.hpp"

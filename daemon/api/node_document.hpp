@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/threads.hpp"
-#include "cluster/node_status.hpp"
+#include "cluster/reports/node_status.hpp"
 #include "config/config.hpp"
 #include "config/repmgr_conf.hpp"
 #include "daemon/api/balancer_tracker.hpp"

@@ -1,5 +1,5 @@
 // What this daemon has guessed because its configuration is silent, and what speaks against those
-// guesses. cluster/guesses.hpp turns that into advice.
+// guesses. cluster/advice/guesses.hpp turns that into advice.
 
 #pragma once
 
@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/threads.hpp"
-#include "cluster/node_status.hpp"
+#include "cluster/reports/node_status.hpp"
 #include "config/config.hpp"
 #include "node/database/conninfo.hpp"
 #include "repmgr_node.hpp"

@@ -6,7 +6,7 @@
 #include <optional>
 #include <string>
 
-#include "cluster/node_status.hpp"
+#include "cluster/reports/node_status.hpp"
 
 namespace primgr {
 

@@ -7,8 +7,8 @@
 #include <algorithm>
 
 #include "base/text.hpp"
-#include "ops/host/logins.hpp"
-#include "ops/host/shell_words.hpp"
+#include "ops/host/inspection/logins.hpp"
+#include "ops/host/system/shell_words.hpp"
 #include "ops/repair/server_steps.hpp"
 #include "ops/repair/standby_goal.hpp"
 #include "ops/repair/wal_keeping.hpp"

@@ -2,12 +2,12 @@
 
 #include "base/text.hpp"
 #include "node/database/database.hpp"
-#include "ops/host/abandoned_timeline.hpp"
-#include "ops/host/logins.hpp"
-#include "ops/host/partial_record.hpp"
-#include "ops/host/plan_error.hpp"
-#include "ops/host/replay_conflict.hpp"
-#include "ops/host/saved_nodes.hpp"
+#include "ops/host/actions/abandoned_timeline.hpp"
+#include "ops/host/actions/partial_record.hpp"
+#include "ops/host/actions/replay_conflict.hpp"
+#include "ops/host/inspection/logins.hpp"
+#include "ops/host/inspection/saved_nodes.hpp"
+#include "ops/host/system/plan_error.hpp"
 
 namespace primgr::ops {
 

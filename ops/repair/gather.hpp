@@ -4,8 +4,8 @@
 
 #include <string>
 
-#include "cluster/evidence.hpp"
-#include "ops/host/host.hpp"
+#include "cluster/guards/evidence.hpp"
+#include "ops/host/inspection/host.hpp"
 
 namespace primgr::ops {
 

@@ -3,11 +3,11 @@
 
 #pragma once
 
-#include "cluster/advice.hpp"
-#include "cluster/cluster_view.hpp"
-#include "cluster/evidence.hpp"
-#include "ops/host/plan.hpp"
-#include "ops/host/plan_error.hpp"
+#include "cluster/advice/advice.hpp"
+#include "cluster/advice/cluster_view.hpp"
+#include "cluster/guards/evidence.hpp"
+#include "ops/host/actions/plan.hpp"
+#include "ops/host/system/plan_error.hpp"
 
 namespace primgr::ops {
 

@@ -5,10 +5,10 @@
 // with the other node's configuration and certificates, and cannot resume after an interruption.
 
 #include "base/text.hpp"
-#include "cluster/objections.hpp"
-#include "ops/host/diverged_wal.hpp"
-#include "ops/host/logins.hpp"
-#include "ops/host/server_settings.hpp"
+#include "cluster/guards/objections.hpp"
+#include "ops/host/actions/diverged_wal.hpp"
+#include "ops/host/inspection/logins.hpp"
+#include "ops/host/inspection/server_settings.hpp"
 #include "ops/repair/server_steps.hpp"
 #include "ops/repair/standby_goal.hpp"
 #include "ops/repair/wal_keeping.hpp"

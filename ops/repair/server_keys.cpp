@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "ops/host/logins.hpp"
-#include "ops/host/saved_nodes.hpp"
+#include "ops/host/inspection/logins.hpp"
+#include "ops/host/inspection/saved_nodes.hpp"
 
 namespace primgr::ops {
 

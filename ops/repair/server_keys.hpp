@@ -3,7 +3,7 @@
 
 #pragma once
 
-#include "ops/host/host.hpp"
+#include "ops/host/inspection/host.hpp"
 
 namespace primgr::ops {
 

@@ -1,9 +1,9 @@
 #include "ops/repair/server_steps.hpp"
 
 #include "base/text.hpp"
-#include "ops/host/abandoned_timeline.hpp"
-#include "ops/host/logins.hpp"
-#include "ops/host/server_settings.hpp"
+#include "ops/host/actions/abandoned_timeline.hpp"
+#include "ops/host/inspection/logins.hpp"
+#include "ops/host/inspection/server_settings.hpp"
 #include "ops/repair/upstream.hpp"
 
 namespace primgr::ops {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/text.hpp"
-#include "cluster/guards.hpp"
+#include "cluster/guards/guards.hpp"
 
 namespace primgr::ops {
 

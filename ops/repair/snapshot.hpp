@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "cluster/node_status.hpp"
-#include "ops/host/host.hpp"
+#include "cluster/reports/node_status.hpp"
+#include "ops/host/inspection/host.hpp"
 
 namespace primgr::ops {
 

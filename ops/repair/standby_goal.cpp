@@ -3,10 +3,10 @@
 #include <algorithm>
 
 #include "config/repmgrd_times.hpp"
-#include "ops/host/auto_conf.hpp"
-#include "ops/host/logins.hpp"
-#include "ops/host/partial_record.hpp"
-#include "ops/host/server_settings.hpp"
+#include "ops/host/actions/auto_conf.hpp"
+#include "ops/host/actions/partial_record.hpp"
+#include "ops/host/inspection/logins.hpp"
+#include "ops/host/inspection/server_settings.hpp"
 #include "ops/repair/server_steps.hpp"
 
 namespace primgr::ops {

@@ -3,9 +3,9 @@
 #include <filesystem>
 
 #include "base/text.hpp"
-#include "ops/host/logins.hpp"
-#include "ops/host/saved_nodes.hpp"
-#include "ops/host/shell_words.hpp"
+#include "ops/host/inspection/logins.hpp"
+#include "ops/host/inspection/saved_nodes.hpp"
+#include "ops/host/system/shell_words.hpp"
 
 namespace primgr::ops {
 

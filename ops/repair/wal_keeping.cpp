@@ -1,8 +1,8 @@
 #include "ops/repair/wal_keeping.hpp"
 
 #include "base/text.hpp"
-#include "cluster/objections.hpp"
-#include "ops/host/diverged_wal.hpp"
+#include "cluster/guards/objections.hpp"
+#include "ops/host/actions/diverged_wal.hpp"
 #include "ops/repair/server_steps.hpp"
 
 namespace primgr::ops {

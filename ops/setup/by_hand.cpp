@@ -1,6 +1,6 @@
 #include "ops/setup/by_hand.hpp"
 
-#include "ops/host/plan_output.hpp"
+#include "ops/host/actions/plan_output.hpp"
 
 namespace primgr::ops {
 

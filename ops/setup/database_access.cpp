@@ -3,7 +3,7 @@
 #include <stdexcept>
 
 #include "base/text.hpp"
-#include "ops/host/plan_error.hpp"
+#include "ops/host/system/plan_error.hpp"
 
 namespace primgr::ops {
 

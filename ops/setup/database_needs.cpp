@@ -1,8 +1,8 @@
 #include "ops/setup/database_needs.hpp"
 
 #include "base/text.hpp"
-#include "cluster/repairs.hpp"
-#include "ops/host/server_settings.hpp"
+#include "cluster/advice/repairs.hpp"
+#include "ops/host/inspection/server_settings.hpp"
 
 namespace primgr::ops {
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "base/error.hpp"
-#include "cluster/veto.hpp"
+#include "cluster/failover/veto.hpp"
 #include "node/database/database.hpp"
-#include "ops/host/shell_words.hpp"
+#include "ops/host/system/shell_words.hpp"
 
 namespace primgr::ops {
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "base/text.hpp"
-#include "ops/host/abandoned_timeline.hpp"
-#include "ops/host/auto_conf.hpp"
-#include "ops/host/shell_words.hpp"
+#include "ops/host/actions/abandoned_timeline.hpp"
+#include "ops/host/actions/auto_conf.hpp"
+#include "ops/host/system/shell_words.hpp"
 #include "ops/setup/automatic_updates.hpp"
 #include "ops/setup/database_needs.hpp"
 #include "ops/setup/requirements.hpp"

@@ -2,8 +2,8 @@
 
 #include "base/error.hpp"
 #include "base/text.hpp"
-#include "ops/host/saved_nodes.hpp"
-#include "ops/host/shell_words.hpp"
+#include "ops/host/inspection/saved_nodes.hpp"
+#include "ops/host/system/shell_words.hpp"
 #include "ops/setup/clock.hpp"
 #include "ops/setup/database_access.hpp"
 #include "ops/setup/primgr_unit.hpp"

@@ -1,7 +1,7 @@
 #include "ops/setup/primgr_unit.hpp"
 
 #include "base/text.hpp"
-#include "ops/host/shell_words.hpp"
+#include "ops/host/system/shell_words.hpp"
 
 namespace primgr::ops {
 

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "ops/host/host.hpp"
+#include "ops/host/inspection/host.hpp"
 
 namespace primgr::ops {
 

@@ -7,7 +7,7 @@
 #include "base/text.hpp"
 #include "config/loss_limit.hpp"
 #include "config/repmgrd_times.hpp"
-#include "ops/host/shell_words.hpp"
+#include "ops/host/system/shell_words.hpp"
 #include "ops/setup/probes.hpp"
 #include "ops/setup/sudo_probe.hpp"
 

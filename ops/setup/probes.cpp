@@ -5,12 +5,12 @@
 #include <algorithm>
 
 #include "base/text.hpp"
-#include "cluster/rehearsal.hpp"
+#include "cluster/reports/rehearsal.hpp"
 #include "config/loss_limit.hpp"
 #include "config/repmgrd_times.hpp"
 #include "node/database/server_socket.hpp"
-#include "ops/host/abandoned_timeline.hpp"
-#include "ops/host/logins.hpp"
+#include "ops/host/actions/abandoned_timeline.hpp"
+#include "ops/host/inspection/logins.hpp"
 #include "ops/setup/database_access.hpp"
 
 namespace primgr::ops {

@@ -12,8 +12,8 @@
 #include <string>
 #include <vector>
 
-#include "ops/host/host.hpp"
-#include "ops/host/trial_start.hpp"
+#include "ops/host/inspection/host.hpp"
+#include "ops/host/inspection/trial_start.hpp"
 
 namespace primgr::ops {
 

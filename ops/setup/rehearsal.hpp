@@ -3,7 +3,7 @@
 
 #pragma once
 
-#include "cluster/rehearsal.hpp"
+#include "cluster/reports/rehearsal.hpp"
 #include "ops/setup/requirements.hpp"
 
 namespace primgr::ops {

@@ -1,8 +1,8 @@
 // --setup --remove: takes primgr off this host. What repmgr needs stays.
 
 #include "config/repmgrd_times.hpp"
-#include "ops/host/saved_nodes.hpp"
-#include "ops/host/shell_words.hpp"
+#include "ops/host/inspection/saved_nodes.hpp"
+#include "ops/host/system/shell_words.hpp"
 #include "ops/setup/automatic_updates.hpp"
 #include "ops/setup/max_loss.hpp"
 #include "ops/setup/primgr_unit.hpp"

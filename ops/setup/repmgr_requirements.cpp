@@ -7,7 +7,7 @@
 
 #include "base/text.hpp"
 #include "config/repmgrd_times.hpp"
-#include "ops/host/shell_words.hpp"
+#include "ops/host/system/shell_words.hpp"
 #include "ops/setup/conninfo_limits.hpp"
 #include "ops/setup/max_loss.hpp"
 #include "ops/setup/repmgrd_log.hpp"

@@ -2,7 +2,7 @@
 
 #include <filesystem>
 
-#include "ops/host/shell_words.hpp"
+#include "ops/host/system/shell_words.hpp"
 
 namespace primgr::ops {
 

@@ -2,7 +2,7 @@
 
 #pragma once
 
-#include "ops/host/plan.hpp"
+#include "ops/host/actions/plan.hpp"
 
 namespace primgr::ops {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <stdexcept>
 
-#include "ops/host/logins.hpp"
-#include "ops/host/shell_words.hpp"
+#include "ops/host/inspection/logins.hpp"
+#include "ops/host/system/shell_words.hpp"
 
 namespace primgr::ops {
 

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "config/loss_limit.hpp"
-#include "ops/host/plan.hpp"
+#include "ops/host/actions/plan.hpp"
 #include "ops/setup/probes.hpp"
 
 namespace primgr::ops {

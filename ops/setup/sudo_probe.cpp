@@ -7,7 +7,7 @@
 #include <filesystem>
 
 #include "base/text.hpp"
-#include "ops/host/rehearsal_marks.hpp"
+#include "ops/host/inspection/rehearsal_marks.hpp"
 #include "ops/setup/sudo_rules.hpp"
 
 namespace primgr::ops {

@@ -5,7 +5,7 @@
 #include <algorithm>
 
 #include "base/text.hpp"
-#include "cluster/repairs.hpp"
+#include "cluster/advice/repairs.hpp"
 
 namespace primgr::ops {
 

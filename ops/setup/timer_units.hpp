@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "ops/host/plan.hpp"
+#include "ops/host/actions/plan.hpp"
 
 namespace primgr::ops {
 

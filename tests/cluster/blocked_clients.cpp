@@ -2,8 +2,8 @@
 
 #include <doctest/doctest.h>
 
-#include "cluster/authentication.hpp"
-#include "cluster/evidence.hpp"
+#include "cluster/guards/evidence.hpp"
+#include "cluster/status/authentication.hpp"
 #include "tests/nodes.hpp"
 
 TEST_SUITE_BEGIN("steps");

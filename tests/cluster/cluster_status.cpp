@@ -1,13 +1,13 @@
 // The codec of /cluster, against answers that were recorded on hosts.
 
-#include "cluster/cluster_status.hpp"
+#include "cluster/status/cluster_status.hpp"
 
 #include <doctest/doctest.h>
 
 #include <nlohmann/json.hpp>
 
 #include "base/file.hpp"
-#include "cluster/assessment.hpp"
+#include "cluster/status/assessment.hpp"
 #include "tests/support.hpp"
 
 using namespace primgr;

@@ -1,6 +1,6 @@
 // What to do now: the next command for each kind of trouble, from what the nodes report.
 
-#include "cluster/diagnosis.hpp"
+#include "cluster/advice/diagnosis.hpp"
 
 #include <doctest/doctest.h>
 

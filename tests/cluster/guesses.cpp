@@ -1,6 +1,6 @@
 // A failure that rests on a guess names that guess, and leads to no repair.
 
-#include "cluster/guesses.hpp"
+#include "cluster/advice/guesses.hpp"
 
 #include <doctest/doctest.h>
 

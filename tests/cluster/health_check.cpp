@@ -3,7 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "cli/status.hpp"
-#include "cluster/assessment.hpp"
+#include "cluster/status/assessment.hpp"
 #include "tests/nodes.hpp"
 #include "tests/support.hpp"
 

@@ -1,5 +1,5 @@
-#include "cluster/load_balancers.hpp"
-#include "cluster/cluster_status.hpp"
+#include "cluster/reports/load_balancers.hpp"
+#include "cluster/status/cluster_status.hpp"
 #include "daemon/api/node_document.hpp"
 
 #include <doctest/doctest.h>

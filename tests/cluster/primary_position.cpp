@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <vector>
 
-#include "cluster/failover_loss.hpp"
+#include "cluster/failover/failover_loss.hpp"
 #include "node/rules/voting.hpp"
 
 TEST_SUITE_BEGIN("primary position");

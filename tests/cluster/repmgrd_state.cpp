@@ -1,6 +1,6 @@
 // When repmgrd is helped, and what --status says until then.
 
-#include "cluster/repmgrd_state.hpp"
+#include "cluster/failover/repmgrd_state.hpp"
 
 #include <doctest/doctest.h>
 

@@ -2,8 +2,8 @@
 
 #include <doctest/doctest.h>
 
-#include "cluster/failover_loss.hpp"
-#include "cluster/objections.hpp"
+#include "cluster/failover/failover_loss.hpp"
+#include "cluster/guards/objections.hpp"
 #include "tests/nodes.hpp"
 
 TEST_SUITE_BEGIN("succession");

@@ -1,6 +1,6 @@
 // When --validate-failover waits, vetoes and approves, apart from --max-loss.
 
-#include "cluster/validation.hpp"
+#include "cluster/failover/validation.hpp"
 
 #include <doctest/doctest.h>
 

@@ -1,10 +1,10 @@
 // The verdict on a cluster, from what its nodes report.
 
-#include "cluster/verdict.hpp"
+#include "cluster/status/verdict.hpp"
 
 #include <doctest/doctest.h>
 
-#include "cluster/assessment.hpp"
+#include "cluster/status/assessment.hpp"
 #include "tests/nodes.hpp"
 
 TEST_SUITE_BEGIN("verdict");

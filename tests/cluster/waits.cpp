@@ -1,12 +1,12 @@
 // The end of each wait, and what --status says of a primary that is neither healthy nor dead.
 // Nodes::steps() also checks, for every test of the diagnosis, that its wait has an end.
 
-#include "cluster/waits.hpp"
+#include "cluster/advice/waits.hpp"
 
 #include <doctest/doctest.h>
 
-#include "cluster/assessment.hpp"
-#include "cluster/veto_record.hpp"
+#include "cluster/reports/veto_record.hpp"
+#include "cluster/status/assessment.hpp"
 #include "tests/nodes.hpp"
 
 TEST_SUITE_BEGIN("waits");

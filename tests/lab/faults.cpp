@@ -20,7 +20,7 @@
 
 #include "base/text.hpp"
 #include "base/time.hpp"
-#include "cluster/synchronous.hpp"
+#include "cluster/failover/synchronous.hpp"
 #include "tests/lab/cluster_members.hpp"
 #include "tests/lab/cluster_repair.hpp"
 #include "tests/lab/cluster_watch.hpp"

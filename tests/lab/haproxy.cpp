@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "base/file.hpp"
-#include "cluster/load_balancers.hpp"
+#include "cluster/reports/load_balancers.hpp"
 #include "repmgr_node.hpp"
 #include "tests/lab/haproxy_watch.hpp"
 #include "tests/lab/lab.hpp"

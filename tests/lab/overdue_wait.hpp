@@ -6,7 +6,7 @@
 #include <functional>
 #include <string>
 
-#include "cluster/cluster_status.hpp"
+#include "cluster/status/cluster_status.hpp"
 
 // Returns the failure; empty: there is none. `accepts_writes` may be slow, so it is called only if
 // the wait is overdue.

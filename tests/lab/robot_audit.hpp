@@ -9,7 +9,7 @@
 #include <string>
 #include <utility>
 
-#include "cluster/cluster_status.hpp"
+#include "cluster/status/cluster_status.hpp"
 #include "tests/lab/hosts.hpp"
 
 namespace robot {

@@ -9,7 +9,7 @@
 #include <string>
 #include <vector>
 
-#include "cluster/cluster_status.hpp"
+#include "cluster/status/cluster_status.hpp"
 #include "tests/lab/haproxy_watch.hpp"
 #include "tests/lab/hosts.hpp"
 #include "tests/lab/robot_audit.hpp"

@@ -10,7 +10,7 @@
 #include "base/text.hpp"
 #include "cli/cluster_checks.hpp"
 #include "cli/status.hpp"
-#include "cluster/outlook.hpp"
+#include "cluster/status/outlook.hpp"
 #include "tests/world.hpp"
 
 TEST_SUITE_BEGIN("failover");

@@ -11,7 +11,7 @@
 #include <thread>
 
 #include "base/file.hpp"
-#include "ops/host/apply.hpp"
+#include "ops/host/actions/apply.hpp"
 #include "tests/fake_postgres.hpp"
 #include "tests/state_folder.hpp"
 #include "tests/support.hpp"

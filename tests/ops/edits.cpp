@@ -1,14 +1,14 @@
 // Seeded property tests of the edits of primgr.conf, shell variables and whole lines. Those of
 // repmgr.conf are in host.cpp.
 
-#include "ops/host/edits.hpp"
+#include "ops/host/server_files/edits.hpp"
 
 #include <doctest/doctest.h>
 
 #include <random>
 
 #include "config/config.hpp"
-#include "ops/host/shell_words.hpp"
+#include "ops/host/system/shell_words.hpp"
 
 using namespace primgr;
 

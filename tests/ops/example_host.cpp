@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <stdexcept>
 
-#include "ops/host/plan_output.hpp"
+#include "ops/host/actions/plan_output.hpp"
 
 using namespace primgr;
 

@@ -7,8 +7,8 @@
 #include <fstream>
 
 #include "base/file.hpp"
-#include "ops/host/auto_conf.hpp"
-#include "ops/host/perform.hpp"
+#include "ops/host/actions/auto_conf.hpp"
+#include "ops/host/actions/perform.hpp"
 #include "ops/setup/sudo_rules.hpp"
 #include "tests/state_folder.hpp"
 

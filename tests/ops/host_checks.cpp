@@ -9,9 +9,9 @@
 #include <filesystem>
 #include <fstream>
 
-#include "ops/host/logins.hpp"
-#include "ops/host/server.hpp"
-#include "ops/host/unit_environment.hpp"
+#include "ops/host/inspection/logins.hpp"
+#include "ops/host/inspection/server.hpp"
+#include "ops/host/system/unit_environment.hpp"
 #include "ops/setup/database_needs.hpp"
 #include "ops/setup/repmgrd_log.hpp"
 #include "ops/setup/sudo_rules.hpp"

@@ -9,7 +9,7 @@
 #include "base/file.hpp"
 #include "base/text.hpp"
 #include "cli/findings.hpp"
-#include "ops/host/plan_output.hpp"
+#include "ops/host/actions/plan_output.hpp"
 #include "tests/matches.hpp"
 #include "tests/ops/example_host.hpp"
 #include "tests/support.hpp"
@@ -117,7 +117,7 @@ TEST_CASE("doc/requirements.md says of each file whether --remove undoes the cha
 
 TEST_CASE("doc/automation.md has each field of the JSON, each kind of action, and each variable") {
   ops::Strings names =
-      matches(read_file("ops/host/action.cpp"), R"re((?:return |summary)\{"([a-z-]+)")re");
+      matches(read_file("ops/host/actions/action.cpp"), R"re((?:return |summary)\{"([a-z-]+)")re");
   CHECK(std::ranges::count(names, "procedure") == 1);
   const std::string variables = read_file("deploy/ansible/roles/primgr/defaults/main.yml");
   for (const std::string& variable : matches(variables, "\n(primgr_\\w+):"))

@@ -7,9 +7,9 @@
 
 #include "base/file.hpp"
 #include "base/text.hpp"
-#include "ops/host/plan_error.hpp"
-#include "ops/host/session.hpp"
-#include "ops/host/shell_words.hpp"
+#include "ops/host/system/plan_error.hpp"
+#include "ops/host/system/session.hpp"
+#include "ops/host/system/shell_words.hpp"
 #include "tests/matches.hpp"
 #include "tests/ops/example_host.hpp"
 #include "tests/support.hpp"

@@ -4,8 +4,8 @@
 
 #include <doctest/doctest.h>
 
-#include "cluster/assessment.hpp"
-#include "cluster/doubts.hpp"
+#include "cluster/advice/doubts.hpp"
+#include "cluster/status/assessment.hpp"
 #include "ops/setup/sudo_probe.hpp"
 #include "tests/nodes.hpp"
 #include "tests/ops/example_host.hpp"

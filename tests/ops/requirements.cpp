@@ -10,7 +10,7 @@
 #include "cli/check_cluster.hpp"
 #include "cli/cluster_checks.hpp"
 #include "cli/setup.hpp"
-#include "ops/host/plan_output.hpp"
+#include "ops/host/actions/plan_output.hpp"
 #include "tests/ops/example_host.hpp"
 #include "tests/support.hpp"
 

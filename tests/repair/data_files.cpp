@@ -1,6 +1,6 @@
 // The files of a server while its data are rewound or replaced.
 
-#include "ops/host/data_files.hpp"
+#include "ops/host/server_files/data_files.hpp"
 
 #include <doctest/doctest.h>
 #include <sched.h>
@@ -11,10 +11,10 @@
 #include <fstream>
 
 #include "base/file.hpp"
-#include "ops/host/kept_files.hpp"
-#include "ops/host/perform.hpp"
-#include "ops/host/rewind_files.hpp"
-#include "ops/host/server.hpp"
+#include "ops/host/actions/perform.hpp"
+#include "ops/host/inspection/server.hpp"
+#include "ops/host/server_files/kept_files.hpp"
+#include "ops/host/server_files/rewind_files.hpp"
 #include "tests/state_folder.hpp"
 #include "tests/support.hpp"
 

@@ -1,10 +1,10 @@
 // What the PostgreSQL servers must confirm, whatever the daemons report.
 
-#include "cluster/evidence.hpp"
+#include "cluster/guards/evidence.hpp"
 
 #include <doctest/doctest.h>
 
-#include "cluster/consent.hpp"
+#include "cluster/guards/consent.hpp"
 #include "tests/world.hpp"
 
 namespace {

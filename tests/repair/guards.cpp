@@ -1,6 +1,6 @@
 // Whether a repair that was typed, or one that runs unattended, is right for the cluster now.
 
-#include "cluster/guards.hpp"
+#include "cluster/guards/guards.hpp"
 
 #include <doctest/doctest.h>
 

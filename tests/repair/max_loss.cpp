@@ -2,8 +2,8 @@
 
 #include <doctest/doctest.h>
 
-#include "cluster/evidence.hpp"
-#include "cluster/failover_loss.hpp"
+#include "cluster/failover/failover_loss.hpp"
+#include "cluster/guards/evidence.hpp"
 #include "prove/loss.hpp"
 #include "tests/nodes.hpp"
 

@@ -5,7 +5,7 @@
 
 #include <filesystem>
 
-#include "ops/host/inspect.hpp"
+#include "ops/host/inspection/inspect.hpp"
 #include "ops/repair/server_steps.hpp"
 #include "tests/state_folder.hpp"
 #include "tests/support.hpp"

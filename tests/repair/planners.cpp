@@ -9,9 +9,9 @@
 
 #include "base/file.hpp"
 #include "base/text.hpp"
-#include "ops/host/abandoned_timeline.hpp"
-#include "ops/host/plan_output.hpp"
-#include "ops/host/server.hpp"
+#include "ops/host/actions/abandoned_timeline.hpp"
+#include "ops/host/actions/plan_output.hpp"
+#include "ops/host/inspection/server.hpp"
 #include "ops/repair/gather.hpp"
 #include "tests/nodes.hpp"
 #include "tests/ops/example_host.hpp"

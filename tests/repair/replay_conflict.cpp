@@ -1,6 +1,6 @@
 // What pg_waldump says of the record for which replay waits.
 
-#include "ops/host/replay_conflict.hpp"
+#include "ops/host/actions/replay_conflict.hpp"
 
 #include <doctest/doctest.h>
 

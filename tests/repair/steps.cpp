@@ -1,12 +1,12 @@
 // Repairs as values: their commands, and when they are suggested.
 
-#include "cluster/repairs.hpp"
+#include "cluster/advice/repairs.hpp"
 
 #include <doctest/doctest.h>
 
 #include "base/file.hpp"
-#include "cluster/cluster_status.hpp"
-#include "cluster/synchronous.hpp"
+#include "cluster/failover/synchronous.hpp"
+#include "cluster/status/cluster_status.hpp"
 #include "tests/nodes.hpp"
 
 TEST_SUITE_BEGIN("repair");

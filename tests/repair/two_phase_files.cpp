@@ -1,6 +1,6 @@
 // The state files of prepared transactions after a rewind or a clone.
 
-#include "ops/host/two_phase_files.hpp"
+#include "ops/host/actions/two_phase_files.hpp"
 
 #include <doctest/doctest.h>
 #include <unistd.h>

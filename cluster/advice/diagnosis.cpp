@@ -1,0 +1,120 @@
+#include "cluster/advice/diagnosis.hpp"
+
+#include <algorithm>
+
+#include "base/time.hpp"
+#include "cluster/advice/doubts.hpp"
+#include "cluster/advice/guesses.hpp"
+#include "cluster/advice/situations.hpp"
+#include "cluster/advice/waits.hpp"
+
+namespace primgr {
+
+namespace {
+
+using Situation = Advices (*)(const Cluster_View&);
+
+// From the most urgent down. The first one that has advice is what --status shows.
+constexpr Situation by_urgency[] = {
+    situations::two_primaries,            // one of them must stop
+    situations::primary_lost_wal,         // a standby has that WAL, and must be promoted
+    situations::promotion_is_pending,     // it would discard what another primary commits now
+    situations::guess_has_failed,         // what that node reports may be untrue
+    situations::failover_under_way,       // it resolves by itself
+    situations::wrong_identity,           // the node has no vote
+    situations::key_differs,              // the same, and its state is not believed
+    situations::primgr_is_down,           // nobody can know what its server does
+    situations::database_refuses_primgr,  // the same
+    situations::two_writers,              // one must stop before the others vote
+    situations::no_quorum,                // the others must follow, or are lost
+    situations::no_writer,                // start the last primary, or promote a standby
+    situations::clients_cannot_write,     // from here on, there is a primary
+    situations::primary_is_unreachable,   // no standby could follow it
+    situations::link_is_broken,           // that standby could take over without the last commits
+    situations::detached_node,            // stop, start, follow, rejoin, clone
+    situations::checks_are_too_slow,      // a failover could cause split brain
+    situations::lost_node_is_registered,  // its row would count again
+    situations::no_reads,                 // replay is paused, or the node is drained
+    situations::delayed_voter,            // a failover would lack its vote
+    situations::commits_would_wait,       // after a failover, nobody could commit
+    situations::wrong_rows,               // the node does not count in a failover
+    situations::nodes_table_is_locked,    // a new primary could not be named
+    situations::missing_prerequisite,     // there would be no failover, or no rejoin
+    situations::standby_is_starting,      // it serves nothing yet
+    situations::node_is_gone,             // its vote is missing
+    situations::loss_limit_is_not_kept,   // a failover could lose more than was promised
+    situations::limit_is_too_low,         // a new primary would lack a vote
+    situations::timeline_is_abandoned,    // no standby would start again
+    situations::rehearsal_has_failed,     // a failover or a restart may fail
+    situations::archive_has_gap,          // no backup can be restored to the present
+    situations::slot_retains_wal,         // the disk will fill up
+    situations::read_only_database,       // it may be intended
+    situations::unexpected_standby,       // it may be intended
+};
+
+Advices most_urgent(const Cluster_View& view) {
+  Step_Choice choice;
+  for (const Situation situation : by_urgency) {
+    if (choice.offer(situation(view))) break;
+  }
+  return choice.steps();
+}
+
+// Whether this repair has failed, and nothing suggests that a second attempt would end otherwise.
+bool has_just_failed(const Advice& advice) {
+  const auto& failed = advice.on->failed_repair;
+  const Repair_Definition* repair = find_repair(advice.repair);
+  if (!failed || !repair || failed->name != repair->name) return false;
+  if (advice.targets().empty()) return true;
+  if (repair->targets == Targets::value) return failed->target == advice.value;
+  const Node_Status& target = *advice.other;
+  const bool target_has_changed = (target.answered && target.time_in_state < failed->ago) ||
+                                  target.notes.configured.value_or(1e9) < in_seconds(failed->ago);
+  return names_equal(failed->target, target.row.name) && !target_has_changed;
+}
+
+Advices report_failure(const Advice& advice) {
+  const Failed_Repair& failed = *advice.on->failed_repair;
+  const std::string event = describe_duration(failed.ago) + " ago: " + failed.cause;
+  Advice report = failed.needs_yes
+                      ? Advice(Repair::by_hand, *advice.on, "On {node}, the repair {value}")
+                            .with_value(failed.name + " was refused " + event)
+                      : Advice(Repair::by_hand, *advice.on,
+                               "On {node}, the repair {value} When that is corrected, run primgr "
+                               "--repair there again.")
+                            .with_value(failed.name + " failed " + event);
+  report.when = advice.when;
+  if (!failed.needs_yes) return {report};
+  Advice insist = advice;
+  insist.with_yes = true;
+  return or_else({report}, "Only if that loss is acceptable", {insist});
+}
+
+}  // namespace
+
+Advices diagnose(const Cluster_View& view) {
+  Advices advices;
+  for (const Advice& advice : with_cause_first(most_urgent(view))) {
+    const Advices shown = has_just_failed(advice) ? report_failure(advice) : Advices{advice};
+    advices.insert(advices.end(), shown.begin(), shown.end());
+  }
+  return advices;
+}
+
+Advices find_repairs_for(const Cluster_View& view, const Node_Status& node) {
+  Advices repairs;
+  const auto add = [&](const Advices& advices) {
+    for (const Advice& advice : advices) {
+      const bool is_here = names_equal(advice.on->row.name, node.row.name);
+      if (is_here && find_repair(advice.repair)) repairs.push_back(advice);
+    }
+  };
+  add(most_urgent(view));
+  if (!view.primary || view.lacks_wal == view.primary) return repairs;
+  if (find_failed_guess(node) != Guess::none) return repairs;
+  add(situations::reattach(view, node));
+  for (const Situation situation : by_urgency) add(situation(view));
+  return repairs;
+}
+
+}  // namespace primgr

@@ -1,0 +1,206 @@
+#include "cluster/advice/doubts.hpp"
+
+#include <algorithm>
+#include <map>
+#include <sstream>
+
+#include "base/text.hpp"
+#include "cluster/advice/situations.hpp"
+
+namespace primgr {
+
+namespace {
+
+bool still_checks(const Load_Balancer& balancer) {
+  return balancer.age &&
+         *balancer.age <= std::max<Time>(5s, 3 * balancer.interval.value_or(Time::zero()));
+}
+
+// A daemon lists a load balancer after ten checks and ten seconds.
+Time time_until_listed(const Load_Balancer& balancer) {
+  return std::max<Time>(10s, 10 * balancer.interval.value_or(Time::zero())) + 5s;
+}
+
+bool is_checked_by(const Node_Status& node, const std::string& name) {
+  return std::ranges::any_of(node.balancers, [&](const Load_Balancer& balancer) {
+    return balancer.state && balancer.state->balancer == name && still_checks(balancer);
+  });
+}
+
+bool has_failed_rehearsal(const Node_Status& node) {
+  return node.is_up() && node.rehearsal && !node.rehearsal->has_passed();
+}
+
+bool needs_setup(const Rehearsal& rehearsal) {
+  return rehearsal.is_too_old() ||
+         std::ranges::any_of(rehearsal.failures, &Rehearsal_Failure::needs_setup);
+}
+
+Advices show_rehearsed_error(const Node_Status& node) {
+  return {{Repair::rehearse, node,
+           "Correct the error that the rehearsal has met on {node}. This command shows the "
+           "details, and tries again."}};
+}
+
+// A standby that would stop replaying after the promotion of `candidate`, whose vote is needed.
+struct Low_Limit {
+  const Node_Status *standby, *candidate;
+  std::string setting;
+};
+
+// Limits differ for a while when they are raised, because each server needs a restart.
+std::optional<Low_Limit> find_low_limit(const std::vector<Node_Status>& nodes,
+                                        const Node_Status& primary) {
+  const auto is_near = [&](const Node_Status& node) {
+    return node.is_standby() && node.row.site == primary.row.site;
+  };
+  for (const Node_Status& candidate : nodes) {
+    if (!is_near(candidate) || candidate.row.priority <= 0 || !candidate.failover) continue;
+    std::size_t stopped = 0;
+    for (const Node_Status& standby : nodes) {
+      const std::string setting = is_near(standby) ? find_lower_limit(standby, candidate) : "";
+      if (!setting.empty() && ++stopped > candidate.failover->spare())
+        return Low_Limit{&standby, &candidate, setting};
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+std::string find_lower_limit(const Node_Status& standby, const Node_Status& other) {
+  std::istringstream own(standby.notes.limits), others(other.notes.limits);
+  for (const char* setting : standby_limits) {
+    int limit = 0, needed = 0;
+    if (own >> limit && others >> needed && limit < needed) return setting;
+  }
+  return {};
+}
+
+std::vector<Left_Out_Node> find_left_out(const std::vector<Node_Status>& nodes) {
+  // By name: how long a daemon must have run to list it. None: its checks for writes are too new.
+  std::map<std::string, std::optional<Time>> balancers;
+  for (const Node_Status& node : nodes) {
+    for (const Load_Balancer& balancer : node.balancers) {
+      if (!balancer.state || !still_checks(balancer)) continue;
+      std::optional<Time>& time = balancers[balancer.state->balancer];
+      if (balancer.for_writes && balancer.checked_for >= time_until_listed(balancer))
+        time = time_until_listed(balancer);
+    }
+  }
+  std::vector<Left_Out_Node> found;
+  for (const auto& [name, time] : balancers) {
+    for (const Node_Status& node : nodes) {
+      if (node.is_witness() || is_checked_by(node, name)) continue;
+      const bool may_lead = node.is_primary() || (node.is_standby() && node.row.priority > 0);
+      found.push_back({&node, name, may_lead && time && node.uptime > *time});
+    }
+  }
+  return found;
+}
+
+std::string Left_Out_Node::describe() const {
+  const Node& row = node->row;
+  const std::string host = row.host.empty() || !is_word(row.host) ? row.name : row.host;
+  const std::string remedy =
+      node->lacks_setup
+          ? "Add a server line for that node to its configuration"
+          : "Download its configuration again from http://" + host + ":5999/haproxy.cfg";
+  return balancer + " checks other nodes, and not " + row.name + ". " + remedy +
+         ", and reload HAProxy.";
+}
+
+// Any standby may be ahead at the moment of a failure, and any voter's vote may be needed then.
+std::string find_failover_doubt(const std::vector<Node_Status>& nodes, const Node_Status& primary) {
+  std::vector<std::string> failed;
+  for (const Node_Status& node : nodes) {
+    if (node.row.id != primary.row.id && node.is_up() && node.rehearsal &&
+        node.rehearsal->stops_failover())
+      failed.push_back(node.row.name);
+  }
+  if (!failed.empty()) return "the rehearsal has not passed on " + listed(failed);
+  for (const auto& [node, balancer, is_certain] : find_left_out(nodes)) {
+    if (is_certain && node->is_standby())
+      return balancer + " would send no clients to " + node->row.name;
+  }
+  const std::optional<Low_Limit> low = find_low_limit(nodes, primary);
+  if (!low) return {};
+  return low->standby->row.name + " has a lower " + low->setting + " than " +
+         low->candidate->row.name + ", and could not follow it";
+}
+
+std::string describe_unrehearsed(const std::vector<Node_Status>& nodes) {
+  std::vector<std::string> names, without_setup, sentences;
+  std::map<std::string, std::vector<std::string>> unchecked;  // the nodes, by the check
+  for (const Node_Status& node : nodes) {
+    if (!node.is_up()) continue;
+    if (!node.rehearsal) {
+      (node.lacks_setup ? without_setup : names).push_back(node.row.name);
+    } else if (node.rehearsal->has_passed()) {
+      for (const std::string& check : node.rehearsal->unchecked)
+        unchecked[check].push_back(node.row.name);
+    }
+  }
+  if (!names.empty()) sentences.push_back("A failover is not rehearsed on " + listed(names) + ".");
+  if (!without_setup.empty()) {
+    sentences.push_back("A failover is not rehearsed on " + listed(without_setup) +
+                        ", where only the health check is installed.");
+  }
+  for (const auto& [check, on] : unchecked)
+    sentences.push_back("On " + listed(on) + ", the rehearsal could not check " + check + ".");
+  return joined(sentences, " ");
+}
+
+Advices situations::checks_are_too_slow(const Cluster_View& view) {
+  if (!view.primary) return {};
+  const std::vector<Load_Balancer>& balancers = view.primary->balancers;
+  const auto slow = std::ranges::find_if(balancers, [](const Load_Balancer& balancer) {
+    return balancer.is_too_slow && still_checks(balancer);
+  });
+  if (slow == balancers.end()) return {};
+  return {Advice(Repair::by_hand, *view.primary,
+                 "Shorten the health check interval of the load balancer {value}, because it could "
+                 "send writes to two nodes after a failover. In HAProxy, give the servers `inter "
+                 "150ms fastinter 100ms fall 3`. To keep slower checks, raise first vote_lease and "
+                 "then check_delay.")
+              .with_value(describe_balancer(*slow))};
+}
+
+Advices situations::limit_is_too_low(const Cluster_View& view) {
+  const auto low = view.primary ? find_low_limit(view.all, *view.primary) : std::nullopt;
+  if (!low) return {};
+  return {Advice(Repair::raise_limits, *low->standby, *low->candidate,
+                 "Raise {value} on {node}, so that it could follow {other} after a failover.")
+              .with_value(low->setting)};
+}
+
+Advices situations::rehearsal_has_failed(const Cluster_View& view) {
+  if (!view.primary) return {};
+  Node_Pointers to_set_up, to_correct;
+  for (const Node_Status& node : view.all) {
+    if (!has_failed_rehearsal(node)) continue;
+    (needs_setup(*node.rehearsal) ? to_set_up : to_correct).push_back(&node);
+  }
+  if (!to_set_up.empty()) {
+    return repeat_on_each(Repair::set_up, to_set_up,
+                          "Set {node} up again: its rehearsal has not passed.");
+  }
+  if (to_correct.empty()) return {};
+  return show_rehearsed_error(*to_correct.front());
+}
+
+// An error that stops a failover also ends repmgrd, or makes it mark its node as inactive. A
+// witness is different: its logins fail because of its old rows, which these repairs replace.
+Advices with_cause_first(const Advices& advices) {
+  if (advices.empty()) return advices;
+  const Node_Status& node = *advices.front().on;
+  const Repair repair = advices.front().repair;
+  const bool is_consequence =
+      (repair == Repair::register_node || repair == Repair::restart_repmgrd) && !node.is_witness();
+  const bool has_cause = has_failed_rehearsal(node) && node.rehearsal->stops_failover() &&
+                         !needs_setup(*node.rehearsal);
+  if (!is_consequence || !has_cause) return advices;
+  return or_else(show_rehearsed_error(node), "When that is corrected", advices);
+}
+
+}  // namespace primgr

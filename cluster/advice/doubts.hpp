@@ -1,0 +1,40 @@
+// What has been tried on the hosts, and speaks against a failover that the settings would allow:
+// the nodes' rehearsals, the health checks that the load balancers really make, and the limits with
+// which the servers were started.
+
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "cluster/advice/advice.hpp"
+#include "cluster/reports/node_status.hpp"
+
+namespace primgr {
+
+// A node with the cluster's data that an HAProxy does not check, although it checks others.
+struct Left_Out_Node {
+  const Node_Status* node;
+  std::string balancer;
+  // The node may be the primary, the checks are for writes, and the node would know of them by now.
+  bool is_certain;
+
+  std::string describe() const;
+};
+
+// `nodes`: those of one site, as in all that follows.
+std::vector<Left_Out_Node> find_left_out(const std::vector<Node_Status>& nodes);
+
+// The first setting in standby_limits that is lower on `standby` than on `other`. Empty: none.
+std::string find_lower_limit(const Node_Status& standby, const Node_Status& other);
+
+// Why a failover from that primary may not work, as a clause. Empty: nothing speaks against it.
+std::string find_failover_doubt(const std::vector<Node_Status>& nodes, const Node_Status& primary);
+
+// Sentences on what has not been tried. Empty: all was.
+std::string describe_unrehearsed(const std::vector<Node_Status>& nodes);
+
+// Puts the step that shows the error of a rehearsal before a repair of what that error has caused.
+Advices with_cause_first(const Advices& advices);
+
+}  // namespace primgr

@@ -1,0 +1,165 @@
+#include "cluster/advice/guesses.hpp"
+
+#include <algorithm>
+
+#include "base/text.hpp"
+#include "cluster/advice/situations.hpp"
+
+namespace primgr {
+
+namespace {
+
+std::string config_file_of(const Node_Status& node) {
+  return node.config_file.empty() ? "/etc/primgr.conf" : node.config_file;
+}
+
+Advice advise_in_words(const Node_Status& node, std::string text) {
+  return Advice(Repair::by_hand, node, "{value}").with_value(std::move(text));
+}
+
+// A daemon that has ever logged in has found the right server, so then a stopped server is a fact.
+bool may_have_wrong_repmgr_conf(const Node_Status& node) {
+  const Guesses& guesses = node.guesses;
+  // --setup has compared the file with the running server.
+  const bool has_rivals = node.lacks_setup && !guesses.other_repmgr_confs.empty();
+  if (!guesses.lacks_repmgr_conf && !has_rivals) return false;
+  if (node.decision.reason.cause() == Cause::missing)
+    return node.is_up() ? guesses.lacks_repmgr_conf : !guesses.has_connected;
+  if (node.server == Server::stopped) return !guesses.has_connected;
+  return node.is_up() && !node.nodes.empty() && !find_node(node.nodes, node.row.name);
+}
+
+// On a managed node, --setup restores the role and its rule in pg_hba.conf. A login that has worked
+// and now lacks a privilege was no wrong guess.
+bool is_guessed_login_refused(const Node_Status& node) {
+  const Cause cause = node.decision.reason.cause();
+  return node.lacks_setup && !node.guesses.conninfo.empty() && node.server == Server::refuses &&
+         (cause == Cause::login || (cause == Cause::right && !node.guesses.has_connected));
+}
+
+Advices name_socket(const Node_Status& node) {
+  return or_else(
+      {{Repair::by_hand, node,
+        "Let primgr on {node} see PostgreSQL's socket. In a drop-in of primgr's unit (systemctl "
+        "edit), set `PrivateTmp=no` for a socket in /tmp, or `ProtectHome=read-only` for one in "
+        "/home. Then restart primgr."}},
+      "If the service can see that directory",
+      {Advice(Repair::by_hand, node,
+              "Set conninfo in {value} on {node}, with that directory as its host, and restart "
+              "primgr.")
+           .with_value(config_file_of(node))});
+}
+
+Advices name_login(const Node_Status& node) {
+  std::string text =
+      "PostgreSQL on " + node.row.name +
+      " is running, but refuses the logins that primgr has guessed. Do not promote another node.";
+  text += " Set conninfo in " + config_file_of(node) + " there, such as `conninfo = '" +
+          node.guesses.conninfo + "'`, and restart primgr.";
+  text += " primgr then takes the password from ~/.pgpass of its system user, as psql does.";
+  return or_else(
+      {advise_in_words(node, std::move(text))}, "If primgr is to log in without a password",
+      {{Repair::by_hand, node, "Admit its system user by a peer rule in pg_hba.conf on {node}."}});
+}
+
+Advice name_peer_port(const Node_Status& node) {
+  const std::string port = std::to_string(node.guesses.peer_port);
+  return advise_in_words(
+      node, "Set peer_port in " + config_file_of(node) + " on " + node.row.name +
+                " to the port on which this cluster's other nodes listen, and reload primgr. That "
+                "is usually the port of listen. If they do listen on " +
+                port + ", set `peer_port = " + port + "`.");
+}
+
+// Its document was refused, because it has another name than its row.
+Advice name_remote_repmgr_conf(const Node_Status& node) {
+  std::string text = "primgr on " + node.row.name +
+                     " has found no repmgr.conf, so it has guessed the node's name. Set "
+                     "repmgr_conf in /etc/primgr.conf there to the file that repmgrd uses, and "
+                     "restart primgr.";
+  if (!node.row.conf.empty()) text += " The node was registered with " + node.row.conf + ".";
+  return advise_in_words(node, std::move(text));
+}
+
+// A node that asks the wrong port keeps no other node from taking over, unless it lacks votes
+// itself. The daemon that answers here believes no other node while its own port is in doubt.
+bool is_port_guess_urgent(const Cluster_View& view, const Node_Status& node) {
+  return view.primary || node.writes() ||
+         std::ranges::count_if(view.all, &Node_Status::answered) == 1 ||
+         std::ranges::any_of(view.all, [](const Node_Status& other) {
+           return other.error.cause() == Cause::guessed_port;
+         });
+}
+
+}  // namespace
+
+Guess find_failed_guess(const Node_Status& node) {
+  if (!node.answered) return Guess::none;
+  if (node.decision.reason.cause() == Cause::other_socket) return Guess::socket;
+  if (may_have_wrong_repmgr_conf(node)) return Guess::repmgr_conf;
+  if (is_guessed_login_refused(node)) return Guess::login;
+  return node.guesses.peer_port != 0 ? Guess::peer_port : Guess::none;
+}
+
+std::string describe_port_guess(int port) {
+  return "listen is set and peer_port is not, so primgr asks the other nodes on port " +
+         std::to_string(port) + ", which may belong to another cluster";
+}
+
+void qualify_by_guess(Node_Status& own) {
+  const Guess guess = find_failed_guess(own);
+  Reason& reason = own.decision.reason;
+  if (guess == Guess::repmgr_conf) {
+    const std::string source = own.guesses.lacks_repmgr_conf
+                                   ? "primgr has found no repmgr.conf, and "
+                                   : "repmgr_conf is not set, and primgr ";
+    const std::string failure = own.server == Server::stopped
+                                    ? "finds no server at the socket that it has guessed"
+                                    : "does not find this node in the database that it has guessed";
+    if (!own.is_standby()) reason = {source + failure, reason.cause()};
+    own.problems = {source + failure};
+  } else if (guess == Guess::peer_port) {
+    const std::string text = describe_port_guess(own.guesses.peer_port);
+    if (own.writes() && !own.is_primary()) reason = {"it has no quorum: " + text, reason.cause()};
+    std::erase_if(own.problems, [&](const Problem& problem) {
+      return problem.cause != Problem::Kind::other && problem.cause != Problem::Kind::rehearsal;
+    });
+    own.problems.emplace_back(text);
+    own.failover.reset();
+  }
+}
+
+Advice name_repmgr_conf(const Node_Status& node) {
+  const Guesses& guesses = node.guesses;
+  std::string text = "primgr on " + node.row.name;
+  text += guesses.lacks_repmgr_conf
+              ? " has found no repmgr.conf, so it has guessed the node's name and its server."
+              : " has guessed that " + node.conf_path + " is the node's repmgr.conf.";
+  text += " Set repmgr_conf in " + config_file_of(node) +
+          " there to the file that repmgrd uses, and restart primgr.";
+  if (!guesses.other_repmgr_confs.empty()) {
+    text += " A candidate may be an old file, or a copy of another node's: " +
+            joined(guesses.other_repmgr_confs) + ".";
+  }
+  return advise_in_words(node, std::move(text));
+}
+
+Advices situations::guess_has_failed(const Cluster_View& view) {
+  // This comes first, because only the node itself can list the candidates.
+  for (const Node_Status& node : view.all) {
+    if (find_failed_guess(node) == Guess::repmgr_conf) return {name_repmgr_conf(node)};
+  }
+  for (const Node_Status& node : view.all) {
+    const Guess guess = find_failed_guess(node);
+    if (guess == Guess::socket) return name_socket(node);
+    if (guess == Guess::login) return name_login(node);
+    if (guess == Guess::peer_port && is_port_guess_urgent(view, node))
+      return {name_peer_port(node)};
+  }
+  for (const Node_Status& node : view.all) {
+    if (node.error.cause() == Cause::guessed_name) return {name_remote_repmgr_conf(node)};
+  }
+  return {};
+}
+
+}  // namespace primgr

@@ -1,0 +1,108 @@
+// The promise of --max-loss: a failover is vetoed, or the nodes could not keep the promise.
+
+#include <algorithm>
+#include <functional>
+
+#include "cluster/advice/situations.hpp"
+#include "cluster/failover/failover_loss.hpp"
+
+namespace primgr::situations {
+
+namespace {
+
+// The first standby that primgr does not veto, beginning with `best`. Null: there is none.
+const Node_Status* find_approved_standby(const Cluster_View& view, const Node_Status& best) {
+  if (find_reported_veto(view.all, best).empty()) return &best;
+  const auto found = std::ranges::find_if(view.standbys, [&](const Node_Status* standby) {
+    return standby->conf.max_loss && !view.is_delayed_on_purpose(*standby) &&
+           (standby->conf.max_loss != 0U || is_waited_for(*standby, standby->row.name)) &&
+           find_reported_veto(view.all, *standby).empty();
+  });
+  return found == view.standbys.end() ? nullptr : *found;
+}
+
+Advices set_up_each(const Node_Pointers& nodes, const Loss_Limit& limit, std::string_view why) {
+  Advices advices = repeat_on_each(Repair::set_max_loss, nodes, why);
+  for (Advice& advice : advices) advice.value = print_loss_limit(limit);
+  return advices;
+}
+
+Advices commits_do_not_wait(const Cluster_View& view) {
+  const Node_Status& primary = *view.primary;
+  const Node* own_row = find_node(primary.nodes, primary.row.name);
+  if (!own_row) return {};
+  const Commit_Quorum quorum =
+      find_commit_quorum(primary.nodes, *own_row, primary.votes_for_cluster());
+  if (!quorum.obstacle.empty()) {
+    return {Advice(Repair::by_hand, primary, "--max-loss 0 does not fit these nodes: {value}.")
+                .with_value(quorum.obstacle)};
+  }
+  Node_Pointers weak;
+  for (const Node_Status& node : view.all) {
+    if (!node.notes.synchronous_commit || !quorum.has(node.row.name)) continue;
+    if (node.notes.synchronous_commit == false) {
+      return {{Repair::by_hand, node,
+               "synchronous_commit is off or local on {node}, so a failover can lose commits in "
+               "spite of --max-loss 0. Turn it on."}};
+    }
+    if (!quorum.is_met_by(synchronous_of(node))) weak.push_back(&node);
+  }
+  // Only the primary's setting has an effect now.
+  std::stable_partition(weak.begin(), weak.end(), std::mem_fn(&Node_Status::is_primary));
+  return set_up_each(weak, 0,
+                     "synchronous_standby_names on {node} does not fit the registered nodes, so "
+                     "the failure of one node can stop commits, or lose them in spite of "
+                     "--max-loss 0.");
+}
+
+}  // namespace
+
+Advices failover_is_vetoed(const Cluster_View& view, const Advices& start,
+                           const Node_Status& best) {
+  const Node_Status& last = *view.last;
+  if (const Node_Status* approved = find_approved_standby(view, best)) {
+    // repmgrd may have elected another standby than the forecast expects.
+    const Node_Status* winner = find_vetoed_standby(view.all, Veto_Cause::loss);
+    const std::string veto = view.promotion.veto.empty()
+                                 ? find_reported_veto(view.all, winner ? *winner : best)
+                                 : view.promotion.veto;
+    if (veto.empty()) return {};
+    return or_else({Advice(Repair::promote, *approved, last,
+                           "Promote {node}, which is within the limit. primgr vetoes another "
+                           "standby: {value}.")
+                        .with_value(veto)
+                        .with_warning("{other} must then not be started before it has rejoined.")},
+                   "If {node} can be started", start);
+  }
+  Advice recover(Repair::by_hand, last,
+                 "primgr vetoes the failover: {value}. Start the host of {node}, the last primary, "
+                 "or repair the network to it.");
+  if (!start.empty()) {
+    recover = start.front();
+    recover.why = "primgr vetoes the failover: {value}. Bring PostgreSQL on {node} back.";
+  }
+  recover.value = find_reported_veto(view.all, best);
+  const Wal_Account account = reported_account(view.all, best);
+  Advice accept = Advice(Repair::promote, best, last,
+                         "Promote {node}. {other} must then not be started before it has rejoined.")
+                      .with_value(describe_lacking_wal(account, *account.find(best.row.name)))
+                      .with_warning("Acknowledged commits can be lost: {value}.");
+  accept.with_yes = true;
+  return or_else({recover}, "Only if that loss is acceptable", {accept});
+}
+
+Advices loss_limit_is_not_kept(const Cluster_View& view) {
+  const Loss_Limit limit = strictest_loss_limit(view.all);
+  if (!view.primary || !limit) return {};
+  Node_Pointers lenient;
+  for (const Node_Status& node : view.all) {
+    const bool is_known = !node.conf.user.empty();
+    if (is_known && !node.is_witness() && node.conf.max_loss != limit) lenient.push_back(&node);
+  }
+  if (lenient.empty()) return limit == 0U ? commits_do_not_wait(view) : Advices();
+  return set_up_each(lenient, limit,
+                     "Other nodes have --max-loss {value}, and {node} does not, so its promotion "
+                     "can lose more.");
+}
+
+}  // namespace primgr::situations

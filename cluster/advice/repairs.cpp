@@ -1,0 +1,58 @@
+#include "cluster/advice/repairs.hpp"
+
+#include <algorithm>
+
+#include "base/text.hpp"
+
+namespace primgr {
+
+namespace {
+
+bool accepts_count(Targets targets, std::size_t count) {
+  switch (targets) {
+    case Targets::none:
+      return count == 0;
+    case Targets::optional:
+    case Targets::value:
+      return count <= 1;
+    case Targets::one:
+      return count == 1;
+    case Targets::several:
+      return count >= 1;
+  }
+  return false;
+}
+
+}  // namespace
+
+const Repair_Definition* find_repair(Repair repair) {
+  const auto* found = std::ranges::find(repair_definitions, repair, &Repair_Definition::repair);
+  return found == std::end(repair_definitions) ? nullptr : found;
+}
+
+const Repair_Definition* find_repair(std::string_view name) {
+  const auto* found = std::ranges::find(repair_definitions, name, &Repair_Definition::name);
+  return found == std::end(repair_definitions) ? nullptr : found;
+}
+
+bool is_plain_name(std::string_view name) {
+  return is_word(name) && name.front() != '-';
+}
+
+bool is_system_config(std::string_view path) {
+  return path.starts_with("/etc/primgr") && path.ends_with(".conf") && is_word(path, "_-./") &&
+         path.find("..") == std::string_view::npos;
+}
+
+std::string build_command(const Repair_Definition& repair, const std::vector<std::string>& targets,
+                          const std::string& config) {
+  if (!accepts_count(repair.targets, targets.size())) return {};
+  if (!std::ranges::all_of(targets, is_plain_name)) return {};
+  if (!config.empty() && !is_system_config(config)) return {};
+  std::string command =
+      repair.is_planned_on_host() ? std::string("primgr --repair ") + repair.name : repair.command;
+  for (const std::string& target : targets) command += " " + target;
+  return config.empty() ? command : command + " --config " + config;
+}
+
+}  // namespace primgr

@@ -1,0 +1,82 @@
+#include "cluster/advice/steps.hpp"
+
+#include "base/text.hpp"
+
+namespace primgr {
+
+namespace {
+
+// Fills in the command. Without a safe one, leaves only the sentences and returns false.
+bool add_command(Step& step) {
+  const Repair_Definition* repair = find_repair(step.repair);
+  const bool has_prompt = is_plain_name(step.node) && is_word(step.user, "_-");
+  step.command = repair && has_prompt ? build_command(*repair, step.targets, step.config) : "";
+  if (!step.command.empty()) {
+    if (step.yes && repair->is_planned_on_host()) step.command += " --yes";
+    return true;
+  }
+  step.yes = false;
+  step.node = step.user = step.repair = step.config = "";
+  step.targets.clear();
+  return false;
+}
+
+}  // namespace
+
+std::string with_prompt(const std::string& user, const std::string& node,
+                        const std::string& command) {
+  return printable(user + "@" + node + (user == "root" ? "# " : "$ ") + command);
+}
+
+Step make_step(const Advice& advice) {
+  Step step;
+  step.when = advice.fill(advice.when);
+  step.why = advice.fill(advice.why);
+  step.risk = advice.risk();
+  step.is_overdue = advice.is_overdue;
+  const Repair_Definition* repair = find_repair(advice.repair);
+  if (!repair) return step;
+
+  const Node_Status& node = *advice.on;
+  const auto add_sentence = [&](std::string_view sentence) {
+    step.why += " " + advice.fill(sentence);
+  };
+  if (repair->is_planned_on_host() && node.answered && !node.can_repair) {
+    add_sentence("{node} runs an older version of primgr: run primgr --status there.");
+    return step;
+  }
+  step.node = node.row.name;
+  step.user = "root";  // for systemd, the record of a failure, and the TLS key
+  step.repair = repair->name;
+  step.targets = advice.targets();
+  step.yes = advice.with_yes;
+  if (is_system_config(node.config_file)) {
+    step.config = node.config_file;
+  } else if (!node.config_file.empty()) {
+    add_sentence("Add --config with the file that primgr on {node} was started with.");
+  }
+  if (node.conf.no_space && advice.repair != Repair::promote && advice.repair != Repair::clone) {
+    add_sentence("Its disk is full: free some space first, but delete nothing in pg_wal.");
+  }
+  if (!add_command(step)) {
+    add_sentence("A node name has unusual characters: run primgr --repair on that host.");
+  }
+  return step;
+}
+
+std::vector<Step> make_steps(const Advices& advices) {
+  std::vector<Step> steps;
+  for (const Advice& advice : advices) steps.push_back(make_step(advice));
+  return steps;
+}
+
+void rebuild_command(Step& step) {
+  const bool had_command = !step.command.empty();
+  for (std::string* text : {&step.why, &step.risk, &step.when}) *text = std::string(trimmed(*text));
+  if (add_command(step) || !had_command) return;
+  step.why +=
+      " The node that answered runs another version of primgr: run primgr --status there to see "
+      "the command.";
+}
+
+}  // namespace primgr

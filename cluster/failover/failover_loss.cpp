@@ -1,0 +1,265 @@
+#include "cluster/failover/failover_loss.hpp"
+
+#include <algorithm>
+
+#include "base/text.hpp"
+#include "cluster/reports/promotion_times.hpp"
+#include "node/rules/voting.hpp"
+
+namespace primgr {
+
+namespace {
+
+// ---- the primary
+
+// What that node knows of the WAL of `primary`, which may be the node itself.
+std::optional<Primary_Position> known_position(const Node_Status& node,
+                                               const std::string& primary) {
+  const std::optional<Primary_Position>& seen = node.primary_position;
+  if (seen && seen->position && names_equal(seen->name, primary)) return seen;
+  if (!names_equal(node.row.name, primary) || !node.last_position) return std::nullopt;
+  return Primary_Position{primary, node.last_position, node.is_up() ? 0s : node.time_in_state};
+}
+
+// How long ago the primary is last known to have run. Without a witness of its end, it may still.
+Time time_since_running(const std::vector<Node_Status>& nodes, const Node_Status& primary) {
+  std::optional<double> seen;
+  for (const Node_Status& node : nodes) {
+    const std::optional<double>& own = node.notes.upstream_seen;
+    const bool watches = node.row.upstream == primary.row.id;
+    if (watches && own && node.notes.repmgrd_runs == true)
+      seen = std::min(seen.value_or(*own), *own);
+  }
+  if (seen) return from_seconds(*seen);
+  return primary.server == Server::stopped ? primary.time_in_state : 0s;
+}
+
+// Whether the primary can have had a quorum for longer than these nodes know. A standby that is cut
+// off takes the moment of the cut for the primary's end, so its silence proves nothing.
+//
+// The primary's own daemon knows. Otherwise, each voter asks for the primary's position for as long
+// as it votes, but forgets it when its daemon restarts. So if the voters that do not answer, or
+// have restarted since the position was read, are no quorum, any later quorum would have included a
+// voter with a later position. tests/cluster/primary_position.cpp model-checks this.
+bool may_have_run_unseen(const std::vector<Node_Status>& nodes, const Node_Status& primary,
+                         Time position_age) {
+  if (known_position(primary, primary.row.name)) return false;
+  const bool votes_for_cluster = std::ranges::any_of(nodes, &Node_Status::votes_for_cluster);
+  std::size_t voters = 0, unaware = 0;
+  for (const Node_Status& node : nodes) {
+    if (!votes_for_cluster && node.row.site != primary.row.site) continue;
+    ++voters;
+    if (&node == &primary || !node.answered || node.uptime < position_age) ++unaware;
+  }
+  return unaware >= votes_needed(voters);
+}
+
+Primary_Wal last_report_of(const std::vector<Node_Status>& nodes, const std::string& name) {
+  std::optional<Primary_Position> last;
+  Primary_Wal primary;
+  for (const Node_Status& node : nodes) {
+    const std::optional<Primary_Position> known = known_position(node, name);
+    if (!known) continue;
+    primary.end = std::max(primary.end, known->position);
+    // A node of an older version passes no setting on.
+    const auto worth = [](const Primary_Position& of) {
+      return std::pair(of.commit_wait.has_value(), -of.age);
+    };
+    if (!last || worth(*known) > worth(*last)) last = known;
+  }
+  if (!last) return primary;
+  primary.age = last->age;
+  // The position is read, and then asked for, once per interval. repmgrd counts whole seconds.
+  const Time usual_delay = 2 * last->interval + 4s;
+  const Node_Status* status = find_status(nodes, name);
+  primary.is_current = status && last->age <= time_since_running(nodes, *status) + usual_delay &&
+                       !may_have_run_unseen(nodes, *status, last->age);
+  if (last->commit_wait) {
+    primary.waited_for = parse_synchronous(last->commit_wait->standby_names);
+    primary.waited_since = last->commit_wait->since;
+  }
+  return primary;
+}
+
+// ---- the standbys
+
+Standby_Wal reported_wal(const std::vector<Node_Status>& nodes, const Node_Status& standby) {
+  const auto upstream = std::ranges::find(nodes, standby.row.upstream,
+                                          [](const Node_Status& node) { return node.row.id; });
+  return {.name = standby.row.name,
+          .received = standby.replication.received,
+          .replayed = standby.position.value_or(0),
+          .primary = standby.primary,
+          .is_cascading = upstream != nodes.end() && upstream->is_standby(),
+          .timeline = standby.replication.timeline.value_or(0),
+          .priority = standby.row.priority,
+          .id = standby.row.id};
+}
+
+const Attached_Standby* find_attached(const Node_Status& primary, const std::string& name) {
+  const auto& standbys = primary.replication.standbys;
+  const auto found = std::ranges::find_if(standbys, [&](const Attached_Standby& attached) {
+    return names_equal(attached.name, name) && attached.unsent;
+  });
+  return found == standbys.end() ? nullptr : &*found;
+}
+
+// The primary reads this together with its own position. The standby's report may be a second
+// older, which is much WAL under load.
+std::optional<Lsn> find_unsent_wal(const Node_Status& primary, const Node_Status& standby) {
+  if (const Attached_Standby* attached = find_attached(primary, standby.row.name))
+    return attached->unsent;
+  if (!primary.position || !standby.position) return std::nullopt;
+  return *primary.position - std::min(*primary.position, *standby.position);
+}
+
+// While a primary writes, the standbys that keep up with it overtake each other all the time, and
+// are usually level when it fails. Such a standby confirms each write at once.
+bool keeps_up(const Node_Status& primary, const Node_Status& standby) {
+  constexpr Lsn in_flight = 1 << 20;
+  const Attached_Standby* attached = find_attached(primary, standby.row.name);
+  const Loss_Limit& limit = standby.conf.max_loss;
+  return attached && attached->silent.value_or(0s) < 1s &&
+         attached->unsent <= (limit > 0U ? std::min(*limit, in_flight) : in_flight);
+}
+
+void assume_failure_now(const std::vector<Node_Status>& nodes, const Node_Status& primary,
+                        Wal_Account& account) {
+  const Lsn end = primary.position.value_or(0);
+  account.primary.end = primary.position;
+  account.primary.age = 0s;
+  account.primary.is_current = true;
+  if (!account.primary.waited_for && primary.notes.synchronous_commit)
+    account.primary.waited_for = synchronous_of(primary);
+  account.primary.waited_since = std::min(account.primary.waited_since, end);
+  for (Standby_Wal& standby : account.standbys) {
+    const Node_Status& node = *find_status(nodes, standby.name);
+    const std::optional<Lsn> unsent = keeps_up(primary, node) ? 0 : find_unsent_wal(primary, node);
+    if (!unsent || !names_equal(standby.primary, primary.row.name)) continue;
+    standby.received = standby.replayed = end - std::min(end, *unsent);
+  }
+}
+
+// ---- in words
+
+// repmgrd does not elect a standby with priority = 0, even if it alone has the last commits.
+std::string describe_possible_veto(const Wal_Account& account) {
+  std::vector<std::string> excluded;
+  for (const Standby_Wal& standby : account.standbys) {
+    if (standby.priority <= 0 && account.configured.has(standby.name))
+      excluded.push_back(standby.name);
+  }
+  if (excluded.empty() || std::ssize(excluded) < account.configured.needed) return {};
+  return " If " + listed(excluded) + " (priority = 0) then " +
+         (excluded.size() == 1 ? "has" : "have") +
+         " more WAL than the other standbys, primgr vetoes it, and an operator has to promote.";
+}
+
+// From the report of the old primary itself. The new one stops asking for its position when it is
+// promoted, or cannot reach it. Empty: that report shows no loss.
+std::string describe_late_loss(const Node_Status& old, const Node_Status& primary) {
+  if (old.is_standby() || !old.reigned()) return {};
+  if (const std::optional<Time> time = time_past_promotion(old, primary)) {
+    return "the failover lost the WAL that " + old.row.name + " wrote as the primary until " +
+           describe_duration(*time) + " after the promotion of " + primary.row.name;
+  }
+  const std::optional<Lsn>& fork = primary.notes.promoted_at;
+  if (!fork || old.last_position <= fork) return {};
+  return "the failover may have lost commits: " + old.row.name + " has " +
+         describe_size(static_cast<double>(*old.last_position - *fork)) + " of WAL that " +
+         primary.row.name + " lacks";
+}
+
+}  // namespace
+
+Wal_Account reported_account(const std::vector<Node_Status>& nodes, const Node_Status& judge) {
+  Wal_Account account{last_report_of(nodes, judge.primary), {}, synchronous_of(judge)};
+  for (const Node_Status& node : nodes) {
+    if (node.is_standby()) account.standbys.push_back(reported_wal(nodes, node));
+    // The settings of roles and databases are replicated.
+    if (!node.is_witness() && account.primary.opted_out.empty())
+      account.primary.opted_out = node.notes.opted_out;
+  }
+  const Node_Status* primary = find_status(nodes, judge.primary);
+  if (primary && primary->writes()) assume_failure_now(nodes, *primary, account);
+  return account;
+}
+
+std::string find_reported_veto(const std::vector<Node_Status>& nodes,
+                               const Node_Status& candidate) {
+  const Loss_Limit& limit = candidate.conf.max_loss;
+  std::string veto;
+  if (limit) {
+    const Wal_Account account = reported_account(nodes, candidate);
+    veto = find_veto(*limit, account, *account.find(candidate.row.name));
+  }
+  return veto.empty() && candidate.is_vetoed_for(Veto_Cause::loss) ? candidate.veto->reason : veto;
+}
+
+Loss_Limit strictest_loss_limit(const std::vector<Node_Status>& nodes) {
+  Loss_Limit strictest;
+  for (const Node_Status& node : nodes) {
+    const Loss_Limit& limit = node.conf.max_loss;
+    if (limit && !node.is_witness()) strictest = std::min(strictest.value_or(*limit), *limit);
+  }
+  return strictest;
+}
+
+Lsn tolerated_lead(const std::vector<Node_Status>& nodes) {
+  return std::min(strictest_loss_limit(nodes).value_or(negligible_wal), negligible_wal);
+}
+
+Loss_Forecast foresee_loss(const std::vector<Node_Status>& nodes, const Node_Status& primary,
+                           const Node_Status& candidate) {
+  const Loss_Limit& limit = candidate.conf.max_loss;
+  const std::string& name = candidate.row.name;
+  const std::string end = limit ? " (--max-loss " + print_loss_limit(limit) + ")." : ".";
+  const Wal_Account account = reported_account(nodes, candidate);
+  const Standby_Wal& wal = *account.find(name);
+  if (limit == 0U && find_gap_in_proof(account, wal).empty()) {
+    return {0,
+            "A failover would lose no acknowledged commit" + end + describe_possible_veto(account)};
+  }
+  const std::optional<Lsn> bytes = find_unsent_wal(primary, candidate);
+  if (limit == 0U) {
+    // A veto is part of the site's summary.
+    if (!find_veto(0, account, wal).empty()) return {bytes, ""};
+    return {bytes, "A failover can lose acknowledged commits in spite of --max-loss 0, because " +
+                       find_gap_in_proof(account, wal) + "." + describe_possible_veto(account)};
+  }
+  if (!bytes) return {{}, "It is not known what a failover would lose now" + end};
+  // The primary acknowledges commits all the time, so having all WAL at one instant proves nothing.
+  const std::string now = *bytes == 0
+                              ? " is up to date"
+                              : " lacks " + describe_size(static_cast<double>(*bytes)) + " of WAL";
+  return {bytes, "A failover can lose the last commits; at the moment, " + name + now + end};
+}
+
+std::optional<Lost_Wal> find_unresolved_loss(const std::vector<Node_Status>& nodes,
+                                             const Node_Status& primary) {
+  const auto& history = primary.history;
+  const auto change = std::ranges::find_if(history.rbegin(), history.rend(), [](const auto& each) {
+    return each.lost || each.from == State::standby;
+  });
+  if (change == history.rend() || !change->lost) return std::nullopt;
+  const Node_Status* former = find_status(nodes, change->lost->primary);
+  return former && former->row.type == "primary" ? change->lost : std::nullopt;
+}
+
+std::vector<std::string> describe_unresolved_losses(const std::vector<Node_Status>& nodes,
+                                                    const Node_Status& primary) {
+  const std::optional<Lost_Wal> counted = find_unresolved_loss(nodes, primary);
+  std::vector<std::string> problems;
+  for (const Node_Status& node : nodes) {
+    if (node.is_primary()) continue;
+    const bool is_counted = counted && names_equal(counted->primary, node.row.name) &&
+                            !time_past_promotion(node, primary);
+    const std::string loss =
+        is_counted ? describe_loss(*counted) : describe_late_loss(node, primary);
+    if (loss.empty()) continue;
+    problems.push_back(loss + ". Its rejoin counts the commits in that WAL, and keeps it");
+  }
+  return problems;
+}
+
+}  // namespace primgr

@@ -1,0 +1,265 @@
+#include "cluster/failover/promotion.hpp"
+
+#include <algorithm>
+#include <functional>
+
+#include "base/text.hpp"
+#include "cluster/failover/failover_loss.hpp"
+#include "cluster/failover/synchronous.hpp"
+#include "cluster/reports/contact.hpp"
+
+namespace primgr {
+
+namespace {
+
+using Kind = Promotion_Obstacle::Kind;
+
+enum class Counted { registered, up };
+
+// Whether commits on `primary` wait for ever without the node `lost`.
+bool waits_without(const std::vector<Node_Status>& nodes, Counted counted,
+                   const Node_Status& primary, const std::string& lost) {
+  const Synchronous synchronous = synchronous_of(primary);
+  if (synchronous.needed == 0) return false;  // most are so, and a cluster may have 1,000 nodes
+  return std::ranges::count_if(nodes, [&](const Node_Status& node) {
+           return (counted == Counted::registered || node.is_up()) && !node.is_witness() &&
+                  &node != &primary && !names_equal(node.row.name, lost) &&
+                  synchronous.has(node.row.name);
+         }) < synchronous.needed;
+}
+
+// The settings that end commits when one node is lost. A node that is down is no fault of a
+// setting.
+void find_waits(const std::vector<Node_Status>& nodes, const Node& primary, Promotion& promotion) {
+  std::vector<std::string> all;
+  const Node_Status* const now = find_status(nodes, primary.name);
+  for (const Node_Status& member : nodes) {
+    if (member.is_witness()) continue;
+    all.push_back(member.row.name);
+    if (member.is_standby() && waits_without(nodes, Counted::registered, member, primary.name))
+      promotion.would_wait.push_back(&member);
+    if (now && now != &member && !commits_wait(*now) &&
+        waits_without(nodes, Counted::registered, *now, member.row.name)) {
+      promotion.indispensable.push_back(member.row.name);
+    }
+  }
+  if (all.size() > 2) promotion.anybody = print_standby_names(all);
+}
+
+// The voters that would go on naming the old primary, as no repmgrd lets them follow the new one.
+std::vector<std::string> left_behind(const std::vector<Node_Status>& nodes, const Node& primary,
+                                     const Node_Status& promoted) {
+  std::vector<std::string> names;
+  if (!promoted.failover) return names;
+  const Failover_Votes& counted = *promoted.failover;
+  for (const Node_Status& member : nodes) {
+    const bool votes = member.votes_for_cluster() || member.row.site == promoted.row.site;
+    // The repmgrd of a witness always does. A standby of another one learns it from that.
+    const bool is_told = member.is_witness() || member.row.upstream != primary.id ||
+                         (member.notes.repmgrd_paused != true && member.conf.automatic != false);
+    const bool follows =
+        member.repmgrd_runs() != false && !has_hung_repmgrd(nodes, member) && is_told;
+    const bool is_other = member.row.id != primary.id && &member != &promoted;
+    if (is_other && votes && !follows &&
+        !std::ranges::count(counted.missing, member.row.name, &Missing_Vote::name)) {
+      names.push_back(member.row.name);
+    }
+  }
+  if (counted.counted >= counted.needed + names.size()) names.clear();
+  return names;
+}
+
+// A standby votes for `chosen` once it has replayed the promotion. The slowest ones may be spared.
+Time replay_time(const std::vector<const Node_Status*>& attached, const Node_Status& chosen) {
+  std::vector<Time> voters;
+  for (const Node_Status* member : attached) {
+    const bool votes = member->votes_for_cluster() || member->row.site == chosen.row.site;
+    if (member != &chosen && votes) voters.push_back(member->lag.catch_up.value_or(0s));
+  }
+  std::ranges::sort(voters, std::greater());
+  const std::size_t spare = chosen.failover ? chosen.failover->spare() : 0;
+  return std::max(chosen.lag.catch_up.value_or(0s), spare < voters.size() ? voters[spare] : 0s);
+}
+
+// The times that decide the write downtime if repmgrd promotes `chosen`. `attached`: the nodes
+// that are up and attached to the primary.
+Repmgrd_Times deciding_times(const std::vector<const Node_Status*>& attached, const Node& primary,
+                             const Node_Status& chosen) {
+  const auto with_limits = [&](Repmgrd_Times times) {
+    times.connect_timeout = from_seconds(primary.connect_timeout.value_or(0));
+    times.user_timeout = from_seconds(primary.user_timeout.value_or(0));
+    return times;
+  };
+  Repmgrd_Times times = with_limits(chosen.conf.times);
+  times.standbys = 0;
+  // A standby stops its attempts when the winner notifies it, but finishes its election first.
+  for (const Node_Status* member : attached) {
+    if (!member->is_standby() || member->repmgrd_runs() == false) continue;
+    const Repmgrd_Times& other = member->conf.times;
+    ++times.standbys;
+    times.failover_delay = std::max(times.failover_delay, other.failover_delay);
+    times.disconnect_timeout = std::max(times.disconnect_timeout, other.disconnect_timeout);
+    times.notification_timeout = std::min(times.notification_timeout, other.notification_timeout);
+    for (const std::string& name : other.commands) {
+      const bool is_run = name != "promote_command" && name != "service_promote_command";
+      if (is_run && !std::ranges::count(times.commands, name)) times.commands.push_back(name);
+    }
+  }
+  // A witness sleeps through all of its attempts before it follows, and votes.
+  const bool needs_all_votes = chosen.failover && chosen.failover->spare() == 0;
+  const auto longest = [](const Repmgrd_Times& of) {
+    return of.after_lost_host().value_or(of.after_crash());
+  };
+  for (const Node_Status* member : attached) {
+    if (!needs_all_votes || !member->is_witness() || member->conf.user.empty()) continue;
+    const Repmgrd_Times& own = member->conf.times;
+    Repmgrd_Times witness = with_limits({own.attempts, own.interval, own.monitor});
+    witness.promote_sleep = 0;
+    witness.commands = times.unknowns();
+    if (longest(witness) > longest(times)) times = witness;
+  }
+  times.replay = replay_time(attached, chosen);
+  return times;
+}
+
+// How many more child nodes the primary may lose before its repmgrd runs
+// child_nodes_disconnect_command. None: it runs no such command.
+std::optional<std::size_t> spare_child_nodes(const std::vector<Node_Status>& nodes,
+                                             const Node& primary) {
+  const Node_Status* const status = find_status(nodes, primary.name);
+  if (!status || !status->conf.child_nodes || status->repmgrd_runs() == false) return std::nullopt;
+  const Child_Node_Limits& limits = *status->conf.child_nodes;
+  int registered = 0, connected = 0;
+  for (const Node_Status& node : nodes) {
+    if (node.row.upstream != primary.id || (node.is_witness() && !limits.include_witness)) continue;
+    ++registered;
+    if (node.is_witness() ? node.is_up() : node.lag.streaming) ++connected;
+  }
+  return static_cast<std::size_t>(std::max(connected - limits.required(registered), 0));
+}
+
+// Null: there are no candidates.
+const Node_Status* find_elected(const std::vector<Node_Status>& nodes,
+                                const std::vector<const Node_Status*>& candidates) {
+  if (candidates.empty()) return nullptr;
+  std::vector<std::string> names;
+  for (const Node_Status* candidate : candidates) names.push_back(candidate->row.name);
+  const Wal_Account account = reported_account(nodes, *candidates.front());
+  const Standby_Wal* winner = find_winner(account, names);
+  return winner ? find_status(nodes, winner->name) : candidates.front();
+}
+
+// The nodes that repmgr.nodes attaches to the primary, as its election sees them.
+struct Electorate {
+  std::size_t attached = 0;
+  std::vector<const Node_Status*> visible = {}, candidates = {};
+  std::vector<std::string> stopped = {}, excluded = {};  // without repmgrd; with priority = 0
+  bool is_known = false, is_automatic = false;           // on some standby
+};
+
+Electorate find_electorate(const std::vector<Node_Status>& nodes, const Node& primary) {
+  Electorate found;
+  for (const Node_Status& member : nodes) {
+    const bool counts = member.row.active && member.row.upstream == primary.id &&
+                        !names_equal(member.row.name, primary.name);
+    if (!counts) continue;
+    ++found.attached;
+    if (member.is_up()) found.visible.push_back(&member);
+    if (!member.is_up() || !member.is_standby()) continue;
+    found.is_known = found.is_known || (member.repmgrd_runs() && member.conf.automatic);
+    found.is_automatic = found.is_automatic || member.conf.automatic == true;
+    if (member.repmgrd_runs() != true) found.stopped.push_back(member.row.name);
+    if (member.row.priority > 0) found.candidates.push_back(&member);
+    if (member.row.priority <= 0) found.excluded.push_back(member.row.name);
+  }
+  return found;
+}
+
+// What keeps repmgrd from promoting the winner of its election, or the voters from following it.
+std::optional<Promotion_Obstacle> find_election_obstacle(const std::vector<Node_Status>& nodes,
+                                                         const Node& primary,
+                                                         const Electorate& electorate,
+                                                         const Node_Status& chosen) {
+  const auto obstacle = [&](Kind kind) { return Promotion_Obstacle{kind, chosen.row.name}; };
+  if (chosen.conf.automatic == false) return obstacle(Kind::winner_is_manual);
+  if (chosen.repmgrd_runs() != true) return obstacle(Kind::winner_lacks_repmgrd);
+  if (has_hung_repmgrd(nodes, chosen)) return obstacle(Kind::winner_hangs);
+  if (chosen.notes.repmgrd_paused == true) return obstacle(Kind::winner_is_paused);
+  const auto is_near = [&](const Node_Status* node) { return node->row.site == primary.site; };
+  if (std::ranges::none_of(electorate.visible, is_near))
+    return Promotion_Obstacle{Kind::empty_location, primary.site};
+  if (2 * electorate.visible.size() <= electorate.attached) {
+    return Promotion_Obstacle{.kind = Kind::too_few_visible,
+                              .visible = electorate.visible.size(),
+                              .attached = electorate.attached};
+  }
+  const std::vector<std::string> behind = left_behind(nodes, primary, chosen);
+  if (behind.empty()) return std::nullopt;
+  return Promotion_Obstacle{Kind::left_behind, chosen.row.name, behind};
+}
+
+}  // namespace
+
+bool is_waited_for(const Node_Status& primary, const std::string& standby) {
+  return synchronous_of(primary).has(standby);
+}
+
+bool commits_wait(const Node_Status& primary) {
+  return primary.replication.known &&
+         std::ranges::count_if(primary.replication.standbys, [](const Attached_Standby& standby) {
+           return standby.sync != "async" && standby.sync != "potential";
+         }) < synchronous_of(primary).needed;
+}
+
+Promotion foresee_promotion(const std::vector<Node_Status>& nodes, const Node& primary) {
+  Promotion promotion;
+  // With --max-loss 0, commits are meant to wait when too many nodes are lost.
+  if (strictest_loss_limit(nodes) != 0U) find_waits(nodes, primary, promotion);
+  promotion.spare_child_nodes = spare_child_nodes(nodes, primary);
+  const Electorate electorate = find_electorate(nodes, primary);
+  promotion.known = electorate.is_known;
+  promotion.manual = promotion.known && !electorate.is_automatic;
+  if (!promotion.known || promotion.manual) return promotion;
+  // Each repmgrd finds the same node. It skips a node whose repmgrd was stopped cleanly, but not
+  // one whose repmgrd was killed.
+  std::vector<const Node_Status*> candidates = electorate.candidates;
+  const bool none_runs =
+      electorate.stopped.size() == candidates.size() + electorate.excluded.size();
+  std::erase_if(candidates, std::mem_fn(&Node_Status::repmgrd_has_left));
+  const Node_Status* const winner = none_runs ? nullptr : find_elected(nodes, candidates);
+  if (!winner) {
+    promotion.obstacle = none_runs || !electorate.candidates.empty()
+                             ? Promotion_Obstacle{Kind::no_repmgrd, "", electorate.stopped}
+                             : Promotion_Obstacle{Kind::no_priority, "", electorate.excluded};
+    return promotion;
+  }
+  const Node_Status& chosen = *winner;
+  promotion.obstacle = find_election_obstacle(nodes, primary, electorate, chosen);
+  if (promotion.obstacle) return promotion;
+  promotion.by = chosen.row.name;
+  if (waits_without(nodes, Counted::up, chosen, primary.name)) {
+    promotion.obstacle = {Kind::commits_would_wait, promotion.by};
+    return promotion;
+  }
+  if (const std::string veto = find_reported_veto(nodes, chosen); !veto.empty()) {
+    const Node_Status* const status = find_status(nodes, primary.name);
+    if (!status || (!status->writes() && !status->is_primary())) {
+      promotion.veto = veto;
+      promotion.obstacle = {Kind::is_vetoed, promotion.by};
+    } else if (chosen.conf.max_loss == 0U) {
+      promotion.obstacle = {Kind::would_be_vetoed, veto};
+    } else {
+      promotion.obstacle = {Kind::lacks_too_much, promotion.by};
+    }
+    return promotion;
+  }
+  if (chosen.repmgrd_is_outdated()) return promotion;  // it goes by other times
+  const Repmgrd_Times& times =
+      promotion.times.emplace(deciding_times(electorate.visible, primary, chosen));
+  promotion.unknowns = times.unknowns();
+  promotion.after_crash = in_seconds(times.after_crash());
+  if (const auto lost = times.after_lost_host()) promotion.after_lost_host = in_seconds(*lost);
+  return promotion;
+}
+
+}  // namespace primgr

@@ -1,0 +1,137 @@
+#include "cluster/failover/validation.hpp"
+
+#include <algorithm>
+
+namespace primgr {
+
+namespace {
+
+Validation veto_because(std::string reason) {
+  return {Validation::Result::vetoed, std::move(reason)};
+}
+
+// A notice to repeat the election makes repmgrd skip its attempts to reconnect, and ignore a pause.
+// So if n3 has left such a notice on n2, and n1 later restarts for one second, n2 holds an election
+// at once. That election has to wait as long as the attempts would have taken.
+bool is_premature(const Repmgrd_State& self, const Repmgrd_Times& times) {
+  return self.notice == rerun_notice && self.unseen && *self.unseen < times.shortest_fault();
+}
+
+// Whether the primary has a quorum and admits clients, although the winner cannot reach it.
+bool primary_serves_clients(const Election_Evidence& evidence, const Repmgrd_Times& times) {
+  if (evidence.primary == Primary_Answer::rejects) return false;
+  const Node_Status* report = find_status(evidence.reports, evidence.self.primary);
+  if (report && report->answered) return report->is_primary() && report->clients_blocked.empty();
+  std::size_t watching = 0, seeing = 0;
+  for (const Repmgrd_State& sibling : evidence.siblings) {
+    if (!sibling.runs || sibling.is_cascading || sibling.writes()) continue;
+    if (!names_equal(sibling.primary, evidence.self.primary)) continue;
+    ++watching;
+    if (sibling.sees_upstream(times)) ++seeing;
+  }
+  if (report) return report->is_primary() && (seeing > 0 || watching == 0);
+  return seeing > 0 && 2 * (seeing + 1) > evidence.registered;
+}
+
+// Whether the primary has a quorum, and its open sessions still commit although it admits no new
+// clients. A promotion would fork the history: the other standbys would stream past it, and could
+// not vote for the promoted node.
+bool primary_sends_wal(const Election_Evidence& evidence, Time window) {
+  const Node_Status* report = find_status(evidence.reports, evidence.self.primary);
+  return report && report->is_primary() && evidence.since_new_wal &&
+         *evidence.since_new_wal < window;
+}
+
+// Whether the node's server is down, but should be back soon, according to its daemon.
+bool is_restarting(const Node_Status& node) {
+  return node.server == Server::starting || node.server == Server::stopping ||
+         node.notes.end.was_shut_down;
+}
+
+// A node that has taken the primary's place; empty: none. repmgrd ignores such a node if it takes
+// a partial record on this standby for WAL that the node lacks. A node that does lack commits of
+// this standby counts only if it has a quorum.
+std::string find_new_primary(const Election_Evidence& evidence) {
+  const Repmgrd_State& self = evidence.self;
+  for (const Repmgrd_State& sibling : evidence.siblings) {
+    if (sibling.writes() && sibling.replayed >= self.replayed) return sibling.name;
+  }
+  const Node_Status* own = find_status(evidence.reports, self.name);
+  for (const Node_Status& node : evidence.reports) {
+    const bool has_same_voters =
+        own && (own->votes_for_cluster() || node.row.site == own->row.site);
+    if (has_same_voters && node.is_primary() && !names_equal(node.row.name, self.primary))
+      return node.row.name;
+  }
+  return {};
+}
+
+// The standby that would win an election now, by its WAL; empty: the winner still would.
+std::string find_sibling_ahead(const Election_Evidence& evidence) {
+  const auto ahead = std::ranges::find_if(evidence.siblings, [&](const Repmgrd_State& sibling) {
+    return sibling.is_candidate && names_equal(sibling.primary, evidence.self.primary) &&
+           sibling.received > evidence.self.received;
+  });
+  return ahead == evidence.siblings.end() ? "" : ahead->name;
+}
+
+}  // namespace
+
+bool keeps_crashing(const Node_Status& node, Time patience) {
+  const std::vector<Time>& earlier = node.notes.end.earlier_crashes;
+  return (!earlier.empty() && earlier[0] < patience) || (earlier.size() > 1 && earlier[1] < 10min);
+}
+
+bool is_host_silent(const std::vector<Node_Status>& reports, const std::string& name) {
+  const Node_Status* report = find_status(reports, name);
+  if (!report || report->answered || report->is_claimant) return false;
+  return report->error.cause() == Cause::timed_out || report->error.cause() == Cause::unreachable;
+}
+
+bool Election_Judge::awaits_restart(const Election_Evidence& evidence, Time now) {
+  const std::string& name = evidence.self.primary;
+  const Node_Status* report = find_status(evidence.reports, name);
+  const Time patience = times_.restart_patience();
+  if (is_host_silent(evidence.reports, name) || (report && keeps_crashing(*report, patience)))
+    return false;
+  // No server listens between the stop and the start, so only the daemon can tell a dead one. A
+  // login that meets the server's exit or a busy start can fail in any way, which ends no wait.
+  const bool is_down = report && report->is(State::down);
+  const bool is_gone = is_down && report->server == Server::stopped;
+  const bool is_under_way = evidence.primary == Primary_Answer::rejects ||
+                            (is_down && is_restarting(*report)) ||
+                            (has_awaited_restart_ && !is_gone);
+  last_seen_ = std::min(last_seen_, now - evidence.self.time_without_upstream());
+  if (is_down) last_seen_ = std::min(last_seen_, now - report->time_in_state);
+  return is_under_way && now < last_seen_ + patience;
+}
+
+Validation Election_Judge::judge(const Election_Evidence& evidence, Time now) {
+  const std::string& primary = evidence.self.primary;
+  const Time began = began_.emplace(began_.value_or(now));
+  if (evidence.primary == Primary_Answer::writes) return veto_because(primary + " is running");
+  if (evidence.self.is_paused) return veto_because("repmgrd is paused");
+  if (is_premature(evidence.self, times_)) return {Validation::Result::pending};
+  const Time window = (times_.monitor + 1) * 1s;
+  if (const bool serves = primary_serves_clients(evidence, times_);
+      serves || primary_sends_wal(evidence, window)) {
+    // Just after a failure, the other nodes may not have noticed it yet. And a single record, such
+    // as an idle server writes by itself, is no sign of commits.
+    return {now <= began + window ? Validation::Result::pending : Validation::Result::vetoed,
+            primary + " still has a quorum and " + (serves ? "admits clients" : "sends new WAL"),
+            Veto_Cause::primary_in_use};
+  }
+  if (const std::string successor = find_new_primary(evidence); !successor.empty()) {
+    return {Validation::Result::vetoed, successor + " has been promoted already", Veto_Cause::other,
+            true};
+  }
+  if (awaits_restart(evidence, now)) {
+    has_awaited_restart_ = true;
+    return {Validation::Result::pending};
+  }
+  // Without a wait, the election has just compared the same positions.
+  const std::string ahead = now > began ? find_sibling_ahead(evidence) : "";
+  return ahead.empty() ? Validation() : veto_because(ahead + " has received more WAL by now");
+}
+
+}  // namespace primgr

@@ -1,0 +1,71 @@
+// Whether the winner of repmgrd's election may be promoted now, apart from --max-loss. It has no
+// clock and does no I/O.
+//
+// Only positive evidence delays or vetoes a promotion, so a judge that knows nothing approves. A
+// wait ends at the latest when the loss of the primary's host would have led to a promotion.
+
+#pragma once
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cluster/failover/repmgrd_state.hpp"
+#include "cluster/reports/node_status.hpp"
+
+namespace primgr {
+
+// What the primary's server says to the winner. It rejects connections while it shuts down, starts,
+// or recovers from a crash.
+enum class Primary_Answer { none, rejects, writes };
+
+struct Election_Evidence {
+  Repmgrd_State self = {};
+  Primary_Answer primary = Primary_Answer::none;
+  std::vector<Repmgrd_State> siblings = {};  // the standbys and witnesses that answer
+  std::size_t registered = 0;                // the number of active nodes
+  std::vector<Node_Status> reports = {};     // empty: this host's daemon does not answer
+  // How long ago new WAL last arrived at the winner. None: it has no WAL receiver, or may not see
+  // it.
+  std::optional<Time> since_new_wal = {};
+
+  bool has_promoted_sibling() const {
+    return std::ranges::any_of(siblings, &Repmgrd_State::writes);
+  }
+};
+
+struct Validation {
+  enum class Result { approved, pending, vetoed } result = Result::approved;
+  // Of the veto, or of the one that follows if nothing changes while the result is pending.
+  std::string reason = {};  // as a clause
+  Veto_Cause cause = Veto_Cause::other;
+  bool has_successor = false;  // another node has been promoted, and this one has to follow it
+  std::string error = {};      // may quote another program, so it is logged and not published
+};
+
+// For one election.
+class Election_Judge {
+ public:
+  explicit Election_Judge(Repmgrd_Times times) : times_(std::move(times)) {}
+
+  // Call it with new evidence for as long as the result is pending.
+  Validation judge(const Election_Evidence& evidence, Time now);
+
+ private:
+  bool awaits_restart(const Election_Evidence& evidence, Time now);
+
+  Repmgrd_Times times_;
+  std::optional<Time> began_;
+  Time last_seen_ = Time::max();  // the primary, at the latest
+  bool has_awaited_restart_ = false;
+};
+
+// Whether the node's crash has come within `patience` of the one before, or is the third in ten
+// minutes.
+bool keeps_crashing(const Node_Status& node, Time patience);
+
+// Whether the node's host does not answer at all, so that a login there would only cost time.
+bool is_host_silent(const std::vector<Node_Status>& reports, const std::string& name);
+
+}  // namespace primgr

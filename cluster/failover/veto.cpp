@@ -1,0 +1,76 @@
+#include "cluster/failover/veto.hpp"
+
+#include <algorithm>
+
+#include "base/text.hpp"
+#include "config/loss_limit.hpp"
+
+namespace primgr {
+
+namespace {
+
+std::string describe_wal(Lsn bytes) {
+  return describe_size(static_cast<double>(bytes));
+}
+
+std::string veto_for_size(Lsn limit, const Wal_Account& account, const Standby_Wal& candidate) {
+  const std::optional<Lsn> lacking = find_lacking_wal(account, candidate);
+  if (lacking && *lacking <= limit && account.primary.is_current) return {};
+  return describe_lacking_wal(account, candidate);
+}
+
+// `owner`: the node that has the setting.
+std::string veto_by_setting(const Wal_Account& account, const Standby_Wal& candidate,
+                            const Synchronous& synchronous, const std::string& owner) {
+  if (synchronous.needed == 0) return "commits on " + owner + " do not wait for any standby";
+  if (synchronous.has("*"))
+    return "synchronous_standby_names on " + owner + " does not name the standbys";
+  const Holders holders = find_holders(account, synchronous, candidate);
+  if (!holders.ahead.empty()) {
+    const Standby_Wal& furthest = *std::ranges::max(holders.ahead, {}, &Standby_Wal::end);
+    return candidate.name + " lacks " + describe_wal(furthest.end() - candidate.end()) +
+           " of WAL that " + furthest.name + " has";
+  }
+  if (!holders.hearing.empty())
+    return holders.hearing.front() + " still receives WAL from " + candidate.primary;
+  if (holders.unknown.empty()) return {};
+  return "acknowledged commits may exist only on " + joined(holders.unknown) +
+         ", whose WAL cannot be compared now";
+}
+
+std::string veto_for_zero(const Wal_Account& account, const Standby_Wal& candidate) {
+  const Primary_Wal& primary = account.primary;
+  if (primary.waited_for) {
+    std::string veto = veto_by_setting(account, candidate, *primary.waited_for, candidate.primary);
+    if (!veto.empty()) return veto;
+    if (candidate.end() < primary.waited_since) {
+      return candidate.name + " lacks " + describe_wal(primary.waited_since - candidate.end()) +
+             " of WAL from before commits on " + candidate.primary + " were known to wait";
+    }
+  }
+  return veto_by_setting(account, candidate, account.configured, candidate.name);
+}
+
+}  // namespace
+
+std::string find_veto(Lsn limit, const Wal_Account& account, const Standby_Wal& candidate) {
+  const std::string veto =
+      limit > 0 ? veto_for_size(limit, account, candidate) : veto_for_zero(account, candidate);
+  return veto.empty() ? "" : veto + ", and --max-loss is " + print_loss_limit(limit);
+}
+
+std::string find_gap_in_proof(const Wal_Account& account, const Standby_Wal& candidate) {
+  const Primary_Wal& primary = account.primary;
+  if (std::string veto = veto_for_zero(account, candidate); !veto.empty()) return veto;
+  if (!primary.waited_for || !primary.is_current) {
+    return "no node knows whether commits on " + candidate.primary +
+           " waited for standbys until it failed";
+  }
+  return primary.opted_out.empty() ? "" : describe_opt_out(primary.opted_out);
+}
+
+std::string describe_opt_out(const std::string& opted_out) {
+  return "synchronous_commit is turned down for " + opted_out;
+}
+
+}  // namespace primgr

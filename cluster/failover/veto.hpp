@@ -1,0 +1,33 @@
+// Whether a promotion would lose more than --max-loss allows. Pure functions, which prove/loss.cpp
+// model-checks.
+
+#pragma once
+
+#include <string>
+
+#include "cluster/failover/wal_account.hpp"
+
+namespace primgr {
+
+// Why the candidate must not be promoted, as a clause; empty: it may be.
+//
+// With a size as the limit, the candidate may lack that much of the WAL that the primary is last
+// known to have had. That position must be current, so that only seconds of WAL are not counted.
+//
+// With 0, no other standbys may hold acknowledged commits (find_holders()), neither by the
+// candidate's setting nor by the one that the primary last reported. The candidate must also have
+// the WAL from before the primary began to wait. If no node has the primary's report, as after a
+// restart of all of them, the candidate's setting decides alone.
+//
+// The primary may still come back between this approval and the promotion. Commit_Quorum covers
+// that: the candidate then gets no quorum.
+std::string find_veto(Lsn limit, const Wal_Account& account, const Standby_Wal& candidate);
+
+// Why it is not proven that the candidate has every acknowledged commit, as a clause; empty: it is.
+// An approval under the limit 0 is not enough, because it covers only commits that have waited.
+std::string find_gap_in_proof(const Wal_Account& account, const Standby_Wal& candidate);
+
+// "synchronous_commit is turned down for the database shop".
+std::string describe_opt_out(const std::string& opted_out);
+
+}  // namespace primgr

@@ -1,0 +1,54 @@
+#include "cluster/reports/contact.hpp"
+
+#include <algorithm>
+
+namespace primgr {
+
+bool reaches(const Node_Status& node, const Node_Status& other) {
+  return node.is_up() &&
+         std::ranges::count(node.unanswered, other.row.name, &Missing_Vote::name) == 0;
+}
+
+bool is_reached(const std::vector<Node_Status>& nodes, const Node_Status& other) {
+  return std::ranges::any_of(nodes, [&](const Node_Status& node) { return reaches(node, other); });
+}
+
+bool is_heard(const std::vector<Node_Status>& nodes, const Node_Status& standby) {
+  return std::ranges::any_of(nodes, [&](const Node_Status& sender) {
+    return std::ranges::any_of(sender.replication.standbys, [&](const Attached_Standby& attached) {
+      // A standby sends a status message every 10 s, and whenever it has flushed new WAL.
+      const Time longest_silence = attached.unsent > 0U ? 3s : 12s;
+      return names_equal(attached.name, standby.row.name) && attached.silent &&
+             *attached.silent < longest_silence;
+    });
+  });
+}
+
+const Node_Status* find_cut_off_standby(const std::vector<Node_Status>& nodes,
+                                        const Node_Status& primary) {
+  const auto found = std::ranges::find_if(nodes, [&](const Node_Status& node) {
+    return node.row.type == "standby" && !node.answered && is_silence(node.error.cause()) &&
+           primary.is_up() && !reaches(primary, node) && !is_heard(nodes, node) &&
+           is_reached(nodes, node);
+  });
+  return found == nodes.end() ? nullptr : &*found;
+}
+
+const Node_Status* find_vetoed_standby(const std::vector<Node_Status>& nodes, Veto_Cause cause) {
+  const Node_Status* found = nullptr;
+  for (const Node_Status& node : nodes) {
+    if (node.is_vetoed_for(cause) && (!found || node.veto->ago < found->veto->ago)) found = &node;
+  }
+  return found;
+}
+
+bool is_election_vetoed(const std::vector<Node_Status>& nodes) {
+  return find_vetoed_standby(nodes, Veto_Cause::primary_in_use) ||
+         find_vetoed_standby(nodes, Veto_Cause::loss);
+}
+
+bool has_hung_repmgrd(const std::vector<Node_Status>& nodes, const Node_Status& node) {
+  return node.repmgrd_hangs() && !is_election_vetoed(nodes);
+}
+
+}  // namespace primgr

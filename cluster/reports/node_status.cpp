@@ -1,0 +1,125 @@
+#include "cluster/reports/node_status.hpp"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+namespace primgr {
+
+std::optional<bool> Node_Status::repmgrd_runs() const {
+  const double patience = conf.times.monitor + conf.times.interval + 5;
+  const bool has_just_started = notes.started.value_or(1e9) < patience;
+  return notes.repmgrd_runs == false && has_just_started ? true : notes.repmgrd_runs;
+}
+
+bool Node_Status::repmgrd_hangs() const {
+  const double longest = conf.times.monitor + in_seconds(conf.times.shortest_fault()) + 15;
+  // A WAL receiver notices a lost host only after wal_receiver_timeout.
+  const bool is_primary_silent = (primary_position && in_seconds(primary_position->age) > 10) ||
+                                 std::ranges::count(unanswered, primary, &Missing_Vote::name) > 0;
+  return lag.streaming && !is_primary_silent && notes.repmgrd_runs == true &&
+         notes.upstream_seen.value_or(0) > longest;
+}
+
+Time Node_Status::time_without_upstream() const {
+  return from_seconds(notes.upstream_seen.value_or(notes.started.value_or(0)));
+}
+
+bool Node_Status::is_vetoed_for(Veto_Cause cause) const {
+  if (!veto || veto->cause != cause || !is_standby() || repmgrd_runs() == false) return false;
+  // In an ordinary failover, --max-loss can veto once while the standbys settle.
+  const bool has_lasted = cause != Veto_Cause::loss || veto->lasted >= 5s;
+  return has_lasted && veto->ago < time_without_upstream();
+}
+
+// It connects anew when it reads other settings. Both ages are some seconds old.
+bool Node_Status::repmgrd_is_outdated() const {
+  return conf.changed.value_or(1e9) + 5 < notes.repmgrd_connected.value_or(0);
+}
+
+bool Node_Status::is_unused(bool for_writes, bool others) const {
+  return std::ranges::any_of(balancers, [&](const Load_Balancer& balancer) {
+    return balancer.is_recent() && balancer.state && !balancer.state->up &&
+           balancer.for_writes == for_writes && (balancer.state->total_weight > 0) == others;
+  });
+}
+
+bool Node_Status::wrote() const {
+  const auto last = std::ranges::find_if(history.rbegin(), history.rend(), [](const auto& change) {
+    return change.from && change.from != State::down;
+  });
+  return last != history.rend() && last->from != State::standby;
+}
+
+std::optional<double> Node_Status::reigned() const {
+  for (auto change = history.rbegin(); change != history.rend(); ++change) {
+    if (change->from == State::primary)
+      return change->ago < 0s ? std::nullopt : std::optional(in_seconds(change->ago));
+    // Without votes it still is the one that was Primary.
+    const bool went_on = change->from == State::unknown && change->to != State::standby;
+    if (change->from && change->from != State::down && !went_on) return std::nullopt;
+  }
+  return std::nullopt;
+}
+
+std::optional<double> Node_Status::took_over() const {
+  std::optional<double> first;
+  for (auto change = history.rbegin(); change != history.rend() && change->ago >= 0s; ++change) {
+    if (change->to == State::primary) first = in_seconds(change->ago);
+    if (change->from == State::standby) return first;
+  }
+  return std::nullopt;
+}
+
+const Node_Status* find_status(const std::vector<Node_Status>& nodes, const std::string& name) {
+  const auto found = std::ranges::find_if(
+      nodes, [&](const Node_Status& node) { return names_equal(node.row.name, name); });
+  return found == nodes.end() ? nullptr : &*found;
+}
+
+const Node_Status* find_last_primary(const std::vector<Node_Status>& nodes) {
+  const Node_Status* found = nullptr;
+  const auto is_later = [&](const Node_Status& node) {
+    const auto reigned = node.reigned();
+    return reigned && (!found || !found->reigned() || *reigned < *found->reigned());
+  };
+  if (std::ranges::none_of(nodes, &Node_Status::is_up)) {
+    for (const Node_Status& node : nodes) {
+      if (is_later(node)) found = &node;
+    }
+    if (found) return found;
+  }
+  int newest = -1;
+  for (const Node_Status& node : nodes) {
+    const int timeline = node.is_primary() ? 1 << 30 : node.replication.timeline.value_or(0);
+    const Node* named = named_primary(node.nodes);
+    const Node_Status* known = named ? find_status(nodes, named->name) : nullptr;
+    if (!known || timeline <= newest) continue;
+    newest = timeline;
+    found = known;
+  }
+  // That database may be of a witness, which an old primary has status that it is the one.
+  for (const Node_Status& node : nodes) {
+    const bool is_rival = found && !found->is_primary() && found->reigned() && node.reigned();
+    if (is_rival && node.reigned() < found->reigned()) found = &node;
+  }
+  return found;
+}
+
+void use_newest_rows(std::vector<Node_Status>& nodes, const std::vector<Node>& own) {
+  const auto newest = std::ranges::max_element(nodes, {}, [](const Node_Status& node) {
+    return std::tuple(!node.nodes.empty(), node.is_primary(),
+                      node.replication.timeline.value_or(0));
+  });
+  for (Node_Status& node : nodes) {
+    const Node* row = find_node(newest->nodes, node.row.name);
+    if (!row) continue;
+    const Node before = std::exchange(node.row, *row);
+    node.row.host = before.host;
+    node.row.hostaddr = before.hostaddr;
+    const Node* known = find_node(own, before.name);
+    if (!own.empty()) node.row.reached_by = known ? known->reached_by : "";
+  }
+}
+
+}  // namespace primgr

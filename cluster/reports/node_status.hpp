@@ -1,0 +1,176 @@
+// What a node tells of itself: in its answer to /node, and in its place in /cluster.
+
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/json.hpp"
+#include "cluster/reports/load_balancers.hpp"
+#include "cluster/reports/rehearsal.hpp"
+#include "cluster/reports/repair_record.hpp"
+#include "cluster/reports/veto_record.hpp"
+#include "config/loss_limit.hpp"
+#include "config/repmgrd_times.hpp"
+#include "node/rules/report.hpp"
+
+namespace primgr {
+
+class Fields;
+
+// Of the repmgr.conf of its host. What is not known is none or empty, as in all that follows.
+struct Conf_Notes {
+  std::string user;  // that owns the server; empty: nothing is known
+  std::string unit;  // as Repmgr_Conf::unit()
+  std::optional<bool> automatic, visibility, finds_rewind;
+  Repmgrd_Times times;  // /node leaves out the limits, since those of the primary count
+  std::optional<Child_Node_Limits> child_nodes;
+  std::optional<double> changed;  // how many seconds ago
+  std::string refused;            // a setting without a valid value, for which repmgrd ends
+  bool no_data = false, no_space = false;  // the data directory is empty, its disk full
+  bool lacks_pg_ctl = false;               // repmgr needs it to follow, and does not find it
+  std::string stale_pid_file;              // as Repmgr_Conf::stale_pid_file()
+  Loss_Limit max_loss;
+};
+
+// The last `primgr --repair` on its host, if that has failed recently.
+struct Failed_Repair {
+  std::string name;
+  std::string target;  // the node that the command named; empty: none
+  std::string cause;   // complete sentences; public, so never a part of a log
+  // The target has lost WAL that this standby has replayed.
+  bool wal_diverged = false;
+  Time ago{};
+  bool needs_yes = false;  // it was refused, because it would lose what `cause` says
+};
+
+struct Reported_Change : State_Change {
+  Time ago = -1s;         // negative: not known
+  std::string time = {};  // `at`, as that node prints it
+};
+
+// A list of voters that counts beside that of repmgr.nodes.
+struct Former_List : Vote_Count {
+  std::vector<std::string> missing;
+};
+
+// What its daemon has guessed, because the configuration is silent; see cluster/advice/guesses.hpp.
+struct Guesses {
+  bool lacks_repmgr_conf = false;               // it uses the host name, and the default server
+  std::vector<std::string> other_repmgr_confs;  // candidates for repmgr_conf, besides conf_path
+  std::string conninfo;                         // a value for that key; empty: the key is set
+  bool has_connected = false;                   // to a server, as far as its history goes back
+  int peer_port = 0;                            // 0: it is no guess, or is not in doubt
+};
+
+struct Node_Status : Report {
+  // What others know of it: its row of repmgr.nodes; why its primgr gave no answer; that it says to
+  // be Primary, though it gave none.
+  Node row;
+  Reason error;
+  bool is_claimant = false;
+  // What `primgr --repair` knows of its own host. Its daemon does not answer, so the rest comes
+  // from describe_without_daemon(); its server is down, and has not crashed.
+  bool lacks_daemon = false, was_stopped_on_purpose = false;
+
+  bool answered = false;  // it told its state
+  Problems problems;
+  std::vector<Former_List> former_lists;
+  std::string conf_path;
+  Conf_Notes conf;
+  std::vector<Reported_Change> history;
+  std::vector<Load_Balancer> balancers;
+  std::string state_file, state_directory, consensus, version;
+  std::size_t most_connections = 0;
+  std::string role;       // as which primgr logs in to the server
+  bool uses_tcp = false;  // for that
+  Time uptime{};
+  bool can_repair = false;  // its version has --repair
+  std::string config_file;  // of its primgr; empty: the default one
+  std::optional<Failed_Repair> failed_repair;
+  std::optional<Veto_Record> veto;  // the last one, if it is recent
+  Repair_Record repairs;
+  std::optional<Rehearsal> rehearsal;  // none: that node is not rehearsed
+  // Its operator has installed only the health check. Nothing that only --setup's own additions
+  // need is asked of it, and whatever else it lacks is described as a change to make by hand.
+  bool lacks_setup = false;
+  Guesses guesses;
+
+  // A repair has found that this standby has WAL which its primary has lost.
+  bool has_diverged() const { return failed_repair && failed_repair->wal_diverged; }
+  bool is(State state) const { return answered && decision.state == state; }
+  bool is_primary() const { return is(State::primary) || is_claimant; }
+  bool is_standby() const { return is(State::standby); }
+  bool is_promoting() const { return is_standby() && notes.promotion_pending == true; }
+  bool is_witness() const { return row.type == "witness"; }
+  bool is_up() const { return answered && server == Server::up; }
+  // Its answer was not believed, or it refused the request, for lack of a common cluster key.
+  bool has_other_key() const {
+    const Cause cause = error.cause();
+    return cause == Cause::wrong_key || cause == Cause::no_key || cause == Cause::key_required;
+  }
+  // Its server does not answer, or has been shutting down for too long.
+  bool hangs() const {
+    return server == Server::silent || (server == Server::stopping && time_in_state > 1min);
+  }
+  // It is up, and no standby. A witness is none either, but takes no writes of clients.
+  bool writes() const { return is_up() && !in_recovery && !is_witness(); }
+  // A load balancer that checks this node does not use it. `others`: but other ones; else none.
+  bool is_unused(bool for_writes, bool others) const;
+  bool promotes_itself() const { return conf.automatic == true; }  // with repmgrd
+  bool votes_for_cluster() const { return consensus == "cluster"; }
+
+  // repmgrd notes in its server that it runs. It does so each monitor_interval_secs, but not while
+  // it waits for a server.
+  std::optional<bool> repmgrd_runs() const;
+  // It was stopped cleanly, or never started. The other repmgrd then leave this node out of an
+  // election. They do not notice a repmgrd that was killed.
+  bool repmgrd_has_left() const {
+    return repmgrd_runs() == false && notes.repmgrd_registered == false;
+  }
+  bool repmgrd_hangs() const;
+  // Since its repmgrd last saw its upstream, or else since its server started.
+  Time time_without_upstream() const;
+  // Whether it has won an election, and a veto of that cause stands.
+  bool is_vetoed_for(Veto_Cause cause) const;
+  bool repmgrd_is_outdated() const;  // its repmgr.conf was changed since it started
+  // Before its server stopped, it took writes.
+  bool wrote() const;
+  // Seconds since it was Primary, if it has taken no role since.
+  std::optional<double> reigned() const;
+  // Seconds since it first had a quorum after its promotion. None: it has had none, or its history
+  // does not go back to the promotion.
+  std::optional<double> took_over() const;
+  // It is registered as the primary, or its last role was that of a primary with a quorum.
+  bool was_primary() const { return row.type == "primary" || reigned().has_value(); }
+};
+
+// `problems`, and their causes beside them.
+void problem_fields(Fields& fields, Problems& problems);
+// Those of the object `repmgr` that come from repmgr.conf.
+void fields(Fields& fields, Conf_Notes& conf);
+// The one list of the fields of /node. doc/status-fields.md describes each.
+void fields(Fields& fields, Node_Status& status);
+
+// Reads an answer to /node. It is not trusted: parts that do not match the manual are ignored.
+Node_Status read_node_status(const Node& row, const Json& document);
+
+// With less WAL than this between two standbys, location and priority decide which is promoted.
+constexpr Lsn negligible_wal = 16 << 20;
+
+// The node of that name; null: there is none.
+const Node_Status* find_status(const std::vector<Node_Status>& nodes, const std::string& name);
+
+// The one Primary. If there is none, the node that was Primary last: that which the database on the
+// newest timeline names, or, while no server is up, the one that remembers it. Null: neither is
+// known.
+const Node_Status* find_last_primary(const std::vector<Node_Status>& nodes);
+
+// Gives each node its row of repmgr.nodes as the newest database has it. The address, by which
+// commands reach it, is that of `own`, the rows of the node that answers here: another one may not
+// be trusted. Only if it has none yet, it is that of the others.
+void use_newest_rows(std::vector<Node_Status>& nodes, const std::vector<Node>& own);
+
+}  // namespace primgr

@@ -1,0 +1,202 @@
+#include "cluster/status/assessment.hpp"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "cluster/advice/diagnosis.hpp"
+#include "cluster/advice/doubts.hpp"
+#include "cluster/advice/guesses.hpp"
+#include "cluster/advice/situations.hpp"
+#include "cluster/failover/failover_loss.hpp"
+
+namespace primgr {
+
+namespace {
+
+std::vector<Node_Status> nodes_to_diagnose(const std::vector<Cluster_Node>& members,
+                                           const std::vector<Node>& own_rows) {
+  // A node that does not answer here may be Primary all the same: others know.
+  std::set<std::string> claimed;
+  for (const Cluster_Node& node : members)
+    claimed.insert(node.claimants.begin(), node.claimants.end());
+  std::vector<Node_Status> nodes(members.begin(), members.end());
+  for (Node_Status& node : nodes)
+    node.is_claimant = !node.answered && claimed.contains(node.row.name);
+  use_newest_rows(nodes, own_rows);
+  return nodes;
+}
+
+constexpr std::string_view separate_locations =
+    "Every node has a location of its own, so a primary needs only its own vote, and nothing "
+    "prevents split brain. Set `consensus = cluster` in primgr's configuration on every node, or "
+    "give the nodes the same location in repmgr.conf and register them again.";
+
+bool votes_protect_nothing(const std::vector<Node_Status>& nodes) {
+  std::set<std::string> sites;
+  for (const Node_Status& node : nodes) {
+    if (node.row.id == 0 || node.votes_for_cluster()) return false;
+    sites.insert(node.row.site);
+  }
+  return nodes.size() > 1 && sites.size() == nodes.size();
+}
+
+// The next step for a cluster that is not healthy, and is in none of the diagnosis's situations.
+Advice advise_without_situation(const Assessment& assessment) {
+  const Cluster_View& view = assessment.view;
+  const Node_Status& anywhere = view.last ? *view.last : view.all.front();
+  const auto correct = [&](const std::string& problem) {
+    return Advice(Repair::by_hand, anywhere, "Correct this: {value}.").with_value(problem);
+  };
+  if (votes_protect_nothing(view.all)) return {Repair::by_hand, anywhere, separate_locations};
+  for (const Node_Status* node : view.up_first) {
+    if (node->problems.empty()) continue;
+    return {
+        Repair::by_hand, *node,
+        "Correct the problem that {node} reports. The manual's page Troubleshooting explains it."};
+  }
+  for (const Balancer_Section& section : assessment.balancers) {
+    if (!section.problem.empty())
+      return Advice(Repair::by_hand, anywhere,
+                    "Correct the configuration of the load balancer {value}.")
+          .with_value(section.name);
+  }
+  for (const auto& [site, outlook] : assessment.outlooks) {
+    if (!outlook.problems.empty())
+      return {Repair::by_hand, anywhere, "Correct the problem that is reported for the cluster."};
+  }
+  if (view.promotion.obstacle) return correct(describe_obstacle(*view.promotion.obstacle));
+  for (const Node_Status* standby : view.standbys) {
+    if (view.promotion.known || (standby->conf.automatic && standby->notes.repmgrd_runs)) continue;
+    if (standby->guesses.lacks_repmgr_conf && !standby->conf.automatic)
+      return name_repmgr_conf(*standby);
+    if (standby->lacks_setup) {
+      return {Repair::by_hand, *standby,
+              "primgr on {node} cannot tell whether repmgrd would fail over. Let its user read "
+              "repmgr.conf, and check that shared_preload_libraries has repmgr."};
+    }
+    if (standby->conf.automatic)
+      return {Repair::set_up, *standby,
+              "primgr on {node} cannot tell whether repmgrd is running. Set the node up again."};
+    return {Repair::by_hand, *standby,
+            "primgr on {node} may not read repmgr.conf, so it does not know whether repmgrd would "
+            "fail over. Run primgr --setup there, so that the rehearsal reads that file. If its "
+            "timer is masked, let the user primgr read the file too."};
+  }
+  if (view.primary && view.primary->votes.of == 0)
+    return {Repair::set_up, anywhere,
+            "primgr on {node} does not report its votes. Set the node up again."};
+  if (view.primary && assessment.outlooks.at(view.primary->row.site).losses == 0U) {
+    return {Repair::by_hand, anywhere, "Add a standby or a witness in the location of {node}."};
+  }
+  return {Repair::by_hand, anywhere,
+          "Run primgr --check-cluster as root on each node: the reports of the daemons do not show "
+          "that the cluster can accept writes after a failure."};
+}
+
+// The standby that repmgrd elects, or else the best one that would get a quorum. May be null.
+const Node_Status* find_successor(const Cluster_View& view, const Outlook& outlook) {
+  if (!view.promotion.by.empty()) return view.find(view.promotion.by);
+  const Node_Status* best = view.best_standby();
+  const std::vector<std::string>& able = outlook.candidates;
+  if (!best || std::ranges::count(able, best->row.name) > 0) return best;
+  const auto other = std::ranges::find_if(view.standbys, [&](const Node_Status* standby) {
+    return std::ranges::count(able, standby->row.name) > 0;
+  });
+  return other == view.standbys.end() ? best : *other;
+}
+
+void add_loss(const Cluster_View& view, const std::string& site, Site_Failover& failover) {
+  if (!view.last || view.last->row.site != site) return;
+  const Promotion& promotion = view.promotion;
+  if (!promotion.veto.empty()) {
+    failover.veto = "primgr vetoes the promotion of " + promotion.by + ": " + promotion.veto + ".";
+  }
+  const Node_Status* candidate = find_successor(view, failover);
+  if (!view.primary || !candidate) return;
+  const Loss_Forecast forecast = foresee_loss(view.all, *view.primary, *candidate);
+  failover.loss = forecast.sentence;
+  failover.loss_bytes = forecast.bytes;
+}
+
+Site_Status assess_site(const Assessment& assessment, const std::string& name,
+                        std::vector<Cluster_Node> members) {
+  Outage_Finder outages;
+  for (const Cluster_Node& node : members) outages.add(node.row.name, node.history);
+  const auto outlook = assessment.outlooks.find(name);
+  const Promotion promotion = assessment.promotion_in(name);
+  const bool has_estimate = promotion.unknowns.empty();
+  Site_Failover failover{outlook == assessment.outlooks.end() ? Outlook() : outlook->second,
+                         promotion.by, has_estimate ? promotion.after_crash : std::nullopt,
+                         has_estimate ? promotion.after_lost_host : std::nullopt,
+                         promotion.unknowns};
+  add_loss(assessment.view, name, failover);
+  if (assessment.view.primary && !failover.candidates.empty())
+    failover.unrehearsed = describe_unrehearsed({members.begin(), members.end()});
+  return {name, outages.find(), std::move(failover), std::move(members)};
+}
+
+}  // namespace
+
+Assessment::Assessment(const std::vector<Node_Status>& nodes)
+    : view(nodes), advices(diagnose(view)) {
+  std::map<std::string, std::vector<Node_Status>> sites;
+  Balancer_Sections sections;
+  for (const Node_Status& node : nodes) {
+    sites[node.row.site].push_back(node);
+    sections.add(node.row.name, node.balancers);
+  }
+  for (const auto& [site, members] : sites)
+    outlooks[site] = find_outlook(members, view.primary, promotion_in(site));
+  balancers = sections.list();
+  // More urgent advice must not hide these.
+  if (votes_protect_nothing(nodes)) {
+    const Node_Status& anywhere = view.last ? *view.last : nodes.front();
+    outlooks[anywhere.row.site].problems.emplace_back(std::string(separate_locations));
+  }
+  for (const Advice& advice : situations::loss_limit_is_not_kept(view))
+    outlooks[view.primary->row.site].problems.push_back(advice.fill(advice.why));
+  if (!view.primary) return;
+  for (const std::string& loss : describe_unresolved_losses(nodes, *view.primary))
+    outlooks[view.primary->row.site].problems.push_back(loss);
+}
+
+Advices Assessment::next_steps() const {
+  if (!advices.empty() || find_verdict(*this).health == Health::healthy) return advices;
+  return {advise_without_situation(*this)};
+}
+
+Promotion Assessment::promotion_in(const std::string& site) const {
+  return view.primary && view.primary->row.site == site ? view.promotion : Promotion();
+}
+
+Cluster_Status assess_cluster(const std::string& from, std::vector<Cluster_Node> members,
+                              const std::vector<Node>& own_rows) {
+  const std::vector<Node_Status> nodes = nodes_to_diagnose(members, own_rows);
+  const Assessment assessment(nodes);
+  const Cluster_View& view = assessment.view;
+  Cluster_Status cluster;
+  cluster.from = from;
+  cluster.at = print_time();
+  if (view.primary) {
+    cluster.real_primary = view.primary->row.name;
+  } else {
+    for (const Node_Status* node : view.primaries) cluster.claimants.push_back(node->row.name);
+  }
+  cluster.verdict = find_verdict(assessment);
+  cluster.old_primaries = find_old_primaries(view);
+  cluster.authentication = summarize_authentication(nodes);
+  cluster.balancers = assessment.balancers;
+  cluster.steps = make_steps(assessment.next_steps());
+
+  std::map<std::string, std::vector<Cluster_Node>> sites;
+  for (Cluster_Node& node : members) {
+    const std::string site = node.row.site;
+    sites[site].push_back(std::move(node));
+  }
+  for (auto& [name, of_site] : sites)
+    cluster.sites.push_back(assess_site(assessment, name, std::move(of_site)));
+  return cluster;
+}
+
+}  // namespace primgr

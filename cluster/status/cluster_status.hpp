@@ -1,0 +1,74 @@
+// The answer to /cluster as a value, and its one codec. doc/status-fields.md describes the fields.
+
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "cluster/advice/steps.hpp"
+#include "cluster/reports/node_status.hpp"
+#include "cluster/status/authentication.hpp"
+#include "cluster/status/outages.hpp"
+#include "cluster/status/outlook.hpp"
+#include "cluster/status/verdict.hpp"
+
+namespace primgr {
+
+struct Cluster_Node : Node_Status {
+  // Its JSON object. That is passed on as it came, with the fields that only a newer version knows.
+  std::string entry;
+
+  bool is_reachable = false;
+  bool may_be_stale = false;  // a standby that has no recent proof of being up to date
+  // An older version leaves these out, and so does a node that has not answered.
+  bool has_history = false, has_balancers = false, has_state_paths = false, has_repmgr = false;
+  bool has_time_in_state = false, has_uptime = false;
+};
+
+struct Site_Failover : Outlook {
+  std::string promotes;
+  std::optional<double> promotion_seconds, lost_host_seconds;
+  std::vector<std::string> depends_on;
+  std::string veto = {};  // a sentence; empty: primgr vetoes no promotion now
+  std::string loss = {};  // a sentence; empty: there is no primary, or no standby
+  std::optional<Lsn> loss_bytes = {};
+  std::string unrehearsed = {};  // as describe_unrehearsed()
+};
+
+struct Site_Status {
+  std::string name;
+  std::vector<Outage> outages;
+  Site_Failover failover;
+  std::vector<Cluster_Node> nodes;
+};
+
+struct Cluster_Status {
+  std::string from, at;                    // the node that answered, and when
+  std::string real_primary;                // empty: there is none, or there are several
+  std::vector<std::string> claimants;      // if there are several
+  std::optional<Cluster_Verdict> verdict;  // none: that version has none, or an unknown one
+  std::vector<std::string> old_primaries;
+  Cluster_Authentication authentication;
+  std::vector<Balancer_Section> balancers;
+  std::vector<Step> steps;
+  std::vector<Site_Status> sites;
+
+  // Those of all sites.
+  std::vector<const Cluster_Node*> nodes() const;
+  // The nodes from which the daemon that answered has made its diagnosis.
+  std::vector<Node_Status> diagnosed_nodes() const;
+};
+
+// `document`: the node's answer to /node. `error`: why it gave none that is usable.
+Cluster_Node make_cluster_node(const Node& row, Json document, const Reason& error);
+
+std::string print_cluster_status(Cluster_Status cluster);
+
+// The answer is not trusted: parts that do not match the manual are ignored, and all texts are
+// made printable().
+Cluster_Status read_cluster_status(const Json& json);
+// None: the text is no answer to /cluster.
+std::optional<Cluster_Status> parse_cluster_status(const std::string& text);
+
+}  // namespace primgr

@@ -1,0 +1,253 @@
+#include "cluster/status/outlook.hpp"
+
+#include <algorithm>
+#include <functional>
+#include <map>
+#include <utility>
+
+#include "base/text.hpp"
+#include "cluster/advice/diagnosis.hpp"
+#include "cluster/advice/doubts.hpp"
+#include "cluster/failover/failover_loss.hpp"
+#include "cluster/reports/contact.hpp"
+#include "node/rules/voting.hpp"
+
+namespace primgr {
+
+namespace {
+
+std::string describe_lack_of_votes(const std::string& standby, const Failover_Votes& votes) {
+  std::string missing;
+  for (const auto& [name, why] : votes.missing)
+    missing += (missing.empty() ? " (" : "; ") + name + ": " + why;
+  return standby + " could not take over: it would have " + std::to_string(votes.counted) + " of " +
+         std::to_string(votes.of) + " votes, and needs " + std::to_string(votes.needed) +
+         (missing.empty() ? "" : missing + ")");
+}
+
+// Settings with which commits hang when one node is lost.
+void describe_waits(const Promotion& promotion, const std::string& primary, Problems& problems) {
+  const std::string cure =
+      ": on each node, set synchronous_standby_names to '" + promotion.anybody + "'";
+  if (!promotion.indispensable.empty()) {
+    problems.push_back("if " + joined(promotion.indispensable, " or ") +
+                       " is lost, commits will hang on " + primary + cure);
+  }
+  std::vector<std::string> waiting;
+  for (const Node_Status* standby : promotion.would_wait) waiting.push_back(standby->row.name);
+  if (waiting.empty()) return;
+  problems.push_back("if " + primary + " is lost, commits will hang on " + joined(waiting, " or ") +
+                     ", waiting for a synchronous standby that is gone" + cure);
+}
+
+// `spare`: the votes that the Primary has and does not need. `candidate`: another node can take
+// over.
+std::string describe_losses(std::size_t losses, std::size_t spare, bool candidate,
+                            const std::string& primary) {
+  if (losses == 0 && spare > 0) return "The cluster tolerates the loss of one other node.";
+  if (losses == 0 && candidate) {
+    return primary + " has no vote to spare: writes stop if one more voter fails.";
+  }
+  if (losses == 0) return "The cluster cannot tolerate another node failure.";
+  if (losses == 1) return "The cluster tolerates the loss of any one node.";
+  return "The cluster tolerates the loss of any " + std::to_string(losses) + " nodes.";
+}
+
+// After k losses, one of them the Primary, the standby with the k-th most spare votes may be the
+// best that is left, and has lost up to k - 1 votes.
+std::size_t count_losses(const Vote_Count& now, std::vector<std::size_t> spare) {
+  std::sort(spare.begin(), spare.end(), std::greater<>());
+  std::size_t survived = 0;
+  while (survived < std::min(now.spare(), spare.size()) && spare[survived] >= survived) ++survived;
+  return survived;
+}
+
+// No node that answers would get a quorum. A standby that does not answer may still be promoted.
+std::string describe_lack_of_successor(const std::vector<Node_Status>& nodes,
+                                       const Node_Status* primary) {
+  const Node_Status* cut_off = primary ? find_cut_off_standby(nodes, *primary) : nullptr;
+  if (cut_off && cut_off->row.priority > 0) {
+    return cut_off->row.name + " may take over, although " + primary->row.name +
+           " cannot reach it. That failover would lose every commit since the link broke" +
+           (strictest_loss_limit(nodes) ? ", unless --max-loss vetoes it." : ".");
+  }
+  const bool has_silent_standby = std::ranges::any_of(
+      nodes, [](const Node_Status& node) { return !node.answered && node.row.type == "standby"; });
+  return has_silent_standby ? "no node that answers can take over." : "no node can take over.";
+}
+
+// Reports nodes with different values.
+void compare(const std::vector<Node_Status>& nodes, Problems& problems,
+             std::string Node_Status::*value, const std::string& what) {
+  std::map<std::string, std::vector<std::string>> by_value;
+  for (const Node_Status& member : nodes) {
+    if (!(member.*value).empty()) by_value[member.*value].push_back(member.row.name);
+  }
+  if (by_value.size() < 2) return;
+  std::vector<std::string> values;
+  for (const auto& [text, names] : by_value) values.push_back(text + " on " + listed(names));
+  problems.push_back(what + " differs: " + joined(values));
+}
+
+// Mistakes of the set-up that no node sees alone.
+void find_mistakes(const std::vector<Node_Status>& nodes, Problems& problems) {
+  compare(nodes, problems, &Node_Status::consensus, "consensus");
+  compare(nodes, problems, &Node_Status::version, "the version of primgr");
+  for (const Left_Out_Node& left_out : find_left_out(nodes)) {
+    if (left_out.is_certain) problems.push_back(left_out.describe());
+  }
+  for (const Node_Status& member : nodes) {
+    if (member.is_primary() && commits_wait(member)) {
+      problems.push_back("commits on " + member.row.name + " wait for a standby that is not " +
+                         "streaming: synchronous_standby_names is " + member.notes.synchronous);
+    }
+  }
+
+  const bool whole_cluster = std::ranges::any_of(nodes, &Node_Status::votes_for_cluster);
+  if (!whole_cluster && std::ranges::all_of(nodes, &Node_Status::is_witness)) {
+    problems.push_back(
+        "this location has only witnesses, so their votes count for no node: give them the "
+        "location of the nodes that they are to vote for (location in repmgr.conf, then repmgr "
+        "witness register --force)");
+  }
+
+  std::map<std::string, std::vector<std::string>> by_address;
+  for (const Node_Status& member : nodes) {
+    const std::string& address =
+        member.row.hostaddr.empty() ? member.row.host : member.row.hostaddr;
+    if (!address.empty()) by_address[address].push_back(member.row.name);
+  }
+  for (const auto& [address, names] : by_address) {
+    const std::size_t others = nodes.size() - names.size();
+    if (names.size() < 2 || others >= votes_needed(nodes.size())) continue;
+    problems.push_back(listed(names) + " have the same address, " + address +
+                       ": if that host fails, no node has a quorum");
+  }
+}
+
+}  // namespace
+
+std::string describe_obstacle(const Promotion_Obstacle& obstacle) {
+  using Kind = Promotion_Obstacle::Kind;
+  const auto& [kind, subject, nodes, visible, attached] = obstacle;
+  const std::string winner = subject + ", which is the node that it would promote";
+  switch (kind) {
+    case Kind::no_repmgrd:
+      return "repmgrd does not run on " + listed(nodes);
+    case Kind::no_priority:
+      return "priority = 0 is set on " + listed(nodes);
+    case Kind::winner_is_manual:
+      return "failover = manual is set on " + subject;
+    case Kind::winner_lacks_repmgrd:
+      return "repmgrd does not run on " + winner;
+    case Kind::winner_hangs:
+      return "repmgrd hangs on " + winner;
+    case Kind::winner_is_paused:
+      return "repmgrd is paused on " + winner;
+    case Kind::empty_location:
+      return "repmgrd would see no node in the primary's location, " + subject +
+             ": add a witness there";
+    case Kind::too_few_visible:
+      return "repmgrd sees only " + std::to_string(visible) + " of " + std::to_string(attached) +
+             " nodes, and needs more than half";
+    case Kind::left_behind:
+      return "repmgrd promotes " + subject + ", but is stopped or paused on " + listed(nodes) +
+             ", which would not follow it";
+    case Kind::commits_would_wait:
+      return "commits on " + subject + " would wait for a lost standby";
+    case Kind::is_vetoed:
+      return "primgr vetoes the promotion of " + subject;
+    case Kind::would_be_vetoed:
+      return "primgr would veto it: " + subject;
+    case Kind::lacks_too_much:
+      break;
+  }
+  return subject + " lacks more WAL than --max-loss allows";
+}
+
+Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* primary,
+                     const Promotion& promotion) {
+  Outlook outlook;
+  std::vector<std::size_t> spare;
+  const Vote_Count* now = nullptr;
+  std::vector<std::string> silent, able;
+  const bool by_repmgrd = promotion.known && !promotion.manual;
+  for (const Node_Status& member : nodes) {
+    const auto& promoted = member.failover;
+    const bool is_lost = std::ranges::any_of(nodes, [&](const Node_Status& other) {
+      return std::ranges::count(other.lost, member.row.name) > 0;
+    });
+    if (!member.answered && !is_lost) silent.push_back(member.row.name);
+    if (member.is_primary() && member.votes.of > 0) now = &member.votes;
+    if (!promoted) continue;
+    if (promoted->enough()) {
+      outlook.candidates.push_back(member.row.name);
+      // It is never promoted.
+      if (by_repmgrd && (member.row.priority <= 0 || member.repmgrd_has_left())) continue;
+      able.push_back(member.row.name);
+      spare.push_back(promoted->spare());
+      continue;
+    }
+    if (promoted->missing.empty() && promoted->of == 2) continue;  // said below
+    outlook.problems.emplace_back(describe_lack_of_votes(member.row.name, *promoted),
+                                  Problem::Kind::too_few_votes, member.row.name);
+  }
+  const std::string name = primary ? primary->row.name : "";
+  const auto& candidates = outlook.candidates;
+  const bool is_ruled_out =
+      by_repmgrd && !candidates.empty() &&
+      (promotion.obstacle || std::ranges::count(candidates, promotion.by) == 0);
+  const std::string doubt = primary ? find_failover_doubt(nodes, *primary) : "";
+  outlook.is_in_doubt = !is_ruled_out && !candidates.empty() && !doubt.empty();
+  const bool fails = is_ruled_out || outlook.is_in_doubt;
+  outlook.summary = name.empty() ? "If repmgr promotes a standby: " : "If " + name + " fails: ";
+  outlook.works = !fails;
+  if (outlook.is_in_doubt) {
+    outlook.summary += "the failover may not work, because " + doubt + ".";
+  } else if (fails) {
+    const std::string why =
+        promotion.obstacle ? describe_obstacle(*promotion.obstacle)
+                           : "repmgrd promotes " + promotion.by + ", which would have no quorum";
+    outlook.summary += "no node takes over, because " + why + ".";
+  } else if (!candidates.empty()) {
+    outlook.summary += listed(able) + " can take over.";
+  } else if (silent.size() >= votes_needed(nodes.size())) {
+    outlook.summary += "the outcome is unknown, because " + listed(silent) +
+                       " do not answer this node. Ask one of them (--url).";
+  } else {
+    outlook.summary += describe_lack_of_successor(nodes, primary);
+  }
+  find_mistakes(nodes, outlook.problems);
+  for (std::string& lack : describe_lacks(nodes, primary)) {
+    outlook.problems.push_back(std::move(lack));
+  }
+  describe_waits(promotion, name, outlook.problems);
+  if (!now) return outlook;
+
+  if (fails) spare.clear();
+  outlook.losses = count_losses(*now, std::move(spare));
+  if (now->of == 2) {
+    outlook.summary +=
+        " With two voters, the cluster cannot tolerate any node failure: add a witness in this "
+        "location.";
+  } else if (const auto children = promotion.spare_child_nodes;
+             children && *children < now->spare()) {
+    outlook.losses = std::min(*outlook.losses, *children);
+    outlook.summary +=
+        " If " + name + " loses " +
+        (*children == 0 ? "a child node" : std::to_string(*children + 1) + " child nodes") +
+        ", repmgrd runs child_nodes_disconnect_command, and primgr cannot know "
+        "whether writes continue.";
+  } else if (!fails) {
+    outlook.summary +=
+        " " + describe_losses(*outlook.losses, now->spare(), !candidates.empty(), name);
+  }
+  if (now->of == 2 || fails || candidates.empty()) return outlook;
+  if (promotion.manual)
+    outlook.summary += " An operator has to promote a standby (failover = manual).";
+  const bool uses_setup = std::ranges::none_of(nodes, &Node_Status::lacks_setup);
+  if (promotion.times) outlook.summary += " " + describe_downtime(*promotion.times, uses_setup);
+  return outlook;
+}
+
+}  // namespace primgr

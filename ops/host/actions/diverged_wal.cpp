@@ -1,0 +1,225 @@
+#include "ops/host/actions/diverged_wal.hpp"
+
+#include <algorithm>
+#include <cstdio>
+
+#include "base/text.hpp"
+#include "ops/host/actions/perform.hpp"
+#include "ops/host/inspection/server.hpp"
+#include "ops/host/system/plan_error.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+// Each of these runs its arguments, and reduces their output, which can have millions of lines.
+// pg_waldump exits with 1 at the end of the WAL.
+
+// Prints "COMMITS,PREPARED,FIRST,LAST,POSITION": the times of the first and the last of these
+// records, and where the last one is. A prepared transaction counts until the same WAL ends it. The
+// rollback of an earlier one counts too, because the primary still has that transaction.
+constexpr const char* commit_counter = R"sh({ "$@" 2>/dev/null; echo "status $?"; } | awk '
+  /^rmgr: Transaction/ { split(substr($0, index($0, "desc: ") + 6), word, /[ :]/); kind = word[1] }
+  /^rmgr: Transaction/ && kind ~ /^(COMMIT|COMMIT_PREPARED|PREPARE|ABORT_PREPARED)$/ {
+    if (kind == "PREPARE") { match($0, /[0-9]+, lsn/); open[substr($0, RSTART, RLENGTH - 5)] = 1 }
+    else if (kind != "COMMIT" && word[2] in open) delete open[word[2]]
+    else if (kind == "ABORT_PREPARED") open[word[2]] = 1
+    if (kind ~ /^COMMIT/) count++
+    if (match($0, /[0-9]+-[0-9]+-[0-9]+ [0-9]+:[0-9]+:[0-9]+/)) last = substr($0, RSTART, RLENGTH)
+    if (first == "") first = last
+    match($0, /lsn: [^,]+/); position = substr($0, RSTART + 5, RLENGTH - 5) }
+  /^status [01]$/ { for (xid in open) prepared++
+    print count + 0 "," prepared + 0 "," first "," last "," position }')sh";
+
+// Succeeds if the output has the text $0.
+constexpr const char* record_finder = R"sh("$@" 2>/dev/null | grep -qF "$0")sh";
+
+// Prints the redo point of the last checkpoint.
+constexpr const char* redo_finder = R"sh("$@" 2>/dev/null |
+  sed -n 's/^rmgr: XLOG.* desc: CHECKPOINT_[A-Z]* redo \([^;]*\);.*/\1/p' | tail -n 1)sh";
+
+// Prints "EPOCH:XID" of the first record, if that is a checkpoint.
+constexpr const char* xid_finder = R"sh("$@" 2>/dev/null |
+  sed -n '1s/^rmgr: XLOG.* desc: CHECKPOINT_.*; xid \([0-9]*:[0-9]*\);.*/\1/p')sh";
+
+// The WAL of one timeline, up to the end of the file that has `to`; with `is_exact`, up to `to`.
+struct Wal_Range {
+  int timeline = 0;
+  Lsn from = 0, to = 0;
+  bool is_exact = false;
+};
+
+// Without the names of files, pg_waldump takes the size of a segment from an arbitrary one, and
+// fails if that is preallocated. None: the program or one of the two files is missing.
+std::optional<Program_Result> dump_wal(const Host& host, const Wal_Segments& segments,
+                                       const Wal_Range& range, const char* resource_manager,
+                                       const char* filter, const std::string& pattern = "-") {
+  const auto containing = [&](Lsn position) {
+    return std::ranges::find_if(segments, [&](const Wal_Segment& segment) {
+      return segment.timeline == range.timeline && segment.begin <= position &&
+             position < segment.end;
+    });
+  };
+  const Postgres& postgres = host.postgres;
+  const auto program = postgres.programs.find("pg_waldump");
+  const auto first = containing(range.from), last = containing(range.to - 1);
+  if (program == postgres.programs.end() || first == segments.end() || last == segments.end())
+    return std::nullopt;
+  Strings command = {"sh",
+                     "-c",
+                     filter,
+                     pattern,
+                     program->second,
+                     "-p",
+                     postgres.data_directory + "/pg_wal",
+                     "-r",
+                     resource_manager,
+                     "-s",
+                     print_lsn(range.from)};
+  if (range.is_exact) command.insert(command.end(), {"-e", print_lsn(range.to)});
+  command.insert(command.end(), {first->name, last->name});
+  return host.run(postgres.owner, command, {{"LC_ALL", "C"}, {"TZ", "UTC"}}, 1h);
+}
+
+std::string record_path_of(const Host& host) {
+  return repair_record_path(host.name(), host.agent.config.listen.port);
+}
+
+Time since_epoch() {
+  return std::chrono::system_clock::now().time_since_epoch();
+}
+
+}  // namespace
+
+bool is_diverged(const Wal_Segment& segment, const Timeline_End& fork) {
+  return segment.timeline >= fork.timeline && segment.end > fork.position;
+}
+
+Strings without_diverged(Strings names, const Wal_Segments& segments, const Timeline_End& fork) {
+  for (const Wal_Segment& segment : segments) {
+    if (is_diverged(segment, fork)) std::erase(names, segment.name);
+  }
+  return names;
+}
+
+bool is_partly_recycled(const Wal_Segments& segments, const Timeline_End& fork) {
+  return !segments.empty() && !have_wal(segments, fork.position, segments.back().end);
+}
+
+Diverged_Commits count_diverged_commits(const Host& host, const Wal_Segments& segments,
+                                        const Control_Data& control, const Timeline_End& fork) {
+  // pg_waldump reads only one timeline.
+  if (segments.empty() || segments.back().timeline != fork.timeline) return {};
+  const Lsn end = segments.back().end;
+  if (end <= fork.position) return {0};
+  if (is_partly_recycled(segments, fork)) return {};
+  const auto counted =
+      dump_wal(host, segments, {fork.timeline, fork.position, end}, "Transaction", commit_counter);
+  const Strings values = split(counted ? one_line(counted->output) : "", ',');
+  if (values.size() != 5 || !counted->succeeded()) return {};
+  const Diverged_Commits commits{whole_number<std::uint64_t>(values[0]), printable(values[2]),
+                                 printable(values[3]),
+                                 whole_number<std::uint64_t>(values[1]).value_or(0)};
+  // A damaged record ends the dump as the end of the WAL does. Recovery would stop there too,
+  // unless it starts from a later checkpoint.
+  const Lsn read_to = parse_lsn(values[4]).value_or(fork.position);
+  if (control.checkpoint <= read_to) return commits;
+  char checkpoint[32];
+  std::snprintf(checkpoint, sizeof checkpoint, "lsn: %X/%08X,",
+                static_cast<unsigned>(control.checkpoint >> 32),
+                static_cast<unsigned>(control.checkpoint));
+  const auto reached =
+      dump_wal(host, segments, {fork.timeline, read_to, end}, "XLOG", record_finder, checkpoint);
+  return reached && reached->succeeded() ? commits : Diverged_Commits();
+}
+
+std::optional<Lsn> find_common_redo_point(const Host& host, const Wal_Segments& segments,
+                                          const Control_Data& control, const Timeline_End& fork) {
+  if (control.checkpoint < fork.position) return control.redo;
+  const auto oldest = std::ranges::find_if(segments, [&](const Wal_Segment& segment) {
+    return segment.timeline == fork.timeline && segment.begin < fork.position &&
+           have_wal(segments, segment.begin, fork.position);
+  });
+  if (oldest == segments.end()) return std::nullopt;
+  const auto found = dump_wal(host, segments, {fork.timeline, oldest->begin, fork.position, true},
+                              "XLOG", redo_finder);
+  return found ? parse_lsn(one_line(found->output)) : std::nullopt;
+}
+
+std::optional<std::uint64_t> find_next_transaction(const Host& host, Lsn checkpoint) {
+  constexpr Lsn longest_record = 512;  // it may continue in the next segment
+  const Wal_Segments segments = host.own_wal();
+  for (const Wal_Segment& segment : segments) {
+    if (checkpoint < segment.begin || checkpoint >= segment.end) continue;
+    for (const Lsn end : {checkpoint + longest_record, segment.end}) {
+      const auto found =
+          dump_wal(host, segments, {segment.timeline, checkpoint, end}, "XLOG", xid_finder);
+      Strings parts = split(found ? one_line(found->output) : "", ':');
+      parts.resize(2);
+      const auto epoch = whole_number<std::uint64_t>(parts[0]);
+      const auto xid = whole_number<std::uint64_t>(parts[1]);
+      if (epoch && xid) return *epoch << 32 | *xid;
+    }
+  }
+  return std::nullopt;
+}
+
+Repair_Record read_repair_record(const Host& host) {
+  return parse_repair_record(host.file({}, record_path_of(host)).text.value_or(""), since_epoch());
+}
+
+void change_repair_record(const Host& host, const std::function<void(Repair_Record&)>& change) {
+  namespace fs = std::filesystem;
+  if (!host.is_root) return;
+  Repair_Record record = read_repair_record(host);
+  change(record);
+  // The daemon must be able to read it, whatever the umask is.
+  const std::string path = record_path_of(host);
+  const fs::path directory = fs::path(path).parent_path();
+  if (fs::create_directory(directory)) fs::permissions(directory, fs::perms{0755});
+  replace_file({}, path,
+               [&](const std::string&) { return print_repair_record(record, since_epoch()); });
+}
+
+void perform(const Host& host, const Record_Diverged_Wal& record) {
+  const Timeline_End& fork = record.fork;
+  const Wal_Segments segments = host.own_wal();
+  Diverged_Commits commits = record.counted;
+  if (const auto control = commits.count ? std::nullopt : read_control_data(host))
+    commits = count_diverged_commits(host, segments, *control, fork);
+  if (commits.are_none()) return;
+  if (record.copies) {
+    const auto keep = [&] {
+      const std::string wal = host.postgres.data_directory + "/pg_wal";
+      Strings names;
+      for (const Wal_Segment& segment : segments) {
+        if (is_diverged(segment, fork)) names.push_back(segment.name);
+      }
+      for (const std::filesystem::path& file : contents_of(wal)) {
+        if (file.extension() == ".history") names.push_back(file.filename());
+      }
+      keep_wal(wal, names, record.kept_in);
+      return Strings();
+    };
+    const std::string error = call_all({{host.postgres.owner, keep}}, tree_limit).front().error;
+    if (!error.empty())
+      fall_back_to(Repair::clone, "The diverged WAL cannot be kept: " + error + ".");
+  }
+  change_repair_record(host, [&](Repair_Record& repairs) {
+    constexpr std::size_t most_records = 10;
+    std::vector<Discarded_Commits>& all = repairs.discarded;
+    std::erase_if(all, [&](const Discarded_Commits& earlier) {
+      return earlier.timeline == fork.timeline && earlier.position == fork.position;
+    });
+    if (all.size() >= most_records) all.erase(all.begin());
+    all.push_back({commits,
+                   fork.timeline,
+                   fork.position,
+                   record.kept_in,
+                   print_time(),
+                   {},
+                   is_partly_recycled(segments, fork)});
+  });
+}
+
+}  // namespace primgr::ops

@@ -1,0 +1,37 @@
+#include "ops/host/repmgrd/election_rerun.hpp"
+
+#include <algorithm>
+#include <filesystem>
+#include <thread>
+
+#include "ops/host/inspection/logins.hpp"
+#include "ops/host/repmgrd/repmgrd_memory.hpp"
+
+namespace primgr::ops {
+
+bool is_run_by_repmgrd() {
+  std::error_code error;
+  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", error)) {
+    const std::string name = std::filesystem::read_symlink(entry, error).filename();
+    if (name.starts_with("repmgr_command.")) return true;
+  }
+  return false;
+}
+
+void prolong_veto(const Host& host, const std::function<bool()>& is_vetoed) {
+  constexpr Time longest_prolongation = 24h;
+  const Login own = login_by(host, host.repmgr.conf.conninfo);
+  const Time stood =
+      read_repmgrd_state(host, own).value_or(Repmgrd_State()).time_without_upstream() -
+      read_times(host.repmgr.conf.settings).shortest_fault();
+  // The first vetoes return at once: they are logged, and they notify the siblings.
+  if (stood < 10s) return;
+  const auto has_writer = [&] {
+    return std::ranges::any_of(read_repmgrd_states(host, read_other_nodes(host, own)),
+                               &Repmgrd_State::writes);
+  };
+  const Time end = boottime() + std::min(stood, longest_prolongation);
+  while (boottime() < end && !has_writer() && is_vetoed()) std::this_thread::sleep_for(1s);
+}
+
+}  // namespace primgr::ops
