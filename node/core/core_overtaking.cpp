@@ -1,6 +1,6 @@
 // One history: when the rules of node/rules/overtaking.hpp are applied, and to what. The numbers of
 // the rules, and the nodes in the examples, are those of that header: n1 is the primary, n2 is
-// promoted, and n3 is the other voter.
+// promoted, and n3 is the other voter, a witness or a standby.
 
 #include <algorithm>
 #include <iterator>
@@ -215,10 +215,10 @@ void Core_Step::watch_overtaking() {
   const std::optional<Absence_Report> report = find_absence_report(core_, now_);
   if (report) known.kept_until = std::max(known.kept_until, std::optional(report->kept_until));
 
-  // Rule 4: without a Primary, nobody is refused merely for being absent.
+  // Rule 4: without a report of a Primary, nobody is refused merely for being absent.
   known.for_now = report ? overtaken_among(core_, report->absentees.absent) : lists::Members();
 
-  // Rules 2 and 3. Without a Primary, a node leaves the record only by a regular role.
+  // Rules 2 and 3. Without such a report, a node leaves the record only by a regular role.
   const lists::Members suspects =
       report
           ? with_reported_nodes(core_, without_confirming_nodes(core_, record, report->absentees),
@@ -261,8 +261,8 @@ void Core_Step::note_return(const Decision& by_votes) {
   known.returns_since = returns ? known.returns_since.value_or(now_.time) : std::optional<Time>();
 }
 
-// Asks each voter afresh. A request that is under way does not count: n2 may have answered it as a
-// standby, and been told to promote before n1 returned.
+// Asks each other voter that can be promoted afresh. A request that is under way does not count: n2
+// may have answered it as a standby, and been told to promote before n1 returned.
 void Core_Step::look_before_return() {
   if (!core_.candidate()) return;
   if (core_.state_at(now_) != State::primary) note_return(decide_by_votes());

@@ -25,16 +25,18 @@
 //
 // An example with the default settings, in which the grace period is 4 s:
 //
-//    0 s  The server of the primary n1 stops. n2 and n3 are standbys.
+//    0 s  The server of the primary n1 stops. n2 is its standby, and n3 a witness.
 //   10 s  repmgrd tells n2 to promote, which ends its regular role. Its host then loses power.
 //   12 s  n1 starts again, and n3 still votes for it. n1 asks n2 for its state, gets no answer, and
 //         becomes Primary a second later (rule 6).
-//   13 s  n1 acknowledges commits, and reports n2 as absent (rule 1). If n2 asked for votes now, n1
-//         and n3 would refuse it, but would forget that if n1 failed (rule 4).
-//   17 s  n1 has been Primary for the grace period, and reports n2 as overtaken (rule 1). n1 and n3
-//         know of no regular role of n2 since 13 s, so both store n2 in their records (rule 2).
-//   60 s  n2 boots as a primary, and repmgrd makes n3 follow it. n3 refuses n2, and continues to
-//         vote for n1 (rule 5). Even if n1 failed now, n2 would get no quorum.
+//   13 s  n1 acknowledges commits, and reports n2 as absent (rule 1).
+//   14 s  n2 has had no regular role for the grace period. If it asked for votes now, n1 and n3
+//         would refuse it, but would forget that if n1 failed (rule 4).
+//   16 s  With one second for the age of n2's last confirmation, n1 has been Primary without n2 for
+//         the grace period, and reports it as overtaken (rule 1). n1 and n3 know of no regular role
+//         of n2 since 12 s, so both store n2 in their records (rule 2).
+//   60 s  n2 boots as a primary, and the repmgrd of n3 attaches to it. n3 refuses n2, and continues
+//         to vote for n1 (rule 5). Even if n1 failed now, n2 would get no quorum.
 //   90 s  The operator rejoins n2. It confirms WAL to n1, and leaves the records (rule 3).
 //
 // Why the loss is bounded. Suppose that P was Primary for longer than longest_loss() after the
