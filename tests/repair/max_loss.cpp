@@ -4,6 +4,7 @@
 
 #include "cluster/failover/failover_loss.hpp"
 #include "cluster/guards/evidence.hpp"
+#include "cluster/status/outlook.hpp"
 #include "prove/loss.hpp"
 #include "tests/nodes.hpp"
 
