@@ -383,7 +383,8 @@ class Player {
     if (std::ranges::any_of(watch_->seen(Failover_Step::promotes), is_since_writes)) return {};
     bool has_candidate = false;
     for (const primgr::Cluster_Node* node : status.nodes()) {
-      if (node->row.type == "primary" && node->is_up()) return {};
+      // To repmgrd, a primary that admits no new clients is down.
+      if (node->row.type == "primary" && node->is_up() && node->clients_blocked.empty()) return {};
       if (node->row.type != "standby") continue;
       if (!node->is_up()) return {};
       has_candidate = has_candidate || node->notes.repmgrd_runs != false;

@@ -194,16 +194,18 @@ Prelude move_data_to_own_disk() {
                       "postgres@n1$ repmgr service unpause", "writes 60", "healthy"}};
 }
 
-// repmgrd notices nothing, so the failover begins with the step that --status advises.
+// repmgrd notices nothing, so the failover begins with the step that --status advises. That
+// repair ends with an error, because a process that waits for the disk cannot be killed.
 First_Fault hanging_disk() {
   const std::string thaw = "type n1 root 'fsfreeze -u $files/data/ || true'";
-  return {.name = "the disk of n1 hangs, and the operator stops n1",
-          .actions = {"root@n1# mountpoint -q $files/data/ && fsfreeze -f $files/data/",
-                      "says n2 root@n1# primgr --repair stop", "root@n1# primgr --repair stop"},
-          .last_step = Failover_Step::follows,
-          .comeback = {thaw, "root@n1# " + control_server("restart")},
-          .is_unreachable = true,
-          .clean_up = thaw};
+  return {
+      .name = "the disk of n1 hangs, and the operator stops n1",
+      .actions = {"root@n1# mountpoint -q $files/data/ && fsfreeze -f $files/data/",
+                  "says n2 root@n1# primgr --repair stop", "root@n1# primgr --repair stop || true"},
+      .last_step = Failover_Step::follows,
+      .comeback = {thaw, "root@n1# " + control_server("restart")},
+      .is_unreachable = true,
+      .clean_up = thaw};
 }
 
 // After a minute, wal_sender_timeout has passed, and n1 no longer lists the standby. Without the
