@@ -55,6 +55,9 @@ std::vector<Typed_Command> follow_manual(const std::string& advice,
   // It was run before the archive was back.
   if (std::regex_search(advice, found, std::regex(R"(^On (\w+), the repair archive-wal failed)")))
     return {{"root", found[1], "primgr --repair archive-wal"}};
+  // It was run while the disk hung.
+  if (std::regex_search(advice, found, std::regex(R"(^On (\w+), the repair stop failed.* disk )")))
+    return {{"root", found[1], "primgr --repair stop"}};
   // The campaign has corrected the setting already.
   if (std::regex_search(advice, found, std::regex(R"(^Check listen_addresses and port on (\w+),)")))
     return {{"root", found[1], "systemctl restart 'postgresql@*'"}};

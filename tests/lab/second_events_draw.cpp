@@ -183,7 +183,7 @@ First_Fault smart_shutdown() {
           {"root@n1# " + control_server("restart")}};
 }
 
-// Only a file system of its own can be frozen.
+// Only a file system of its own can be frozen. The daemon sees the new mount after its restart.
 Prelude move_data_to_own_disk() {
   return {.actions = {"postgres@n1$ repmgr service pause",
                       "root@n1# set -e; data=$(realpath $files/data); " + control_server("stop") +
@@ -191,7 +191,8 @@ Prelude move_data_to_own_disk() {
                           "; mkdir $data; mount -o loop /tmp/disk $data; rmdir $data/lost+found"
                           "; cp -a /tmp/data/. $data; rm -r /tmp/data; " +
                           control_server("start"),
-                      "postgres@n1$ repmgr service unpause", "writes 60", "healthy"}};
+                      "root@n1# systemctl restart primgr", "postgres@n1$ repmgr service unpause",
+                      "writes 60", "healthy"}};
 }
 
 // repmgrd notices nothing, so the failover begins with the step that --status advises. That
