@@ -173,7 +173,7 @@ TEST_CASE("each file, target of make and alert that a page names exists") {
 TEST_CASE("each message of primgr that a table of a page quotes exists") {
   const std::string sources =
       shell(
-          "cat node/*/*.?pp ops/*/*.?pp daemon/*/*.?pp base/*.?pp c*/*.?pp *.?pp |"
+          "find base node config cluster ops daemon cli *.?pp -name '*.?pp' | xargs cat |"
           " tr -s ' \\n' ' ' | sed 's/\" \"//g'")
           .output;
   std::size_t quoted = 0;

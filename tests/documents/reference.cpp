@@ -348,6 +348,8 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
     told.notes.promotion_pending = told.in_recovery = true;
     told.notes.promotion_waits_for = "replay";
     told.failed_repair = Failed_Repair{"rejoin", target, "The login failed."};
+    told.veto = Veto_Record{"n1 is running"};
+    told.time_starting = 3s;
     told.conf.max_loss = 0;
     told.guesses = {true, {"/var/lib/pgsql/repmgr.conf"}, target, false, 5999};
     told.overtaken = {"n3"};
@@ -368,7 +370,7 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
     fields(writer, told);
     for (const char* key : {"repair", "replication", "repmgr", "discarded", "archiveGap", "history",
                             "primaryPosition", "rehearsal", "problemDetails", "overtaken",
-                            "overtakenBy", "earlierCrashSeconds", "guesses"})
+                            "overtakenBy", "earlierCrashSeconds", "guesses", "startingSeconds"})
       after_failure[key] = written[key];
     reference.check("/node", after_failure);
   }

@@ -33,6 +33,7 @@ Nodes nodes_with_limit(Lsn limit) {
   for (Json& node : nodes.documents) {
     node["repmgr"]["user"] = "postgres";
     node["repmgr"]["maxLossBytes"] = limit;
+    node["uptimeSeconds"] = 9000;
     node["synchronousCommit"] = true;
     node["synchronousStandbyNames"] = limit == 0 ? "ANY 1 (n1, n2, n3)" : "";
   }
