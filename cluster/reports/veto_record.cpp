@@ -6,7 +6,6 @@
 #include "base/file.hpp"
 #include "base/text.hpp"
 #include "cluster/reports/fields.hpp"
-#include "cluster/reports/rehearsal.hpp"
 
 namespace primgr {
 
@@ -20,7 +19,7 @@ void fields(Fields& f, Veto_Record& veto) {
 }
 
 std::string veto_path(const std::string& node_name, int port) {
-  return rehearsal_directory(port) + "/" + url_encoded(node_name) + ".veto";
+  return "/run/primgr-veto/" + std::to_string(port) + "/" + url_encoded(node_name) + ".json";
 }
 
 std::optional<Veto_Record> parse_veto(const std::string& text, Time now) {

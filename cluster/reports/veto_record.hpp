@@ -28,7 +28,7 @@ struct Veto_Record {
 
 void fields(Fields& fields, Veto_Record& veto);
 
-// In rehearsal_directory(), where the server's owner may write.
+// In a directory that the unit of the watch creates for the server's owner.
 std::string veto_path(const std::string& node_name, int port);
 
 // `now`: by kernel_boottime(). The text is not trusted. None: it is no record, or has expired.
