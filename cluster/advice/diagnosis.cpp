@@ -65,6 +65,9 @@ bool has_just_failed(const Advice& advice) {
   const auto& failed = advice.on->failed_repair;
   const Repair_Definition* repair = find_repair(advice.repair);
   if (!failed || !repair || failed->name != repair->name) return false;
+  // The stop that failed concerned an earlier run of the server.
+  const bool has_restarted = advice.on->notes.started.value_or(1e9) < in_seconds(failed->ago);
+  if (advice.repair == Repair::stop && has_restarted) return false;
   if (advice.targets().empty()) return true;
   if (repair->targets == Targets::value) return failed->target == advice.value;
   const Node_Status& target = *advice.other;

@@ -188,6 +188,16 @@ TEST_CASE(
   CHECK(nodes.next().starts_with("Repair the network between n1 and n2"));
 }
 
+TEST_CASE("a stop that has failed is suggested again once the server has restarted") {
+  Nodes nodes;
+  nodes.writes(3, "Unknown", 0);
+  nodes.promoted(3);
+  nodes.at(3)["repair"]["failed"] = {{"name", "stop"}, {"cause", "It hangs."}, {"agoSeconds", 60}};
+  CHECK(nodes.next().starts_with("On n3, the repair stop failed"));
+  nodes.at(3)["startedSeconds"] = 30;
+  CHECK(nodes.next() == "root@n3 primgr --repair stop");
+}
+
 TEST_CASE("the record of a veto is read back, bounded, and expires") {
   const std::string text = print_veto({std::string(1000, 'x'), Veto_Cause::loss, 0s, 7s}, 100s);
   const Veto_Record read = parse_veto(text, 103s).value_or(Veto_Record());
