@@ -157,6 +157,16 @@ void add_pause_if_replaceable(const Repair_Context& context, bool pauses, Plan& 
   if (!self.writes()) return;
   for (const Node_Status* standby : context.view.standbys_that_would_replace(self)) {
     const std::string& name = standby->row.name;
+    // Without --setup, a host has the addresses only from its own server, which is the one that
+    // admits no login. The restart is the way out, and the votes protect it without a pause.
+    if (context.advice.repair == Repair::restart && !context.evidence.find(name)) {
+      if (pauses) {
+        plan.warnings.push_back("repmgrd on " + name +
+                                " is not paused, because its address is not "
+                                "known. It may promote that standby during the restart.");
+      }
+      continue;
+    }
     plan.add(Action{
         pauses ? "Pause repmgrd on " + name + ", which would promote that standby"
                : "Unpause repmgrd on " + name,
