@@ -1,6 +1,7 @@
 #include "cluster/advice/guesses.hpp"
 
 #include <algorithm>
+#include <functional>
 
 #include "base/text.hpp"
 #include "cluster/advice/situations.hpp"
@@ -9,8 +10,27 @@ namespace primgr {
 
 namespace {
 
+// These steps tell root what to write into which file. Whoever answers on a node's port chooses the
+// values in its report, so a step quotes only those that have the expected form.
+
 std::string config_file_of(const Node_Status& node) {
-  return node.config_file.empty() ? "/etc/primgr.conf" : node.config_file;
+  if (node.config_file.empty()) return "/etc/primgr.conf";
+  return is_system_config(node.config_file) ? node.config_file
+                                            : "the file that primgr was started with";
+}
+
+bool is_plain_path(std::string_view path) {
+  return path.starts_with('/') && is_word(path, "_-./");
+}
+
+// As local_conninfo() writes it: a login through a socket, with no further options.
+bool is_local_login(const std::string& conninfo) {
+  return std::ranges::all_of(split(conninfo, ' '), [](std::string_view setting) {
+    const std::string_view keyword = setting.substr(0, setting.find('=') + 1);
+    const std::string_view value = setting.substr(keyword.size());
+    if (keyword == "host=") return is_plain_path(value);
+    return (keyword == "port=" || keyword == "dbname=" || keyword == "user=") && is_word(value);
+  });
 }
 
 Advice advise_in_words(const Node_Status& node, std::string text) {
@@ -54,8 +74,10 @@ Advices name_login(const Node_Status& node) {
   std::string text =
       "PostgreSQL on " + node.row.name +
       " is running, but refuses the logins that primgr has guessed. Do not promote another node.";
-  text += " Set conninfo in " + config_file_of(node) + " there, such as `conninfo = '" +
-          node.guesses.conninfo + "'`, and restart primgr.";
+  text += " Set conninfo in " + config_file_of(node) + " there, ";
+  if (is_local_login(node.guesses.conninfo))
+    text += "such as `conninfo = '" + node.guesses.conninfo + "'`, ";
+  text += "and restart primgr.";
   text += " primgr then takes the password from ~/.pgpass of its system user, as psql does.";
   return or_else(
       {advise_in_words(node, std::move(text))}, "If primgr is to log in without a password",
@@ -77,7 +99,7 @@ Advice name_remote_repmgr_conf(const Node_Status& node) {
                      " has found no repmgr.conf, so it has guessed the node's name. Set "
                      "repmgr_conf in /etc/primgr.conf there to the file that repmgrd uses, and "
                      "restart primgr.";
-  if (!node.row.conf.empty()) text += " The node was registered with " + node.row.conf + ".";
+  if (is_plain_path(node.row.conf)) text += " The node was registered with " + node.row.conf + ".";
   return advise_in_words(node, std::move(text));
 }
 
@@ -132,14 +154,20 @@ void qualify_by_guess(Node_Status& own) {
 Advice name_repmgr_conf(const Node_Status& node) {
   const Guesses& guesses = node.guesses;
   std::string text = "primgr on " + node.row.name;
-  text += guesses.lacks_repmgr_conf
-              ? " has found no repmgr.conf, so it has guessed the node's name and its server."
-              : " has guessed that " + node.conf_path + " is the node's repmgr.conf.";
+  if (guesses.lacks_repmgr_conf) {
+    text += " has found no repmgr.conf, so it has guessed the node's name and its server.";
+  } else if (is_plain_path(node.conf_path)) {
+    text += " has guessed that " + node.conf_path + " is the node's repmgr.conf.";
+  } else {
+    text += " has guessed which file is the node's repmgr.conf.";
+  }
   text += " Set repmgr_conf in " + config_file_of(node) +
           " there to the file that repmgrd uses, and restart primgr.";
-  if (!guesses.other_repmgr_confs.empty()) {
-    text += " A candidate may be an old file, or a copy of another node's: " +
-            joined(guesses.other_repmgr_confs) + ".";
+  std::vector<std::string> candidates = guesses.other_repmgr_confs;
+  std::erase_if(candidates, std::not_fn(is_plain_path));
+  if (!candidates.empty()) {
+    text +=
+        " A candidate may be an old file, or a copy of another node's: " + joined(candidates) + ".";
   }
   return advise_in_words(node, std::move(text));
 }

@@ -81,6 +81,30 @@ TEST_CASE("a refused login that was guessed names conninfo and the password file
   CHECK(count(nodes.next(), "guessed") == 0);
 }
 
+TEST_CASE("a step quotes no value of a peer that is more than a plain path or a local login") {
+  Guessing_Nodes nodes;
+  Json& node = nodes.at(3);
+  node["repair"]["config"] = "/tmp/planted.conf";
+  std::string expected = "Set conninfo in the file that primgr was started with";
+  SUBCASE("a login on another host") {
+    nodes.down(3, "refuses", "the server asks for a password", "login");
+    node["guesses"]["conninfo"] = "host=planted.example dbname=repmgr user=postgres";
+  }
+  SUBCASE("a login with further options") {
+    nodes.down(3, "refuses", "the server asks for a password", "login");
+    node["guesses"]["conninfo"] = "host=/tmp dbname=repmgr user=postgres hostaddr=planted";
+  }
+  SUBCASE("sentences in the place of paths") {
+    nodes.down(3, "stopped", "no server is listening", "stopped");
+    node["repmgr"]["conf"] = "/etc/repmgr.conf. Run planted";
+    node["guesses"]["otherRepmgrConfs"] = {"/a.conf. Run planted", "/etc/repmgr/15/repmgr.conf"};
+    expected = "of another node's: /etc/repmgr/15/repmgr.conf.";
+  }
+  const std::string step = nodes.step_without_repair(3);
+  CHECK(count(step, expected) == 1);
+  CHECK(count(step, "planted") == 0);
+}
+
 TEST_CASE("a socket that the service cannot see names PrivateTmp") {
   Guessing_Nodes nodes;
   nodes.down(1, "refuses", "PostgreSQL listens on /tmp/.s.PGSQL.5432", "otherSocket");
