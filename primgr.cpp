@@ -224,7 +224,7 @@ class Watchdog {
           watchdog_(watchdog) {
       const Mutex_Lock lock(watchdog.mutex_);
       watchdog.calls_.push_back(this);
-      watchdog.changed_.notify_all();
+      if (deadline < watchdog.wakes_at_) watchdog.changed_.notify_all();
     }
     ~Call() {
       const Mutex_Lock lock(watchdog_.mutex_);
@@ -275,19 +275,20 @@ class Watchdog {
     const Mutex_Lock lock(mutex_);
     while (!ending_) {
       const auto now = std::chrono::steady_clock::now();
-      Deadline next = now + 1h;  // with no request there is nothing to do
+      wakes_at_ = now + 1h;  // with no request there is nothing to do
       for (Call* call : calls_) {
         if (call->deadline <= now) shut_down(*call);
         // A socket that was not connected yet is shut down again.
-        next = std::min(next, call->aborted ? now + 100ms : call->deadline);
+        wakes_at_ = std::min(wakes_at_, call->aborted ? now + 100ms : call->deadline);
       }
-      changed_.wait_until(mutex_, next);
+      changed_.wait_until(mutex_, wakes_at_);
     }
   }
 
   Mutex mutex_;
   Condition changed_;
   std::list<Call*> calls_ GUARDED_BY(mutex_);
+  Deadline wakes_at_ GUARDED_BY(mutex_) = Deadline::max();
   bool ending_ GUARDED_BY(mutex_) = false;
   std::jthread thread_;  // the last member, because it uses the members above
 };
@@ -624,7 +625,7 @@ class Httplib_Server : public Http_Server, private httplib::Server {
     set_default_headers({{"Cache-Control", "no-store"}});
     set_keep_alive_timeout(Connections::request_time.count());  // for its Keep-Alive headers
     set_keep_alive_max_count(max_requests_per_connection);
-    set_idle_interval(100ms);
+    set_idle_interval(1s);  // for close_late(), which each new connection runs too
     new_task_queue = [this] { return new Queue(connections_); };
     set_pre_routing_handler([this](const httplib::Request& request, httplib::Response& to) {
       answer(request, to);
@@ -665,7 +666,7 @@ class Httplib_Server : public Http_Server, private httplib::Server {
   }
 
   // Leaves the socket as it is, because the next process may go on with it. So the loop is woken by
-  // a connection; without one, it looks after 100 ms.
+  // a connection; without one, it looks after a second.
   void stop() override {
     connections_.end();
     if (svr_sock_.exchange(INVALID_SOCKET) == INVALID_SOCKET) return;
