@@ -1,7 +1,8 @@
 // bare: what cpp-httplib alone can do, for `make bench` to compare primgr with. It answers
-// GET /state with a fixed body, under the settings that primgr.cpp's Http_Server has (keep the two
-// alike), but for the threads. There are enough from the start: cpp-httplib's growing pool leaves
-// some connections of a burst without one, which makes the others faster, and wrk does not tell.
+// GET /state and HAProxy's checks with a fixed body, under the settings that primgr.cpp's
+// Http_Server has (keep the two alike), but for the threads. There are enough from the start:
+// cpp-httplib's growing pool leaves some connections of a burst without one, which makes the others
+// faster, and wrk does not tell.
 //
 //   bare ADDR PORT       serves until it is killed; prints nothing
 
@@ -30,8 +31,9 @@ int main(int argc, char** argv) {
     setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
   });
   server.set_default_headers({{"Cache-Control", "no-store"}});
-  server.Get("/state", [](const httplib::Request&, httplib::Response& to) {
+  const auto answer = [](const httplib::Request&, httplib::Response& to) {
     to.set_content(R"({"state":"Primary"})", "application/json");
-  });
+  };
+  server.Get("/state", answer).Options("/state", answer).Options("/replica", answer);
   return server.listen(argv[1], std::atoi(argv[2])) ? EXIT_SUCCESS : EXIT_FAILURE;
 }

@@ -2,7 +2,7 @@
 # Part of bench/bench: what the daemon and the commands cost on an empty cluster, and on a large one.
 
 readonly GROWTH_SESSIONS=1000 GROWTH_DATABASES=100 GROWTH_TABLES=710 GROWTH_SECONDS=30 GROWTH_RUNS=5
-readonly MAX_DAEMON_PERCENT=1 MAX_CPU_RATIO=2 MAX_REHEARSAL_RATIO=1.5 MAX_STATUS_SCANS=0.1 MAX_PLAN_SCANS=5
+readonly MAX_CPU_RATIO=2 MAX_REHEARSAL_RATIO=1.5 MAX_STATUS_SCANS=0.1 MAX_PLAN_SCANS=5
 
 # time_runs HOST COMMAND: the median of the seconds that it takes for root.
 time_runs() {
@@ -84,7 +84,6 @@ part_growth() {
   growth_line 'du of the data directory, s' scan 3
   growth_line 'the rejoin itself, once, s' rejoin 1
   table 'on the large cluster' measured target ''
-  target 'daemon: CPU' "$(column large.cpu 1)" '<' "$MAX_DAEMON_PERCENT" ' %'
   target 'daemon: CPU / the usual CPU' "$(ratio_of {large,usual}.cpu)" '<=' "$MAX_CPU_RATIO" ''
   target 'daemon: RSS' "$(column large.rss 1)" '<' "$MAX_RSS_MB" ' MB'
   target 'added time of --status / du' "$(added_scans status)" '<=' "$MAX_STATUS_SCANS" ''

@@ -10,12 +10,13 @@ on() { lab on "$@" >"$TMP/on.log" 2>&1 || fail "$1: this failed: $3: $(tail -n 3
 # sql_on HOST SQL: in the database postgres, as superuser.
 sql_on() { lab on "$1" postgres "psql -XAtqc ${2@Q}" 2>/dev/null; }
 
-# wait_for SECONDS WHAT COMMAND…: until the command succeeds.
+# wait_for SECONDS WHAT COMMAND…: until the command succeeds. A long wait tries less often, because each try takes processor
+# time from what it waits for.
 wait_for() {
-  local deadline=$((SECONDS + $1))
+  local since=$SECONDS
   until "${@:3}"; do
-    ((SECONDS < deadline)) || fail "waited for $1 s in vain: $2"
-    sleep 0.1
+    ((SECONDS - since < $1)) || fail "waited for $1 s in vain: $2"
+    if ((SECONDS - since < 10)); then sleep 0.1; else sleep 0.5; fi
   done
 }
 
@@ -32,12 +33,14 @@ primgr_hosts() {
 # shellcheck disable=SC2154  # set by cluster
 postgres_bin() { sed -n 's/^PGBIN=//p' <<<"$lab_env"; }
 
-# write_forever PSQL PACE: starts a new client every PACE seconds, whatever became of the earlier
-# ones. Prints the time of each commit and the address of its server.
+# write_forever PSQL PACE: starts a new client every PACE seconds, whatever became of the earlier ones. For each commit, it
+# prints the time, the row and the address of the server. The time is the client's, because a commit may wait for a standby.
 write_forever() {
+  local row
   while :; do
-    timeout 2 "$1" -XAtq -F ' ' 'host=10.99.0.254 port=5000 user=app dbname=postgres sslmode=disable' \
-      -c 'INSERT INTO written VALUES (extract(epoch FROM clock_timestamp())) RETURNING at, host(inet_server_addr())' 2>/dev/null &
+    row=$(exec timeout 2 "$1" -XAtq -F ' ' 'host=10.99.0.254 port=5000 user=app dbname=postgres sslmode=disable' \
+      -c 'INSERT INTO written VALUES (extract(epoch FROM clock_timestamp())) RETURNING at, host(inet_server_addr())' 2>/dev/null) &&
+      echo "$EPOCHREALTIME $row" &
     sleep "$2"
   done
 }
@@ -48,7 +51,7 @@ start_writer() {
   start writer lab exec -- bash -c "$(declare -f write_forever); write_forever $(postgres_bin)/psql $1"
 }
 
-# commits_since TIME: lines of time and address, in order, beginning with the last one before TIME.
+# commits_since TIME: those lines in order, beginning with the last one before TIME.
 commits_since() {
   sort -n "$TMP/writer.log" | awk -v since="$1" '$1 < since { last = $0; next } last { print last; last = "" } 1; END { if (last) print last }'
 }
@@ -59,7 +62,7 @@ longest_gap() { commits_since "$1" | awk 'NR > 1 && $1 - last > most { most = $1
 # count_lost_commits: how many of the acknowledged ones the primary lacks, and how many there are. The writer
 # must still run, because its end adds a message to its log.
 count_lost_commits() {
-  cut -d ' ' -f 1 "$TMP/writer.log" | sort >"$TMP/acknowledged"
+  cut -d ' ' -f 2 "$TMP/writer.log" | sort >"$TMP/acknowledged"
   echo "$(lab psql "$(current_primary)" -d postgres -Atc 'TABLE written' | sort | comm -23 "$TMP/acknowledged" - | wc -l) $(wc -l <"$TMP/acknowledged")"
 }
 
@@ -68,7 +71,7 @@ current_primary() { tail -n 1 "$TMP/writer.log" | sed 's/.*\./n/'; }
 
 # has_commits_since TIME [HOST]: whether there are 20 of them, on another host than that one.
 has_commits_since() {
-  awk -v since="$1" -v old="10.99.0.${2#n}" '$1 > since && $2 != old { n++ } END { exit n < 20 }' "$TMP/writer.log"
+  awk -v since="$1" -v old="10.99.0.${2#n}" '$1 > since && $3 != old { n++ } END { exit n < 20 }' "$TMP/writer.log"
 }
 
 # pg_basebackup streams too, under its own name.

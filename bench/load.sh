@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2153
-# Part of bench/bench: the events of patroni.sh while pgbench runs at a steady rate, with the data on
+# Part of bench/bench: the events of patroni.sh and a restart while pgbench runs at a steady rate, with the data on
 # a disk. Both systems bring the old primary back by themselves.
 
 readonly LOAD_SCALE=100 LOAD_RATE=500 LOAD_CLIENTS=8 LOAD_SECONDS=15 MAX_LOAD_ROUNDS=5
@@ -99,11 +99,6 @@ loaded_patroni_hosts() {
   fill_database
 }
 
-primgr_setup() {
-  local host
-  for host in "${HOSTS[@]}"; do on "$host" root "primgr --setup $1"; done
-}
-
 # ---- the events ---------------------------------------------------------------------------------
 
 transactions_so_far() { sql_on "$(current_primary)" 'SELECT count(*) FROM pgbench_history'; }
@@ -140,6 +135,9 @@ load_round() {
   longest_gap "$began" >>"$TMP/$name.switchover"
 
   run_load "$name" "$2"
+  time_restart "$name" "${system}_restart"
+
+  run_load "$name" "$2"
   note_estimate "$name" crash promotionSeconds
   old=$(current_primary) began=$EPOCHREALTIME
   lab kill "$old"
@@ -156,7 +154,7 @@ load_round() {
   sleep "$LOAD_SECONDS"
   lab heal "$old"
   time_until_streaming "$name.boot" on "$old" root "systemctl start --no-block $units"
-  echo "  $name: switchover, crash, lost host, boot: $(tail -qn 1 "$TMP/$name".{switchover,crash,lost,boot} | xargs)"
+  echo "  $name: switchover, restart, crash, lost host, boot: $(tail -qn 1 "$TMP/$name".{switchover,restart,crash,lost,boot} | xargs)"
 }
 
 # measure_under_load NAME ROUNDS: the rounds are to meet every phase of the loop that watches the primary.
@@ -179,10 +177,11 @@ estimate_error() {
 
 load_results() {
   local name label mode
-  table 'write downtime in s: median (longest)' switchover crash 'lost host' 'boot to streaming' 'commits lost' 'transactions/s'
+  table 'write downtime in s: median (longest)' switchover restart crash 'lost host' 'boot to streaming' 'commits lost' 'transactions/s'
   while read -r name label; do
-    line "$label" "$(median_and_longest "$name.switchover")" "$(median_and_longest "$name.crash")" "$(median_and_longest "$name.lost")" \
-      "$(median_and_longest "$name.boot")" "$(sed 's/ / of /' "$TMP/$name.commits")" "$(fixed 0 "$(column "$name.rate" 1)")"
+    line "$label" "$(median_and_longest "$name.switchover")" "$(median_and_longest "$name.restart")" \
+      "$(median_and_longest "$name.crash")" "$(median_and_longest "$name.lost")" "$(median_and_longest "$name.boot")" \
+      "$(sed 's/ / of /' "$TMP/$name.commits")" "$(fixed 0 "$(column "$name.rate" 1)")"
   done <<<"${LOAD_CONTENDERS#?}"
 
   table 'primgr / Patroni, medians' measured target ''
@@ -195,6 +194,7 @@ load_results() {
   done
   table primgr measured target ''
   target 'commits lost with --max-loss 0' "$(cut -d ' ' -f 1 "$TMP/primgr-sync.commits")" '==' 0 ''
+  target 'failovers after a restart' "$(count_failovers primgr-{readme,async,sync})" '==' 0 ''
   target 'error of the estimate / its tolerance' "$(estimate_error)" '<=' 1 ''
 }
 
@@ -214,7 +214,7 @@ part_load() {
 
   loaded_patroni_hosts
   measure_under_load patroni-async "$rounds"
-  on n1 root 'patronictl -c /etc/patroni/config.yml edit-config --force -s synchronous_mode=true'
+  patroni_make_synchronous
   measure_under_load patroni-sync "$rounds"
 
   section load "Other software: Patroni $(version_of patroni), etcd $(version_of etcd-server), repmgr $(version_of repmgr-common), PostgreSQL $(postgres_version). Each configuration has $rounds rounds. The processors were $(busy_percent "${ticks[@]}") % busy."

@@ -5,7 +5,7 @@
 #   SYSTEM_hosts SETTINGS      new hosts that run it
 #   SYSTEM_settle              waits until it is ready for the next event
 #   SYSTEM_switchover OLD
-#   SYSTEM_restart HOST        restarts PostgreSQL as an operator would
+#   SYSTEM_restart HOST        restarts PostgreSQL after a checkpoint, as its manual says
 #   SYSTEM_units               the systemd units that run it on a database host
 #   SYSTEM_after_crash OLD     makes the cluster whole again
 #   SYSTEM_rejoin OLD          what an operator has to do after the host of the old primary has booted
@@ -23,13 +23,17 @@ patroni-default      patroni  30,10,10     Patroni, defaults
 patroni-shortest     patroni  20,1,3       Patroni, shortest
 patroni-synchronous  patroni  20,1,3,true  Patroni, shortest, `synchronous_mode`'
 readonly MAX_PATRONI_ROUNDS=5 MAX_LOST_HOST_RATIO=0.42 MAX_VETO_RATIO=0.04
-readonly CHECKPOINT_SECONDS=3
 
 # ---- primgr -------------------------------------------------------------------------------------
 
 postgres_version() { sed -n 's|^PGBIN=.*/\([^/]*\)/bin$|\1|p' <<<"${lab_env:?}"; }
 
 primgr_units() { echo "postgresql@$(postgres_version)-main repmgrd primgr primgr-watch"; }
+
+primgr_setup() {
+  local host
+  for host in "${HOSTS[@]}"; do on "$host" root "primgr --setup $1"; done
+}
 
 watches_primary() {
   [[ $(lab psql "$1" -Atc "SELECT repmgr.get_upstream_node_id() = ${2#n} AND repmgr.get_upstream_last_seen() BETWEEN 0 AND 2") == t ]]
@@ -47,7 +51,7 @@ primgr_settle() {
 
 primgr_switchover() { on "$(next_host "$1")" postgres 'repmgr standby switchover --siblings-follow'; }
 
-primgr_restart() { on "$1" root "systemctl restart postgresql@$(postgres_version)-main"; }
+primgr_restart() { on "$1" postgres 'repmgr node service --action=restart --checkpoint'; }
 
 primgr_after_crash() {
   lab start "$1"
@@ -139,6 +143,8 @@ patroni_has_two_replicas() {
     awk -F '\t' '$5 == "running" || $5 == "streaming" { timelines[$6]++ } END { for (t in timelines) print timelines[t] }') == 3 ]]
 }
 
+patroni_make_synchronous() { on n1 root 'patronictl -c /etc/patroni/config.yml edit-config --force -s synchronous_mode=true'; }
+
 patroni_is_synchronous() { lab on n1 root 'patronictl -c /etc/patroni/config.yml show-config | grep -qx "synchronous_mode: true"'; }
 
 # Prints only the name of a host, because it becomes part of a command of root.
@@ -195,28 +201,6 @@ time_veto() {
   lab on "$1" postgres 'TIMEFORMAT=%R; for limit in 0 16MB; do sleep 0.3; time primgr --validate-failover $limit >/dev/null; done 2>&1 | xargs'
 }
 
-# restart_primary FILE SYSTEM: adds the downtime to FILE.restart, and 1 to FILE.replaced if a failover has followed, else 0.
-# The database is empty, so the checkpointer is held up for as long as it might take in production.
-restart_primary() {
-  local old began holder
-  old=$(current_primary) began=$EPOCHREALTIME
-  on "$old" root "pkill -STOP -f 'postgres: .*[c]heckpointer'"
-  on "$old" root "sleep $CHECKPOINT_SECONDS; pkill -CONT -f 'postgres: .*[c]heckpointer'" &
-  holder=$!
-  "$2_restart" "$old"
-  wait "$holder"
-  wait_for 180 'commits after the restart' has_commits_since "$EPOCHREALTIME" ''
-  sleep 5  # an election that is under way may still promote a standby
-  wait_for 180 'commits after any election' has_commits_since "$EPOCHREALTIME" ''
-  longest_gap "$began" >>"$1.restart"
-  if [[ $(current_primary) == "$old" ]]; then
-    echo 0 >>"$1.replaced"
-  else
-    echo 1 >>"$1.replaced"
-    "$2_rejoin" "$old"
-  fi
-}
-
 # contender_round NAME SYSTEM PAUSE: adds a line to each of $TMP/NAME.EVENT.
 contender_round() {
   local file=$TMP/$1 system=$2 pause=$3 old began units
@@ -227,9 +211,6 @@ contender_round() {
   "${system}_switchover" "$old"
   wait_for 120 'commits after the switchover' has_commits_since "$began" "$old"
   longest_gap "$began" >>"$file.switchover"
-
-  before_event "$system" "$pause"
-  restart_primary "$file" "$system"
 
   before_event "$system" "$pause"
   old=$(current_primary) began=$EPOCHREALTIME
@@ -276,7 +257,7 @@ measure_contender() {
   wait_for 60 'the first commits' has_commits_since 0 ''
   for ((round = 0; round < $4; round++)); do
     contender_round "$name" "$system" "$(awk "BEGIN { print 1 + $period * ($round + 0.5) / $4 }")"
-    echo "  $name: switchover, restart, crash, lost host, return: $(tail -qn 1 "$TMP/$name".{switchover,restart,crash,lost,back} | xargs)"
+    echo "  $name: switchover, crash, lost host, return: $(tail -qn 1 "$TMP/$name".{switchover,crash,lost,back} | xargs)"
   done
   before_event "$system" 0
   read -r -a units < <("${system}_units")
@@ -310,11 +291,6 @@ part_patroni() {
       "$(median_and_longest "$name.lost")" "$(median_and_longest "$name.back-gap")" "$(sed 's/ / of /' "$TMP/$name.commits")"
   done <<<"${CONTENDERS#?}"
 
-  table 'restart of the primary' 'write downtime in s: median (longest)' 'failovers'
-  while read -r name _ _ label; do
-    line "$label" "$(median_and_longest "$name.restart")" "$(sum "$name.replaced" 1) of $rounds"
-  done <<<"${CONTENDERS#?}"
-
   table 'old primary and daemons' 'rejoins' 'boot to streaming, s' 'commits on it' 'daemons per host' 'memory (PSS), MB'
   while read -r name system _ label; do
     read -r daemons memory <"$TMP/$name.daemons"
@@ -324,7 +300,7 @@ part_patroni() {
   done <<<"${CONTENDERS#?}"
 
   table 'shorter downtime' 'with defaults' 'with the shortest settings'
-  for event in switchover:switchover restart:restart crash:crash 'lost:lost host'; do
+  for event in switchover:switchover crash:crash 'lost:lost host'; do
     line "${event#*:}" "$(lead_of "${event%:*}" primgr-default patroni-default)" "$(lead_of "${event%:*}" primgr-8s patroni-shortest)"
   done
 

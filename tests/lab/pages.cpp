@@ -163,6 +163,8 @@ TEST_CASE("the commands of the guides and of Troubleshooting work as they stand"
     REQUIRE(lab.answers(primary, 509));
   };
   follow("operations.md", "## Drain a standby");
+  follow("operations.md", "## Restart PostgreSQL");
+  CHECK(lab.sql("n3", "SHOW wal_retrieve_retry_interval") == "500ms");
   follow("operations.md", "## Pause automatic failover");
   REQUIRE(has_all_votes("n1"));
   follow("nodes.md", "## Rename or move a node");

@@ -1,0 +1,95 @@
+# shellcheck shell=bash disable=SC2153
+# Part of bench/bench: a restart of a primary whose checkpoint is slow, with repmgr and with Patroni. The hosts and the
+# commands are those of patroni.sh.
+
+readonly CHECKPOINT_SECONDS=3 MAX_RESTART_ROUNDS=5
+# A limit against regressions: systemd and pg_ctlcluster take about as long as the server's own restart, and Patroni uses neither.
+readonly MAX_RESTART_RATIO=2.5
+
+# shellcheck disable=SC2016  # Markdown
+readonly RESTARTS='
+restart-plain         `systemctl restart`
+restart-primgr        `repmgr node service --action=restart --checkpoint`
+restart-no-loss       the same with `--max-loss 0`
+restart-short-retry   the same with `wal_retrieve_retry_interval = 500ms`
+restart-patroni       `patronictl restart`
+restart-patroni-sync  the same with `synchronous_mode`'
+
+systemctl_restart() { on "$1" root "systemctl restart postgresql@$(postgres_version)-main"; }
+
+# time_restart NAME COMMAND…: runs the command with the primary's name. Adds the downtime to $TMP/NAME.restart, and to
+# $TMP/NAME.replaced 1 if a failover has followed, else 0.
+time_restart() {
+  local old began
+  old=$(current_primary) began=$EPOCHREALTIME
+  "${@:2}" "$old"
+  wait_for 180 'commits after the restart' has_commits_since "$EPOCHREALTIME" ''
+  # Until a standby streams again, an election may be under way.
+  wait_for 300 'both standbys stream after the restart' both_standbys_stream
+  longest_gap "$began" >>"$TMP/$1.restart"
+  if [[ $(current_primary) == "$old" ]]; then echo 0; else echo 1; fi >>"$TMP/$1.replaced"
+}
+
+# count_failovers NAME…: how many of their restarts have caused one.
+count_failovers() {
+  local name
+  for name in "$@"; do cat "$TMP/$name.replaced"; done | awk '{ sum += $1 } END { print sum }'
+}
+
+# with_slow_checkpoint COMMAND HOST: the database is empty, so the checkpointer is held up for as long as it might take in
+# production.
+with_slow_checkpoint() {
+  on "$2" root "pkill -STOP -f 'postgres: .*[c]heckpointer'"
+  on "$2" root "sleep $CHECKPOINT_SECONDS; pkill -CONT -f 'postgres: .*[c]heckpointer'" &
+  "$1" "$2"
+  wait $!
+}
+
+# measure_restarts NAME SYSTEM COMMAND ROUNDS
+measure_restarts() {
+  local round
+  for ((round = 0; round < $4; round++)); do
+    before_event "$2" "$(quotient "$round + 0.5" "$4")"
+    time_restart "$1" with_slow_checkpoint "$3"
+  done
+  echo "  $1: $(xargs <"$TMP/$1.restart")"
+}
+
+begin_writing() {
+  stop writer
+  start_writer 0.05
+  wait_for 60 'the first commits' has_commits_since 0 ''
+}
+
+part_restart() {
+  local name label host rounds=$((ROUNDS < MAX_RESTART_ROUNDS ? ROUNDS : MAX_RESTART_ROUNDS))
+  ((EUID == 0)) || fail 'restart: the hosts need namespaces: run it as root'
+  "$HERE/../tools/install-packages" systemd patroni python3-etcd etcd-server
+
+  primgr_hosts 15s
+  begin_writing
+  measure_restarts restart-plain primgr systemctl_restart "$rounds"
+  measure_restarts restart-primgr primgr primgr_restart "$rounds"
+  primgr_setup '--max-loss 0'
+  measure_restarts restart-no-loss primgr primgr_restart "$rounds"
+  for host in "${HOSTS[@]}"; do
+    on "$host" postgres "psql -X -c \"ALTER SYSTEM SET wal_retrieve_retry_interval = '500ms'\" -c 'SELECT pg_reload_conf()'"
+  done
+  measure_restarts restart-short-retry primgr primgr_restart "$rounds"
+
+  patroni_hosts 20,1,3
+  begin_writing
+  measure_restarts restart-patroni patroni patroni_restart "$rounds"
+  patroni_make_synchronous
+  measure_restarts restart-patroni-sync patroni patroni_restart "$rounds"
+  stop writer
+
+  section restart "Other software: Patroni $(version_of patroni), repmgr $(version_of repmgr-common), PostgreSQL $(postgres_version). Each row has $rounds rounds, and the hosts had real-time priority."
+  table 'restart of the primary' 'write downtime in s: median (longest)' failovers
+  while read -r name label; do
+    line "$label" "$(pair "$name.restart" 1)" "$(count_failovers "$name")"
+  done <<<"${RESTARTS#?}"
+  table 'repmgr / Patroni, medians' measured target ''
+  target asynchronous "$(ratio_of restart-{primgr,patroni}.restart)" '<=' "$MAX_RESTART_RATIO" ''
+  target 'no loss, with the short interval' "$(ratio_of restart-{short-retry,patroni-sync}.restart)" '<=' "$MAX_RESTART_RATIO" ''
+}
