@@ -625,7 +625,7 @@ class Httplib_Server : public Http_Server, private httplib::Server {
     set_default_headers({{"Cache-Control", "no-store"}});
     set_keep_alive_timeout(Connections::request_time.count());  // for its Keep-Alive headers
     set_keep_alive_max_count(max_requests_per_connection);
-    set_idle_interval(1s);  // for close_late(), which each new connection runs too
+    set_idle_interval(100ms);  // limits a restart if stop() cannot connect, as without IPv6
     new_task_queue = [this] { return new Queue(connections_); };
     set_pre_routing_handler([this](const httplib::Request& request, httplib::Response& to) {
       answer(request, to);
@@ -666,7 +666,7 @@ class Httplib_Server : public Http_Server, private httplib::Server {
   }
 
   // Leaves the socket as it is, because the next process may go on with it. So the loop is woken by
-  // a connection; without one, it looks after a second.
+  // a connection; without one, it looks after 100 ms.
   void stop() override {
     connections_.end();
     if (svr_sock_.exchange(INVALID_SOCKET) == INVALID_SOCKET) return;

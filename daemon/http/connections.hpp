@@ -71,7 +71,7 @@ class Connections {
   };
   static constexpr std::chrono::seconds request_time{5};
 
-  // Closes the connections whose time is over. Call it at least once a second.
+  // Closes the connections whose time is over. Call it often.
   void close_late();
   // Closes the one that has waited longest, from the address that has the most, if it waits since
   // then. Returns whether it does. For a thread that has no memory.
