@@ -15,8 +15,7 @@ namespace {
 
 std::string config_file_of(const Node_Status& node) {
   if (node.config_file.empty()) return "/etc/primgr.conf";
-  return is_system_config(node.config_file) ? node.config_file
-                                            : "the file that primgr was started with";
+  return is_system_config(node.config_file) ? node.config_file : "primgr's configuration file";
 }
 
 bool is_plain_path(std::string_view path) {

@@ -85,7 +85,7 @@ TEST_CASE("a step quotes no value of a peer that is more than a plain path or a 
   Guessing_Nodes nodes;
   Json& node = nodes.at(3);
   node["repair"]["config"] = "/tmp/planted.conf";
-  std::string expected = "Set conninfo in the file that primgr was started with";
+  std::string expected = "Set conninfo in primgr's configuration file there";
   SUBCASE("a login on another host") {
     nodes.down(3, "refuses", "the server asks for a password", "login");
     node["guesses"]["conninfo"] = "host=planted.example dbname=repmgr user=postgres";
