@@ -13,9 +13,12 @@ restart-primgr        `repmgr node service --action=restart --checkpoint`
 restart-no-loss       the same with `--max-loss 0`
 restart-short-retry   the same with `wal_retrieve_retry_interval = 500ms`
 restart-patroni       `patronictl restart`
-restart-patroni-sync  the same with `synchronous_mode`'
+restart-patroni-sync  the same with `synchronous_mode`
+restart-strict        the same with `synchronous_mode_strict`'
 
 systemctl_restart() { on "$1" root "systemctl restart postgresql@$(postgres_version)-main"; }
+
+has_restart_ended() { [[ $(current_primary) != "$1" ]] || both_standbys_stream; }
 
 # time_restart NAME COMMAND…: runs the command with the primary's name. Adds the downtime to $TMP/NAME.restart, and to
 # $TMP/NAME.replaced 1 if a failover has followed, else 0.
@@ -24,8 +27,8 @@ time_restart() {
   old=$(current_primary) began=$EPOCHREALTIME
   "${@:2}" "$old"
   wait_for 180 'commits after the restart' has_commits_since "$EPOCHREALTIME" ''
-  # Until a standby streams again, an election may be under way.
-  wait_for 300 'both standbys stream after the restart' both_standbys_stream
+  # Until the standbys stream again, an election may be under way.
+  wait_for 180 'both standbys stream, or one is promoted' has_restart_ended "$old"
   longest_gap "$began" >>"$TMP/$1.restart"
   if [[ $(current_primary) == "$old" ]]; then echo 0; else echo 1; fi >>"$TMP/$1.replaced"
 }
@@ -47,10 +50,12 @@ with_slow_checkpoint() {
 
 # measure_restarts NAME SYSTEM COMMAND ROUNDS
 measure_restarts() {
-  local round
+  local round old
   for ((round = 0; round < $4; round++)); do
     before_event "$2" "$(quotient "$round + 0.5" "$4")"
+    old=$(current_primary)
     time_restart "$1" with_slow_checkpoint "$3"
+    [[ $(current_primary) == "$old" ]] || "$2_rejoin" "$old"
   done
   echo "  $1: $(xargs <"$TMP/$1.restart")"
 }
@@ -82,6 +87,8 @@ part_restart() {
   measure_restarts restart-patroni patroni patroni_restart "$rounds"
   patroni_make_synchronous
   measure_restarts restart-patroni-sync patroni patroni_restart "$rounds"
+  on n1 root 'patronictl -c /etc/patroni/config.yml edit-config --force -s synchronous_mode_strict=true'
+  measure_restarts restart-strict patroni patroni_restart "$rounds"
   stop writer
 
   section restart "Other software: Patroni $(version_of patroni), repmgr $(version_of repmgr-common), PostgreSQL $(postgres_version). Each row has $rounds rounds, and the hosts had real-time priority."
@@ -91,5 +98,5 @@ part_restart() {
   done <<<"${RESTARTS#?}"
   table 'repmgr / Patroni, medians' measured target ''
   target asynchronous "$(ratio_of restart-{primgr,patroni}.restart)" '<=' "$MAX_RESTART_RATIO" ''
-  target 'no loss, with the short interval' "$(ratio_of restart-{short-retry,patroni-sync}.restart)" '<=' "$MAX_RESTART_RATIO" ''
+  target 'no loss / synchronous_mode_strict' "$(ratio_of restart-{no-loss,strict}.restart)" '<=' "$MAX_RESTART_RATIO" ''
 }
