@@ -340,8 +340,8 @@ class Campaign {
     for (std::size_t i = 0; i < watch_.size(); ++i) {
       if (i != p && i != successor) lab_.attempt("cut " + name(p) + " " + name(i));
     }
-    const double last = seconds_now();
     lab_.attempt("cut " + name(p) + " " + name(successor));
+    const double last = seconds_now();
     take_over(successor);
     if (const auto took = watch_.first_other(p, last, 10)) isolated_.push_back(*took);
     hold(0, 4);
