@@ -3,6 +3,7 @@
 #include "base/text.hpp"
 #include "cluster/guards/objections.hpp"
 #include "ops/host/actions/diverged_wal.hpp"
+#include "ops/host/inspection/server_settings.hpp"
 #include "ops/repair/server_steps.hpp"
 
 namespace primgr::ops {
@@ -105,11 +106,14 @@ void Wal_Keeping::add_loss_record(const std::string& kept_in, bool is_moved, Pla
 }
 
 // The new primary has not archived the WAL that waits here, and point-in-time recovery needs it.
-// Crash recovery may add to it.
+// Crash recovery may add to it, and so may a segment that has lost its mark.
 void Wal_Keeping::add_archiving(const std::string& keep, bool is_moved, Plan& plan) const {
   const Host& host = context_.host;
-  const std::string command = may_archive_ ? read_archive_command(host) : "";
-  if (!may_archive_ || (command.empty() && host.postgres.data.unarchived.empty())) return;
+  if (!may_archive_) return;
+  const std::string command = read_archive_command(host);
+  const bool has_archiver =
+      !command.empty() || !read_server_setting(host, "archive_library").empty();
+  if (!has_archiver && host.postgres.data.unarchived.empty()) return;
   plan.add(Action{"Archive the WAL from before the failover that waits for the archiver",
                   host.postgres.owner,
                   Archive_Wal{command, *fork_, keep, names_before_redo(), !is_moved}});

@@ -210,6 +210,25 @@ TEST_CASE("standbys start in spite of an abandoned timeline in the archive, unti
   CHECK(lab.answers("n2", 202));
 }
 
+TEST_CASE("a rejoin archives a segment whose mark a power failure has removed" *
+          doctest::test_suite("lab-long")) {
+  if (!hosts_possible("a lost mark")) return;
+  const Archiving_Cluster cluster("--hosts debian", "");
+  const std::string discarded = cluster.crash_with_backlog("n1");
+  const std::string unmarked = cluster.hosts
+                                   .run("n1", "postgres",
+                                        "cd /var/lib/postgresql/*/main/pg_wal/archive_status && "
+                                        "mark=$(ls *.ready | tail -n 2 | head -n 1) && rm $mark && "
+                                        "basename $mark .ready")
+                                   .output;
+  REQUIRE(unmarked.size() == discarded.size());
+  REQUIRE(unmarked < discarded);
+  cluster.as_postgres("n1", "pgbackrest start");
+  cluster.repair("n1", "rejoin n[23]");
+  CHECK(cluster.is_archived(unmarked));
+  CHECK_FALSE(cluster.is_archived(discarded));
+}
+
 TEST_CASE("a damaged segment is not archived, and a rejoin that fails leaves no slot" *
           doctest::test_suite("lab-long")) {
   if (!hosts_possible("damaged kept WAL")) return;

@@ -12,6 +12,7 @@
 #include "ops/host/actions/perform.hpp"
 #include "ops/host/inspection/server.hpp"
 #include "ops/host/inspection/server_environment.hpp"
+#include "ops/host/inspection/server_settings.hpp"
 #include "ops/host/system/plan_error.hpp"
 
 namespace primgr::ops {
@@ -39,6 +40,18 @@ const std::string& system_identifier_of(const Host& host) {
 }
 
 // The functions from here on are called as the server's owner.
+
+// PostgreSQL does not flush a segment's mark to disk, so a power failure can remove it. The server
+// marks such a segment again only when it wants to recycle it, which after a rejoin it never does.
+// Only the segments of the fork's timeline are sure to have been this node's to archive.
+void restore_lost_marks(const fs::path& wal, const Timeline_End& fork) {
+  for (const Wal_Segment& segment : read_wal_segments(wal)) {
+    if (segment.timeline != fork.timeline || is_diverged(segment, fork)) continue;
+    const fs::path ready = status_file(wal, segment.name, "ready");
+    if (fs::exists(status_file(wal, segment.name, "done")) || std::ofstream(ready)) continue;
+    throw fs::filesystem_error("cannot create", ready, {errno, std::generic_category()});
+  }
+}
 
 // Takes the mark from the files of pg_wal that are diverged or damaged. Returns the damaged ones.
 Strings unmark_wrong_files(const Host& host, const Timeline_End& fork) {
@@ -102,6 +115,11 @@ void perform(const Host& host, const Archive_Wal& archive) {
       if (kept_in.empty()) record.archive_gap->kept_in.clear();
     });
   };
+  if (const std::string mode = read_server_setting(host, "archive_mode");
+      mode == "on" || mode == "always") {
+    const auto restore = [&] { restore_lost_marks(wal, archive.fork); };
+    do_as(owner, restore, tree_limit);
+  }
   const auto unmark = [&] { return unmark_wrong_files(host, archive.fork); };
   record_gap(call_as(owner, unmark, tree_limit), "");
   Strings left = call_as(owner, [&] { return find_unarchived(wal); });
