@@ -229,6 +229,25 @@ TEST_CASE("a rejoin archives a segment whose mark a power failure has removed" *
   CHECK_FALSE(cluster.is_archived(discarded));
 }
 
+TEST_CASE("the clone of an old primary's snapshot does not archive its incomplete segment" *
+          doctest::test_suite("lab-long")) {
+  if (!hosts_possible("a snapshot")) return;
+  const Archiving_Cluster cluster("--hosts debian", "");
+  const std::string complete = cluster.lab.sql("n1", "SELECT pg_walfile_name(pg_switch_wal())");
+  cluster.lab.sql("n1", "CHECKPOINT");
+  const std::string last = cluster.lab.sql("n1", "SELECT pg_walfile_name(pg_current_wal_lsn())");
+  const std::string home = "cd /var/lib/postgresql/[0-9]* && ";
+  cluster.as_postgres("n1", home + R"sh(
+    tar -cf snapshot --exclude=postmaster.pid --exclude='archive_status/*' main; [ $? -le 1 ])sh");
+  cluster.crash_with_backlog("n1");
+  cluster.as_postgres("n1", home + R"sh(rm -r main && tar -xpf snapshot &&
+    echo "archive_command = 'echo %f >>/tmp/archived'" >>main/postgresql.auto.conf)sh");
+  cluster.hosts.must("n1", "root", "primgr --repair clone " + cluster.primary() + " --yes");
+  const Ran archived = cluster.hosts.run("n1", "root", "cat /tmp/archived");
+  CHECK(mentions(archived, complete));
+  CHECK_FALSE(mentions(archived, last));
+}
+
 TEST_CASE("a damaged segment is not archived, and a rejoin that fails leaves no slot" *
           doctest::test_suite("lab-long")) {
   if (!hosts_possible("damaged kept WAL")) return;

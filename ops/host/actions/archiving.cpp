@@ -43,9 +43,12 @@ const std::string& system_identifier_of(const Host& host) {
 
 // PostgreSQL does not flush a segment's mark to disk, so a power failure can remove it. The server
 // marks such a segment again only when it wants to recycle it, which after a rejoin it never does.
-// Only the segments of the fork's timeline are sure to have been this node's to archive.
+// Only the segments of the fork's timeline are sure to have been this node's to archive. The last
+// one may be incomplete although it ends before the fork, as on a host restored from a snapshot.
 void restore_lost_marks(const fs::path& wal, const Timeline_End& fork) {
-  for (const Wal_Segment& segment : read_wal_segments(wal)) {
+  Wal_Segments complete = read_wal_segments(wal);
+  if (!complete.empty()) complete.pop_back();
+  for (const Wal_Segment& segment : complete) {
     if (segment.timeline != fork.timeline || is_diverged(segment, fork)) continue;
     const fs::path ready = status_file(wal, segment.name, "ready");
     if (fs::exists(status_file(wal, segment.name, "done")) || std::ofstream(ready)) continue;
