@@ -65,7 +65,6 @@ part_growth() {
   "$HERE/../tools/install-packages" systemd jq
   primgr_hosts 8s --postgres-set "max_connections = $((GROWTH_SESSIONS + 100))"
   start_writer 0.2
-  wait_for 60 'the first commits' has_commits_since 0 ''
   measure_size usual
   grow_cluster
   measure_size large

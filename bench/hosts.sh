@@ -45,10 +45,11 @@ write_forever() {
   done
 }
 
-# start_writer PACE: its commits are in $TMP/writer.log, until `stop writer`.
+# start_writer PACE: returns after its first commits. They are in $TMP/writer.log, until `stop writer`.
 start_writer() {
   wait_for 60 'HAProxy lets clients write' lab write 'CREATE TABLE IF NOT EXISTS written (at numeric)' >/dev/null 2>"$TMP/write.log"
   start writer lab exec -- bash -c "$(declare -f write_forever); write_forever $(postgres_bin)/psql $1"
+  wait_for 60 'the first commits' has_commits_since 0 ''
 }
 
 # commits_since TIME: those lines in order, beginning with the last one before TIME.

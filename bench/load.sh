@@ -62,7 +62,6 @@ start_load() {
   mkdir "$TMP/acknowledged.d"
   pgbench_script >"$TMP/transaction.sql"
   start_writer 0.05
-  wait_for 60 'the first commits' has_commits_since 0 ''
   lab write 'TRUNCATE pgbench_history' >/dev/null
   wait_for 600 'the standbys have caught up' have_replayed_all
   sql_on "$(current_primary)" CHECKPOINT

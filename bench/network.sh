@@ -64,7 +64,6 @@ part_network() {
   # From now on the standbys replicate with the conninfo that --setup has registered, as after a failover.
   for host in n2 n3; do on "$host" postgres 'repmgr standby follow'; done
   start_writer 0.2
-  wait_for 60 'the first commits' has_commits_since 0 ''
   primgr_settle
 
   section network "Other software: repmgr $(version_of repmgr-common). In the second row, the link of each host delays packets by $LINK_DELAY_MS ± $LINK_JITTER_MS ms and loses $LINK_LOSS_PERCENT % in each direction. Busy loops started by the benchmark: $BUSY_LOOPS."

@@ -254,7 +254,6 @@ measure_contender() {
   [[ $system != patroni ]] || period=$(cut -d , -f 2 <<<"$settings")
   "${system}_hosts" "$settings"
   start_writer 0.05
-  wait_for 60 'the first commits' has_commits_since 0 ''
   for ((round = 0; round < $4; round++)); do
     contender_round "$name" "$system" "$(awk "BEGIN { print 1 + $period * ($round + 0.5) / $4 }")"
     echo "  $name: switchover, crash, lost host, return: $(tail -qn 1 "$TMP/$name".{switchover,crash,lost,back} | xargs)"

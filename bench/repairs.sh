@@ -51,7 +51,6 @@ part_repairs() {
   "$HERE/../tools/install-packages" systemd
   primgr_hosts 8s
   start_writer 0.2
-  wait_for 60 'the first commits' has_commits_since 0 ''
   for host in "${HOSTS[@]}"; do
     on "$host" postgres "psql -Xc \"ALTER SYSTEM SET wal_keep_size = '3GB'\" -c 'SELECT pg_reload_conf()'"
   done

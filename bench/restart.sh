@@ -60,19 +60,13 @@ measure_restarts() {
   echo "  $1: $(xargs <"$TMP/$1.restart")"
 }
 
-begin_writing() {
-  stop writer
-  start_writer 0.05
-  wait_for 60 'the first commits' has_commits_since 0 ''
-}
-
 part_restart() {
   local name label host rounds=$((ROUNDS < MAX_RESTART_ROUNDS ? ROUNDS : MAX_RESTART_ROUNDS))
   ((EUID == 0)) || fail 'restart: the hosts need namespaces: run it as root'
   "$HERE/../tools/install-packages" systemd patroni python3-etcd etcd-server
 
   primgr_hosts 15s
-  begin_writing
+  start_writer 0.05
   measure_restarts restart-plain primgr systemctl_restart "$rounds"
   measure_restarts restart-primgr primgr primgr_restart "$rounds"
   primgr_setup '--max-loss 0'
@@ -81,9 +75,10 @@ part_restart() {
     on "$host" postgres "psql -X -c \"ALTER SYSTEM SET wal_retrieve_retry_interval = '500ms'\" -c 'SELECT pg_reload_conf()'"
   done
   measure_restarts restart-short-retry primgr primgr_restart "$rounds"
+  stop writer
 
   patroni_hosts 20,1,3
-  begin_writing
+  start_writer 0.05
   measure_restarts restart-patroni patroni patroni_restart "$rounds"
   patroni_make_synchronous
   measure_restarts restart-patroni-sync patroni patroni_restart "$rounds"
