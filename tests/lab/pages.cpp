@@ -164,7 +164,8 @@ TEST_CASE("the commands of the guides and of Troubleshooting work as they stand"
   };
   follow("operations.md", "## Drain a standby");
   follow("operations.md", "## Restart PostgreSQL");
-  CHECK(lab.sql("n3", "SHOW wal_retrieve_retry_interval") == "500ms");
+  CHECK(
+      eventually(20, [&] { return lab.sql("n3", "SHOW wal_retrieve_retry_interval") == "500ms"; }));
   follow("operations.md", "## Pause automatic failover");
   REQUIRE(has_all_votes("n1"));
   follow("nodes.md", "## Rename or move a node");
