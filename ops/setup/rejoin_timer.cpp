@@ -23,14 +23,19 @@ WantedBy=timers.target
 
 // The service has no sandbox, because a repair uses sudo and rewrites the data directory. The paths
 // in it have passed is_safe_path(), in the row `unit`.
+//
+// It waits for a start of PostgreSQL that systemd has queued, as at boot. A rejoin would take that
+// server for stopped, and fail when it starts.
 std::string rejoin_service_text(const Host& host) {
   const Agent& agent = host.agent;
+  const std::string& server = host.postgres.unit.name;
   const Strings lines = {
       "# Written by primgr --setup --auto-rejoin.",
       "[Unit]",
       "Description=Rejoin this PostgreSQL node to its cluster if it is safe",
       "Documentation=man:primgr(8)",
-      "After=" + full_unit_name(agent.unit.name),
+      "After=" + full_unit_name(agent.unit.name) +
+          (server.empty() ? "" : " " + full_unit_name(server)),
       "ConditionFileIsExecutable=" + agent.program,
       "StartLimitIntervalSec=0",
       "",

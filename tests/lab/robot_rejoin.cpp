@@ -52,7 +52,7 @@ class Rejoining_Cluster {
         60, [&] { return hosts_.run("n1", "root", "primgr --repair stop").status == 0; }));
     lab_.sql(primary, "SELECT repmgr.repmgrd_pause(false)");
     await_standstill("n1", "stopped on purpose");
-    // The timer may stop the server before systemd has finished starting it, which fails this.
+    // This fails if a run of the timer that has already begun stops the starting server.
     lab_.attempt("start n1");
     await_streaming("n1", primary);
     await_finished_repair("n1");
@@ -84,6 +84,31 @@ class Rejoining_Cluster {
     CHECK(stale_rows(writers.rows()).empty());
     CHECK(haproxy_.rounds() > 0);
     CHECK(haproxy_.overlaps().empty());
+  }
+
+  // A rejoin that took the server for stopped would fail when systemd starts it, and the timer
+  // would then do nothing for ten minutes.
+  void check_rejoin_waits_for_slow_start() const {
+    hosts_.must("n1", "root", R"(
+        cd /etc/systemd/system && mkdir postgresql-.service.d &&
+        printf '[Service]\nExecStartPre=sh -c "until test -e /run/go; do sleep 0.1; done"\n' \
+          >postgresql-.service.d/slow.conf)");
+    lab_.run("poweroff n1");
+    const std::string primary = await_primary_after("n1");
+    lab_.run("boot n1");
+    const auto is_due_and_queued = [&] {
+      return hosts_
+                 .run("n1", "root",
+                      "primgr --repair --unattended --dry-run | grep -q '^Rejoin n1' &&"
+                      " systemctl list-jobs primgr-rejoin.service | grep -q waiting")
+                 .status == 0;
+    };
+    const auto has_begun = [&] { return journal("n1").find("[1/") != std::string::npos; };
+    REQUIRE(eventually(60, [&] { return has_begun() || is_due_and_queued(); }));
+    CHECK_FALSE(has_begun());
+    hosts_.must("n1", "root", "touch /run/go");
+    await_streaming("n1", primary);
+    await_finished_repair("n1");
   }
 
  private:
@@ -152,6 +177,13 @@ TEST_CASE("automatic rejoin follows a boot within 30 s; an operator's stop or pa
   const std::string primary = cluster.check_stopped_server_is_left_alone();
   cluster.check_pause_holds_rejoin(primary);
   cluster.check_rejoin_after_power_failure(primary);
+}
+
+// On Debian the daemon itself starts after PostgreSQL, which would hide the race.
+TEST_CASE("automatic rejoin waits until systemd has started PostgreSQL at boot" *
+          doctest::test_suite("lab-long")) {
+  if (!hosts_possible("automatic rejoin")) return;
+  Rejoining_Cluster("redhat").check_rejoin_waits_for_slow_start();
 }
 
 TEST_SUITE_END();

@@ -164,6 +164,7 @@ TEST_CASE("a second cluster gets its own configuration and units") {
   const std::string unit =
       example.files["/etc/systemd/system/primgr-rejoin-b.service"].text.value_or("");
   CHECK(count(unit, "--config /etc/primgr/b.conf --repair --unattended") == 1);
+  CHECK(count(unit, "\nAfter=primgr@b.service postgresql@15-main.service\n") == 1);
 }
 
 TEST_CASE(
