@@ -325,5 +325,29 @@ verb_boot() {
   must_on "$1" root 'systemctl start --no-block multi-user.target'
 }
 
+## add-host NAME [node|witness|plain]
+##                      a new host with the next address, and nothing of the cluster on it. A node or a witness has PostgreSQL
+##                      as its package leaves it, but stopped; a plain host has no server, like lb
+verb_add_host() {
+  local name=${1:-} kind=${2:-node} system=$OPT_HOSTS other
+  need_hosts add-host
+  [[ $kind =~ ^(node|witness|plain)$ ]] || wrong 'add-host NAME [node|witness|plain]'
+  check_name "$name"
+  [[ $name != lb && -z ${ID[$name]:-} ]] || wrong "add-host: $name is there already"
+  describe_in_netns "$((${#NODES[@]} + 1))" "$name" "$kind" "${SITE[${NODES[0]}]}" >>"$DIR/nodes"
+  NODES=()
+  load
+  connect_node "$name" >>"$DIR/lab.log" 2>&1 || fail "add-host: see the end of $DIR/lab.log"
+  [[ $kind != plain ]] || system=plain
+  start_host "$name" "$system"
+  eventually is_booted "$name" || fail "no systemd on $name: see $DIR/hosts/$name.log"
+  link_files "$name"
+  for other in "${NODES[@]}" lb; do
+    first_pid "$other" >/dev/null || continue
+    [[ $other == "$name" ]] || must_on "$other" root "echo '${ADDRESS[$name]} $name' >>/etc/hosts"
+    [[ -z $OPT_SSH || $other == lb ]] || let_in_by_ssh "$other"
+  done
+}
+
 ## hosts                the lines that /etc/hosts has for them
 verb_hosts() { known_hosts; }

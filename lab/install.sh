@@ -1,16 +1,8 @@
 # shellcheck shell=bash disable=SC2153
 # Part of lab/lab: puts primgr on the hosts, at either level of README.md, by the commands that are printed there.
 
-# readme_commands HEADING: the commands of that section, each on one line, with a prompt in place of the comment that names its hosts.
-readme_commands() {
-  awk -v heading="### $1" '
-    /^#/ { inside = ($0 == heading) }
-    !sub(/^    +/, "") { prompt = ""; next }
-    inside && sub(/^# As root on /, "") { gsub(/, | and /, ","); prompt = "root@" substr($0, 1, length($0) - 1) "#"; next }
-    prompt == "" { next }
-    /&&$/ { command = command $0 " "; next }
-    { print prompt, command $0; command = "" }' "$HERE/../README.md"
-}
+# readme_commands HEADING
+readme_commands() { "$HERE/commands" "$HERE/../README.md" "$1"; }
 
 # follow_readme [eventually]: runs and prints the lines of readme_commands on its standard input; with `eventually`, each until it
 # succeeds. The nodes may have other names here.
