@@ -60,6 +60,13 @@ Advices admit_primgr(const Cluster_View& view, const Node_Status& node) {
   // --setup manages the role primgr, and its rule in pg_hba.conf.
   const bool is_managed = node.role.empty() || node.role == "primgr";
   Advices grant = {{is_managed ? Repair::set_up : Repair::grant_role, writer, node, refuses}};
+  if (is_managed && writer.lacks_setup) {
+    // --setup would also change the failover of that node.
+    grant = {{Repair::by_hand, writer, node,
+              "PostgreSQL on {other} is running, but refuses the role primgr. Run primgr.sql on "
+              "{node}, as in doc/health-check.md#log-in-without-superuser-privileges, and do not "
+              "promote another node."}};
+  }
 
   if (reason.cause() == Cause::login) {
     if (node.uses_tcp) {
@@ -74,7 +81,9 @@ Advices admit_primgr(const Cluster_View& view, const Node_Status& node) {
                "node."}};
     }
     if (&writer == &node) return grant;
-    return or_else({{Repair::set_up, node, refuses}}, if_no_help, grant);
+    const Advices admit = {{Repair::set_up, node, refuses}};
+    return writer.lacks_setup ? or_else(grant, if_no_help, admit)
+                              : or_else(admit, if_no_help, grant);
   }
   if (reason.cause() == Cause::right) {
     // A witness has a server of its own, and --setup needs repmgr.nodes there.

@@ -99,8 +99,8 @@ void Journal::looked(const Core& core, Time now) {
   named_since_ = core.names_itself() ? std::optional(named_since_.value_or(now)) : std::nullopt;
   if (facts.superuser && !superuser_logged_) {
     lines.emplace_back(Log_Level::warning,
-                       "primgr is logged in as a superuser, but needs no such privileges: run "
-                       "primgr --setup as root to create a role for it");
+                       "primgr is logged in as a superuser, but needs no such privileges: see "
+                       "doc/health-check.md#log-in-without-superuser-privileges");
     superuser_logged_ = true;
   }
   const Reason problem = nodes_problem(core);

@@ -165,8 +165,8 @@ Lag measure_lag(const Facts& facts, const Replay_History& history) {
                 r.problem.empty() ? "the state of replication could not be read" : r.problem};
   }
   if (r.receiving && r.status.empty()) {
-    return {.problem = {"primgr may not read the state of the WAL receiver: run primgr --setup "
-                        "on the primary",
+    return {.problem = {"primgr may not read the state of the WAL receiver: its role lacks a "
+                        "privilege",
                         Cause::right}};
   }
   Lag lag{.known = true, .streaming = r.status == "streaming"};
@@ -241,7 +241,7 @@ Sync_Report find_standby(const Replication& replication, std::string_view name, 
   if (!found) return unknown_sync("no standby with this application_name streams from it");
   if (!is_sync_state(found->sync)) {
     return unknown_sync(
-        "its primgr may not read the state of standbys: run primgr --setup on the primary");
+        "its primgr may not read the state of standbys: its role lacks a privilege");
   }
   // The primary does not wait yet for a standby that is catching up, whatever its configured role.
   if (found->state != "streaming")

@@ -40,16 +40,20 @@ constexpr Words words[] = {
     {Cause::unauthenticated, "unauthenticated", "does not authenticate itself",
      "an older primgr or another program answers on its port; upgrade primgr there, or see "
      "\"Before a downgrade\" in doc/upgrade.md"},
-    {Cause::no_key, "noKey", "has no cluster key", "run primgr --setup there"},
+    {Cause::no_key, "noKey", "has no cluster key",
+     "give all nodes the same cluster_key_file; on a managed node without that setting, --setup "
+     "fetches the key"},
     {Cause::wrong_key, "wrongKey", "has a different cluster key",
-     "on a witness, run primgr --setup; on a standby, primgr --repair; or compare cluster_key_file "
-     "on all nodes"},
+     "give all nodes the same cluster_key_file; without that setting, a managed witness gets the "
+     "key from --setup, and a standby from --repair"},
     {Cause::bad_signature, "badSignature", "sent a response with an invalid signature",
      "check which program answers at its address, and any proxy between the nodes"},
     {Cause::key_required, "keyRequired", "requires a cluster key, which this node does not have",
-     "run primgr --setup on the node that reports this"},
+     "give all nodes the same cluster_key_file; on a managed node without that setting, --setup "
+     "fetches the key"},
     {Cause::older_key, "olderKey", "does not have the newest cluster key yet",
-     "a standby gets it by replication; on a witness, run primgr --setup"},
+     "give all nodes the same cluster_key_file; without that setting, a standby gets the key by "
+     "replication, and a managed witness from --setup"},
     {Cause::stopped, "stopped", "", ""},
     {Cause::other_socket, "otherSocket", "", ""},
     {Cause::starting, "starting", "", ""},

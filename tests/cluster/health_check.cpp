@@ -110,6 +110,26 @@ TEST_CASE("a server that refuses the health check is no reason to run --setup") 
   CHECK(nodes.next().starts_with("PostgreSQL on n3 refuses primgr: no pg_hba.conf entry."));
 }
 
+TEST_CASE("a node that lacks its role is no reason to run --setup on a primary without it") {
+  Unmanaged_Nodes nodes;
+  nodes.at(3)["healthCheckOnly"] = false;
+  SUBCASE("the login is refused") {
+    nodes.down(3, "refuses", "role primgr does not exist", "login");
+  }
+  SUBCASE("a privilege is missing") {
+    nodes.down(3, "refuses", "permission denied", "right");
+  }
+  CHECK(nodes.next().starts_with("PostgreSQL on n3 is running, but refuses the role primgr."));
+  CHECK(count(nodes.screen(), "root@n1# primgr --setup") == 0);
+}
+
+TEST_CASE("what a node logs about a key also helps a node without --setup") {
+  for (const Cause cause :
+       {Cause::no_key, Cause::wrong_key, Cause::key_required, Cause::older_key}) {
+    CHECK(what_to_check(cause).starts_with("give all nodes the same cluster_key_file"));
+  }
+}
+
 TEST_CASE("--status says that it cannot tell where a load balancer without send-state routes") {
   Unmanaged_Nodes nodes;
   Json check = {{"address", "10.0.0.9"}, {"request", "OPTIONS /state"}, {"ageSeconds", 0}};

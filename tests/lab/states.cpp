@@ -687,7 +687,7 @@ TEST_CASE("without pg_read_all_stats only the lag is unknown, and the reason say
       "REVOKE pg_read_all_stats FROM primgr; REVOKE USAGE ON SCHEMA primgr FROM primgr, PUBLIC");
   CHECK(lab.answers("n2", 503, "/replica"));
   CHECK(Json::parse(lab.ask("n2", "/replica").body)["reason"] ==
-        "primgr may not read the state of the WAL receiver: run primgr --setup on the primary");
+        "primgr may not read the state of the WAL receiver: its role lacks a privilege");
   CHECK(lab.ask("n2").status == 202);
   CHECK(lab.ask("n1").status == 200);
 }

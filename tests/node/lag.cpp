@@ -90,7 +90,7 @@ TEST_CASE("lag: what is not known is unbounded, never zero") {
     return found;
   };
   CHECK(unbounded([](auto& r) { r = {}; }).problem == "the state of replication could not be read");
-  CHECK(unbounded([](auto& r) { r.status.clear(); }).problem.find("primgr --setup") !=
+  CHECK(unbounded([](auto& r) { r.status.clear(); }).problem.find("lacks a privilege") !=
         std::string::npos);
   CHECK(unbounded([](auto& r) { r.sender_lsn.reset(); }).streaming);
   CHECK(unbounded([](auto& r) { r.position.reset(); }).streaming);

@@ -355,6 +355,7 @@ TEST_CASE("a superuser in conninfo is logged once") {
   world.look(facts);
   world.look(facts);
   CHECK(world.logged("superuser") == 1);
+  CHECK(world.logged("--setup") == 0);  // the health check alone logs in like this
 }
 
 TEST_CASE("a blocked list of nodes stays in use, and is logged once with its age") {
