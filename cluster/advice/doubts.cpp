@@ -99,15 +99,12 @@ std::vector<Left_Out_Node> find_left_out(const std::vector<Node_Status>& nodes) 
   return found;
 }
 
+// The level of the node does not tell whose file HAProxy runs. A reload could leave sessions that
+// are no longer checked.
 std::string Left_Out_Node::describe() const {
-  const Node& row = node->row;
-  const std::string host = row.host.empty() || !is_word(row.host) ? row.name : row.host;
-  const std::string remedy =
-      node->lacks_setup
-          ? "Add a server line for that node to its configuration"
-          : "Download its configuration again from http://" + host + ":5999/haproxy.cfg";
-  return balancer + " checks other nodes, and not " + row.name + ". " + remedy +
-         ", and reload HAProxy.";
+  return balancer + " checks other nodes, and not " + node->row.name +
+         ". Add a server line for that node to its configuration, or install the generated file "
+         "again. Then restart HAProxy, which closes its sessions.";
 }
 
 // Any standby may be ahead at the moment of a failure, and any voter's vote may be needed then.

@@ -583,7 +583,8 @@ TEST_CASE("--check-cluster finds what a first set-up gets wrong") {
       {"add a witness",
        [](Json&, Json& s, Json&) { s["failover"]["problems"] = {"add a witness"}; }},
       {"send-state", [](Json& c, Json&, Json&) { c["loadBalancers"] = Json::array(); }},
-      {"lb1 checks other nodes, and not n2",
+      {"lb1 checks other nodes, and not n2. Add a server line for that node to its configuration, "
+       "or install the generated file again. Then restart HAProxy",
        [](Json&, Json& s, Json& n) {
          n["loadBalancers"] = Json::array();
          s["nodes"][0]["loadBalancers"] = {
