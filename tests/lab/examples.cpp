@@ -275,8 +275,7 @@ std::string keepalived_conf(const Lab& lab, const std::string& node, const std::
   put_program(check, example("keepalived-check",
                              {{"primgr --once", lab.primgr_command(node) + " --once"}}));
   return example("keepalived.conf",
-                 {{"\"/usr/local/lib/primgr/keepalived-check\"", "\"" + check + "\""},
-                  {"script_user primgr", "script_user postgres"},
+                 {{"/usr/local/lib/primgr/keepalived-check", check},
                   {"unicast_src_ip 10.0.0.1", "unicast_src_ip " + lab.address(node)},
                   {"        10.0.0.2\n        10.0.0.3\n", "        " + lab.address(other) + "\n"},
                   {"10.0.0.100/24", "10.99.0.100/24"}});
