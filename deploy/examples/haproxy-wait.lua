@@ -1,5 +1,6 @@
 -- haproxy-wait.lua: makes new connections wait up to 10 s for a primary instead of failing. An application that cannot
--- retry then sees a short failover as a slow connection. Add this line to the section `global` of haproxy.cfg:
+-- retry then sees a short failover as a slow connection. It needs the generated haproxy.cfg. Add this line to the
+-- section `global`:
 --
 --     lua-load /etc/haproxy/haproxy-wait.lua
 --

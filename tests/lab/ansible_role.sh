@@ -2,6 +2,9 @@
 # ansible_role.sh debian|redhat: applies the Ansible role to a lab of its own: in check mode, for real, and once more, which must
 # change nothing. It must refuse an older write section in conf.d. Ansible runs on lb, and reaches the nodes by ssh. As root, in a
 # built checkout. Errors: status 1.
+# It plays 'Ansible' in doc/automation.md.
+# play: debian
+# play: redhat
 set -euo pipefail
 export LAB=${LAB:-ansible-$$}
 trap 'lab/lab down' EXIT

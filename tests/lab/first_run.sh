@@ -1,29 +1,19 @@
 #!/bin/bash
 # first_run.sh: installs only the health check on a lab of its own, on hosts for which primgr's guesses are wrong. It follows
 # what --status and doc/health-check.md print, and then adds a second cluster. As root, in a built checkout.
-# Errors: status 1, after what was expected.
-set -euo pipefail
-cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.."
+# play:
+# shellcheck source=tests/manual/player.sh
+. "$(dirname "$0")/../manual/player.sh"
 
-readonly nodes=(n1 n2 n3) second='primgr --config /etc/primgr/second.conf'
-export LAB=${LAB:-first-run-$$}
-trap 'lab/lab down' EXIT
-
-on() { lab/lab on "$@"; }
-step() { echo "$SECONDS s: $*"; }
+readonly second='primgr --config /etc/primgr/second.conf'
 
 # expect HOST COMMAND TEXT: waits until the output of root's command has that text, and leaves the output in `said`.
 expect() {
-  local end=$((SECONDS + 90))
+  local end=$((SECONDS + patience))
   until said=$(on "$1" root "$2" 2>&1) || true; [[ $said == *"$3"* ]]; do
-    ((SECONDS < end)) || fail "on $1, $2 prints: $3"
+    ((SECONDS < end)) || fail "on $1, $2 prints: $3"$'\n'"$said"
     sleep 0.5
   done
-}
-
-fail() {
-  printf 'expected: %s\n%s\n' "$*" "${said:-}"
-  exit 1
 }
 
 # expect_guess HOST PRIMGR TEXT: the next step has that text, and no command is suggested.
@@ -32,17 +22,6 @@ expect_guess() {
   said=$(on "$1" root "$2 --status") || true
   echo "$said"
   ! grep -q -e '^    [a-z]*@' -e 'is not running' <<<"$said" || fail 'no repair is suggested, and no server is called stopped'
-}
-
-# follow HEADING [HOST]: runs the commands of that section of the manual on the hosts of their prompts, or only on HOST.
-follow() {
-  local prompt command host hosts
-  while read -r prompt command; do
-    hosts=${prompt#root@}
-    hosts=${2:-${hosts%#}}
-    [[ $command != *--status ]] || expect "$hosts" "$command" 'Primary: '
-    for host in ${hosts//,/ }; do on "$host" root "$command" >/dev/null </dev/null || fail "this works on $host: $command"; done
-  done < <(awk -v heading="## $1" '/^#/ { inside = ($0 == heading) } inside && /^    root@/' doc/health-check.md)
 }
 
 # n1 has its repmgr.conf beside postgresql.conf, n2 asks for passwords, and n3 has its socket in /tmp.
@@ -64,7 +43,7 @@ follow_status() {
   on n2 root "echo \"$setting\" >>/etc/primgr.conf && systemctl restart primgr"
 
   expect_guess n3 primgr 'PrivateTmp=no'
-  follow 'What primgr guesses' n3
+  commands_of doc/health-check.md 'What primgr guesses' | sed 's/@n1,n2,n3/@n3/' | follow
 
   expect_guess n2 primgr 'primgr on n1 has found no repmgr.conf'
   on n1 root "echo 'repmgr_conf = $settings/repmgr.conf' >>/etc/primgr.conf && systemctl restart primgr"
@@ -75,7 +54,7 @@ follow_status() {
 # With the PATH of Debian's cron.
 check_cron_job() {
   local job host ran=''
-  job=$(grep '^    PATH=' doc/command-line.md)$'\necho ran'
+  job=$(block doc/command-line.md 'Use in shell scripts' PATH=)$'\necho ran'
   for host in "${nodes[@]}"; do ran+=$host:$(on "$host" postgres "PATH=/usr/bin:/bin; $job"); done
   [[ $ran == n1:rann2:n3: ]] || fail "the job runs only on n1: $ran"
   ! on n1 postgres "${job/primgr --once/missing-primgr}" 2>/dev/null || fail 'the job fails if primgr is missing'
@@ -116,10 +95,8 @@ forget_peer_port() {
 }
 
 step 'hosts that differ from the guesses'
-lab/lab up --hosts debian --bare >/dev/null
+up --hosts debian --bare
 lab/lab run-own-services
-unit=$(lab/lab env | sed -n 's/^PG_UNIT=//p')
-pgbin=$(lab/lab env | sed -n 's/^HOST_PGBIN=//p')
 settings=/etc/postgresql/$(basename "${pgbin%/bin}")/main
 make_guesses_wrong
 lab/lab install-health-check >/dev/null
@@ -128,10 +105,12 @@ follow_status
 check_cron_job
 step 'a second cluster'
 create_second_cluster
-follow 'A second cluster on the same hosts'
+recipe doc/health-check.md 'A second cluster on the same hosts'
+play 'systemctl enable'
+expect n1 "$second --status" 'Primary: '
+play
 expect n1 "$second --status" '| 3 of 3 |'
 expect n1 "$second --once real-primary" n2
 expect n2 'primgr --once real-primary' n1
 step 'the same without peer_port'
 forget_peer_port
-step passed

@@ -18,7 +18,6 @@
 #include "base/file.hpp"
 #include "base/text.hpp"
 #include "daemon/api/endpoints.hpp"
-#include "tests/lab/hosts.hpp"
 #include "tests/lab/lab.hpp"
 #include "tests/lab/nodes.hpp"
 #include "tests/libpq.hpp"
@@ -198,64 +197,6 @@ class Balancer_Host {
 };
 
 }  // namespace
-
-TEST_CASE("doc/loadbalancer.md: the configuration serves IPv6 on request") {
-  if (!hosts_possible("IPv6 in haproxy.cfg")) return;
-  const std::string page = read_file("doc/loadbalancer.md");
-  const Lab lab("--hosts debian --no-repmgrd");
-  const Hosts hosts(lab);
-  const auto follow = [&](const std::string& heading) {
-    for (const Command& command : commands_of(text_below(page, heading))) hosts.follow(command);
-  };
-  const auto serves = [&](const std::string& address) {
-    const auto in_recovery = [&](const std::string& port) {
-      const std::string psql = "psql -h " + address + " -p " + port + " -U app -d postgres";
-      return hosts.run("lb", "root", psql + " -XAtc 'SELECT pg_is_in_recovery()'").output;
-    };
-    return in_recovery("5000") == "f" && in_recovery("5001") == "t";
-  };
-  CHECK(eventually(20, [&] { return serves("127.0.0.1"); }));
-  // An IPv6 listener would keep HAProxy from starting on a kernel without IPv6.
-  CHECK(hosts.run("lb", "root", "ss -6Hltn 'sport = :5000 or sport = :5001'").output == "");
-
-  follow("## IPv6");
-  CHECK(eventually(20, [&] { return serves("::1") && serves("127.0.0.1"); }));
-}
-
-TEST_CASE(
-    "doc/loadbalancer.md: PostgreSQL has an HAProxy beside the one that serves other things") {
-  if (!hosts_possible("an HAProxy beside another")) return;
-  const std::string page = read_file("doc/loadbalancer.md");
-  const Lab lab("--hosts debian");
-  const Hosts hosts(lab);
-  CHECK(shell("cp deploy/examples/haproxy-postgres.service deploy/examples/haproxy-reload " +
-              lab_folder())
-            .status == 0);
-  hosts.must("lb", "root",
-             "cp /run/lab/haproxy-{postgres.service,reload} . && printf 'defaults\\n mode http\\n "
-             "timeout client 5s\\nfrontend web\\n bind *:8080\\n"
-             " http-request return status 200 content-type text/plain string mine\\n'"
-             " >/etc/haproxy/haproxy.cfg && systemctl restart haproxy");
-  hosts.must("lb", "root", "echo HAPROXY_LISTEN_IPV6=yes >>/etc/default/haproxy");
-  for (const Command& command : commands_of(text_below(page, "## Run a second HAProxy instance")))
-    hosts.follow(command);
-  const auto both_serve = [&] {
-    CHECK(eventually(20, [&] {
-      return lab.attempt(
-                    "exec psql -h 10.99.0.254 -p 5000 -U app -d postgres -XAtc "
-                    "'SELECT host(inet_server_addr())'")
-                 .output == lab.address("n1");
-    }));
-    CHECK(eventually(
-        20, [&] { return lab.attempt("exec curl -s 10.99.0.254:8080").output == "mine"; }));
-    CHECK(
-        eventually(20, [&] { return lab.attempt("exec pg_isready -h ::1 -p 5000").status == 0; }));
-  };
-  both_serve();
-  hosts.must("lb", "root", "systemctl reload haproxy-postgres");
-  both_serve();
-  hosts.must("lb", "root", "systemctl stop haproxy-postgres && systemctl stop haproxy");
-}
 
 TEST_CASE("two HAProxy hosts: their address moves to the one that has a Primary") {
   if (!lab_possible("two HAProxy hosts")) return;

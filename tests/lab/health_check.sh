@@ -6,38 +6,15 @@
 #   witness    the third node is a witness
 #   own-role   before --setup, primgr gets its role by hand
 #   short      ends when the old primary has returned, and leaves --check-cluster out
-# Errors: status 1, after what was expected.
-set -euo pipefail
-cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.."
+# play: debian
+# play: redhat witness
+# play: debian witness own-role
+# shellcheck source=tests/manual/player.sh
+. "$(dirname "$0")/../manual/player.sh"
 
-readonly kind=$1 variant=" ${*:2} " nodes=(n1 n2 n3)
-export LAB=${LAB:-health-check-$$}
-trap 'lab/lab down' EXIT
+readonly kind=$1 variant=" ${*:2} "
 
 is() { [[ $variant == *" $1 "* ]]; }
-on() { lab/lab on "$@"; }
-step() { echo "$SECONDS s: $*"; }
-
-fail() {
-  local node
-  echo "expected: $*"
-  on n3 root 'primgr --status' || true
-  for node in "${nodes[@]}"; do on "$node" root 'pgrep -x repmgrd' >/dev/null || echo "repmgrd does not run on $node"; done
-  exit 1
-}
-
-# await WHAT COMMAND…
-await() {
-  local end=$((SECONDS + 90)) said
-  until said=$("${@:2}" 2>&1); do
-    ((SECONDS < end)) || fail "$1"$'\n'"$said"
-    sleep 0.5
-  done
-}
-
-# says HOST COMMAND TEXT: whether the output of root's command has that text.
-says() { [[ $(on "$1" root "$2" 2>&1) == *"$3"* ]]; }
-answers() { [[ $(lab/lab http "$1" /state) == "HTTP/1.1 $2 "* ]]; }
 mentions_setup_once() { [[ $(grep -o -e --setup <<<"$1" | wc -l) == 1 ]] || fail "--setup is mentioned once in: $1"; }
 has_all_votes() { says n3 'primgr --status' '| 3 of 3 |'; }
 
@@ -47,29 +24,6 @@ write() {
     -c \"SELECT 'n' || split_part(host(inet_server_addr()), '.', 4)\" -v ON_ERROR_STOP=1"
 }
 writes_go_to() { [[ $(write 2>/dev/null) == "$1" ]]; }
-
-# commands_of PAGE HEADING: the lines with a prompt in that section.
-commands_of() { awk -v heading="$2" '/^#/ { inside = ($0 ~ "^#+ " heading "$") } inside && /^    [a-z]+@[a-z0-9,]+[#$] /' "$1"; }
-
-# follow [HOST]: runs the commands on its standard input, each on the hosts of its prompt. Lines for a file and SQL, as --check-cluster
-# prints them, are applied on HOST.
-follow() {
-  local line host file='' prompt='^    ([a-z]+)@([a-z0-9,]+)[#$] (.*)' user hosts command
-  while IFS= read -r line; do
-    if [[ $line =~ $prompt ]]; then
-      user=${BASH_REMATCH[1]} hosts=${BASH_REMATCH[2]} command=${BASH_REMATCH[3]}
-      for host in ${hosts//,/ }; do on "$host" "$user" "$command" >/dev/null || fail "this works on $host: $command"; done
-    elif [[ $line =~ ^\ {4}(/.*):$ ]]; then
-      file=${BASH_REMATCH[1]}
-    elif [[ $line == '    SQL:' ]]; then
-      file=''
-    elif [[ $line == '      '* && -z $file ]]; then
-      on "$1" postgres "psql -Xqc '${line:6}'" >/dev/null
-    elif [[ $line == '      '* ]]; then
-      on "$1" root "mkdir -p ${file%/*} && echo '${line:6}' >>$file"
-    fi
-  done
-}
 
 # All that the health check must leave alone.
 fingerprint() {
@@ -84,13 +38,10 @@ fingerprint() {
 bring_up() {
   local layout=() node
   ! is witness || layout=(--nodes 2 --witness --names "n1,n2,n3")
-  lab/lab up --hosts "$kind" --bare "${layout[@]}" --repmgr-set 'reconnect_attempts = 2' --repmgr-set 'reconnect_interval = 2' >/dev/null
+  up --hosts "$kind" --bare "${layout[@]}" --repmgr-set 'reconnect_attempts = 2' --repmgr-set 'reconnect_interval = 2'
   # Debian's and PGDG's packages do not put pg_ctl into the PATH, but this machine may have it there.
   for node in "${nodes[@]}"; do on "$node" root 'rm -f /usr/local/bin/pg_ctl'; done
   lab/lab run-own-services conf.d
-  unit=$(lab/lab env | sed -n 's/^PG_UNIT=//p')
-  pgbin=$(lab/lab env | sed -n 's/^HOST_PGBIN=//p')
-  conf=$(lab/lab env | sed -n 's/^REPMGR_CONF=//p')
 }
 
 web_answers() { says lb "curl -s -o /dev/null -w '%{http_code}' http://lb:8090$1" "$2"; }
@@ -135,7 +86,7 @@ install_health_check() {
 # README's line for scripts lets a job run on the primary alone, with cron's PATH.
 check_once() {
   local guard node ran=''
-  guard=$(grep '^    .*primgr --once' README.md)
+  guard=$(block README.md 'primgr' 'primgr --once')
   for node in "${nodes[@]}"; do ran+=$(on "$node" postgres "PATH=/usr/bin:/bin"$'\n'"$guard"$'\n'hostname 2>/dev/null); done
   [[ $ran == "$1" ]] || fail "the job runs on $1, and not on: $ran"
   await "$1 is the real primary" says n3 'primgr --once real-primary' "$1"
@@ -216,17 +167,6 @@ fail_over() {
   check_once "$primary"
 }
 
-rejoin() {
-  await '--status advises a command on n1' says n3 'primgr --status' '    root@n1# '
-  for _ in 1 2 3; do
-    ! answers n1 202 || break
-    on n3 root 'primgr --status' | grep -m 1 '^    root@n1# ' | sed 's/$/ --yes/' | follow
-    sleep 3
-  done
-  await 'n1 is a standby' answers n1 202
-  await 'the cluster is HEALTHY again' says n3 'primgr --status' HEALTHY
-}
-
 reboot_all() {
   local node
   for node in "${nodes[@]}"; do [[ $node == "$primary" ]] || lab/lab poweroff "$node"; done
@@ -264,7 +204,7 @@ on_each_in_turn() {
 upgrade() {
   local node
   for node in "${nodes[@]}"; do on "$node" root 'echo a later version >>primgr'; done
-  commands_of doc/health-check.md Upgrade | on_each_in_turn "${others[@]}" "$primary"
+  commands_of doc/health-check.md 'Upgrade' | on_each_in_turn "${others[@]}" "$primary"
   for node in "${nodes[@]}"; do
     # shellcheck disable=SC2016  # for the shell there
     on "$node" root 'cmp primgr /proc/$(systemctl show -P MainPID primgr)/exe' || fail "$node runs the new program"
@@ -332,7 +272,7 @@ fail_over
 
 mapfile -t others < <(printf '%s\n' "${nodes[@]}" | grep -vx "$primary")
 step 'a rejoin'
-rejoin
+rejoin n1
 step 'a reboot of all hosts'
 before=$(fingerprint)
 reboot_all
@@ -348,4 +288,3 @@ fi
 step '--setup'
 set_up
 stop_writer
-step passed

@@ -10,7 +10,6 @@
 #include <set>
 #include <sstream>
 
-#include "base/file.hpp"
 #include "base/json.hpp"
 #include "tests/lab/lab.hpp"
 #include "tests/lab/original.hpp"
@@ -104,10 +103,6 @@ void check_up(const std::map<std::string, std::string>& expected) {
 void check_load_balancers(const Lab& lab) {
   std::ofstream(lab_folder() + "/haproxy.cfg") << patroni_configuration(lab);
   lab.run("haproxy start");
-  const std::string page = read_file("doc/other-load-balancers.md");
-  for (int i = 0; i < 2; ++i) {
-    CHECK(page.find("option httpchk " + patroni_checks[i].httpchk + "\n") != page.npos);
-  }
   const std::map<std::string, std::string> nodes = {
       {"", ""}, {"P", "DB_1"}, {"S", "Db_2 db-3"}, {"PS", "DB_1 Db_2 db-3"}};
   std::map<std::string, std::string> expected = {{"bare", nodes.at("PS")},

@@ -3,12 +3,12 @@
 # a built checkout. It ends with status 1 at the first thing that does not hold, and brings its lab down.
 #
 # `make check-manual` runs a player once for each of its lines `# play: ARGUMENTS` and `# play in CI: ARGUMENTS`.
+# `make check-long` runs the latter too.
 # KEEP=1 leaves the lab up. LAB_CACHE=DIRECTORY keeps each kind of cluster with a past, so that it is made only once.
 set -euo pipefail
 shopt -s inherit_errexit
 cd "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")/../.."
 
-readonly player=${0##*/}${*:+ $*}
 export LAB=${LAB:-play-$$}
 export LAB_DIR=${LAB_DIR:-/tmp/primgr-lab-$LAB}
 # How long `await` waits, in seconds.
@@ -23,16 +23,12 @@ patience=${PATIENCE:-120}
 # shellcheck source=tests/manual/library/cluster.sh
 . tests/manual/library/cluster.sh
 
-# The last lines are those of the test program, which tools/run-tests adds up.
 end_player() {
   local status=$?
   ((status)) || (end_recipe) || status=1
   [[ ${KEEP:-} ]] || lab/lab down
-  if ((status)); then
-    printf 'FAILED %s s  manual: %s\nfailed: %s\n0 passed, 1 failed\n' "$SECONDS" "$player" "$player"
-    exit 1
-  fi
-  printf 'ok     %s s  manual: %s\n1 passed, 0 failed\n' "$SECONDS" "$player"
+  ((status)) || step passed
+  exit "$status"
 }
 trap end_player EXIT
 trap 'exit 1' INT TERM HUP

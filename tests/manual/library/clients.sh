@@ -4,6 +4,7 @@
 readonly acknowledged=$LAB_DIR/acknowledged client_errors=$LAB_DIR/client-errors excused=$LAB_DIR/excused
 
 # start_client [CONNINFO]: by default through HAProxy. A client that is started again adds to the same count.
+# shellcheck disable=SC2120  # players pass it
 start_client() {
   sql "$primary" 'SET client_min_messages = error; SET ROLE app;
     CREATE TABLE IF NOT EXISTS commits (id uuid DEFAULT gen_random_uuid(), at timestamptz DEFAULT clock_timestamp())'
@@ -18,6 +19,12 @@ start_client() {
 
 stop_client() { must lb root 'systemctl stop client'; }
 client_runs() { on lb root 'systemctl -q is-active client'; }
+
+# writes_to NODE CONNINFO: whether a new session from lb reaches that node, and may write.
+writes_to() {
+  local query='SELECT pg_postmaster_start_time() FROM txid_current()' reached
+  reached=$(on lb root "psql -XAt 'user=app dbname=postgres connect_timeout=3 $2' -c '$query'") && [[ $reached == "$(sql "$1" "$query")" ]]
+}
 
 count_acknowledged() { wc -l <"$acknowledged"; }
 has_acknowledged() { (($(count_acknowledged) >= $1)) || { tail -n 3 "$client_errors" && false; }; }

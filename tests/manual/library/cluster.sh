@@ -85,6 +85,37 @@ fail_over_and_count() {
   count_commits
 }
 
+# edit_haproxy PROGRAM: edits haproxy.cfg on lb with a Perl program, which gets the whole file and must change it.
+edit_haproxy() {
+  on lb root 'cat /etc/haproxy/haproxy.cfg' >"$LAB_DIR/before.cfg"
+  perl -0777 -pe "$1" "$LAB_DIR/before.cfg" >"$LAB_DIR/after.cfg"
+  ! cmp -s "$LAB_DIR"/{before,after}.cfg || fail "this changes haproxy.cfg: $1"
+  put lb /etc/haproxy/haproxy.cfg <"$LAB_DIR/after.cfg"
+}
+
+# apply_change [HOST]: "Apply a change" in doc/loadbalancer.md.
+# shellcheck disable=SC2120  # players pass it
+apply_change() { lab/commands doc/loadbalancer.md 'Apply a change' | sed "s/^root@lb#/root@${1:-lb}#/" | follow; }
+
+# raise_lease LEASE DELAY: the first two steps of "Health check intervals" in doc/loadbalancer.md, with these lines of primgr.conf.
+raise_lease() {
+  local line node
+  for line; do
+    for node in "${standbys[@]}" "$primary"; do
+      must "$node" root "echo '$line' >>/etc/primgr.conf && systemctl restart primgr"
+      await 'all nodes vote again' says "$primary" 'primgr --status' "| ${#nodes[@]} of ${#nodes[@]} |"
+    done
+  done
+}
+
+# start_pgbouncer HOST CONNINFO [SETTING]…: on port 6432, for that server.
+start_pgbouncer() {
+  printf '"%s" ""\n' app primgr | put "$1" /etc/pgbouncer/userlist.txt
+  printf '%s\n' '[databases]' "* = $2" '[pgbouncer]' 'listen_addr = *' 'listen_port = 6432' 'auth_type = trust' \
+    'auth_file = /etc/pgbouncer/userlist.txt' "${@:3}" | put "$1" /etc/pgbouncer/pgbouncer.ini
+  must "$1" root 'systemctl restart pgbouncer'
+}
+
 # change_servers: "Change the list of servers" in doc/loadbalancer.md, for the nodes that are registered now.
 change_servers() {
   local servers
@@ -99,7 +130,7 @@ change_servers() {
     s{^(?: +server \S+ \S+:5432 (.*)\n)+}{my $options = $1; $ENV{SERVERS} =~ s/(\S+) (\S+) ?/    server $1 $2:5432 $options\n/gr}mge' \
     >"$LAB_DIR/changed.cfg"
   put lb /etc/haproxy/haproxy.cfg <"$LAB_DIR/changed.cfg"
-  lab/commands doc/loadbalancer.md 'Apply a change' | follow
+  apply_change
 }
 
 # The table `spaced` has 1000 rows, in the tablespace `space` at ~postgres/space.

@@ -78,7 +78,14 @@ take() {
   pending=("${pending[@]:1}")
 }
 
+# take_installation PACKAGE: the lab's hosts have this machine's packages, and apt would take seconds to find that out.
+take_installation() {
+  take "apt-get install $1"
+  dpkg -s "$1" >/dev/null || fail "$1 is installed: make test-deps"
+}
+
 # play [TEXT]: runs the next commands of the recipe, up to and including the first that has that text, or all of them.
+# shellcheck disable=SC2120  # players pass it
 play() {
   local printed
   while ((${#pending[@]})); do

@@ -1,0 +1,119 @@
+#!/bin/bash
+# haproxy.sh health-check|managed: plays the recipes of doc/loadbalancer.md that need one host. It ends with a second instance that has
+# slower checks.
+# play in CI: health-check
+# play in CI: managed
+# shellcheck source=tests/manual/player.sh
+. "$(dirname "$0")/player.sh"
+
+readonly page=doc/loadbalancer.md
+
+play_listeners() {
+  recipe $page 'Two sections on one port'
+  play
+  [[ $(wc -l <<<"$said") == 1 && $said == *haproxy* ]] || fail "one section listens: $said"
+}
+
+# HAProxy lacks a node, as after adding one.
+play_list_of_servers() {
+  local node=${standbys[0]}
+  recipe $page 'Change the list of servers'
+  edit_haproxy "s/^ +server \\S+ (\\Q$(address_of "$node")\\E|$node):5432 .*\\n//mg"
+  apply_change
+  await "--check-cluster misses $node" says "$primary" "primgr --check-cluster | tr -s ' \n' ' '" \
+    "and not $node. Add a server line for that node to its configuration, or install the generated file again. Then restart HAProxy"
+  change_servers
+  await_healthy
+}
+
+play_invalid_change() {
+  local before
+  before=$(on lb root 'systemctl show -P MainPID haproxy')
+  recipe $page 'Apply a change'
+  take 'haproxy -c'
+  edit_haproxy 's/\z/mistake\n/'
+  ! on lb root "${taken#* }" &>/dev/null || fail 'an invalid file is refused'
+  [[ $(on lb root 'systemctl show -P MainPID haproxy') == "$before" ]] || fail 'HAProxy is not restarted with an invalid file'
+  edit_haproxy 's/mistake\n\z//'
+}
+
+play_ipv6() {
+  # An IPv6 listener would keep HAProxy from starting on a kernel without IPv6.
+  [[ -z $(on lb root "ss -6Hltn 'sport = :5000 or sport = :5001'") ]] || fail 'HAProxy has no IPv6 listener by default'
+  if is_managed; then
+    recipe $page 'IPv6'
+    play
+  else
+    edit_haproxy "s/bind \\*:5000/$(quoted $page 'IPv6' bind)/"
+    apply_change
+  fi
+  await 'a client writes over IPv6' writes_to "$primary" 'host=::1 port=5000'
+  await 'a client writes over IPv4' writes_to "$primary" 'host=lb port=5000'
+}
+
+has_session() { [[ $(on lb root "systemctl is-active session-$1") == active ]]; }
+has_lost_session() { ! has_session "$1"; }
+
+# open_session PORT: it lasts until HAProxy closes it.
+open_session() {
+  await "port $1 admits clients" on lb root "psql -Xc 'SELECT 1' -h lb -p $1 -U app postgres"
+  must lb root "systemd-run --collect --unit session-$1 --property RuntimeMaxSec=600 \
+    sh -c 'while echo \"SELECT 1;\"; do sleep 0.1; done | psql -XAtq -h lb -p $1 -U app postgres >/run/session-$1'"
+  await "the session on port $1 is open" on lb root "test -s /run/session-$1"
+}
+
+play_reload() {
+  if is_managed; then
+    recipe $page 'Reload HAProxy'
+    copy_examples lb haproxy.service.conf haproxy-reload
+    play
+  else
+    edit_haproxy "s/^global\\n/\$&    $(quoted $page 'Reload HAProxy' hard-stop-after)\\n/m"
+    apply_change
+  fi
+  open_session 5000
+  open_session 5001
+  must lb root 'systemctl reload haproxy'
+  await 'the reload closes the write session' has_lost_session 5000
+  await_commits
+  ! is_managed || has_session 5001 || fail 'the reload keeps the read session'
+  must lb root 'systemctl stop session-5001 || true'
+}
+
+play_second_instance() {
+  recipe $page 'Run a second HAProxy instance'
+  if is_managed; then
+    sed '/^listen old_write/,$d' lab/templates/quickstart/haproxy.cfg | put lb /etc/haproxy/haproxy.cfg
+  else
+    edit_haproxy 's/^(listen|backend) postgres_\w+\n( .*\n)+//mg'
+  fi
+  apply_change
+  copy_examples lb haproxy-postgres.service haproxy-reload
+  play
+  await_commits
+  await 'the other instance serves its application' on lb root 'curl -fs http://lb:8080'
+}
+
+# With the table's second row.
+play_slower_checks() {
+  local row
+  recipe $page 'Health check intervals'
+  mapfile -t row < <(section $page 'Health check intervals' | grep '^| .inter 1s' | tr '`' '\n' | sed -n 'n; p')
+  raise_lease "vote_lease = ${row[2]}" "check_delay = ${row[1]}"
+  must lb root "sed -i -E 's/inter 150ms fastinter 100ms fall 3/${row[0]}/; s/delay=10s/delay=${row[3]}/; /nowhere check/s/300ms/2s/' \
+    /etc/haproxy/postgres.cfg"
+  must lb root "$(quoted $page 'Run a second HAProxy instance' 'systemctl reload')"
+  await 'HAProxy checks once a second' says "$primary" "primgr --status | grep -cE 'postgres_write .*\| 1(\.[0-9])? s '" 1
+  await_healthy
+}
+
+cluster_with_past "$1"
+start_client
+play_listeners
+play_invalid_change
+play_list_of_servers
+play_ipv6
+play_reload
+play_second_instance
+play_slower_checks
+fail_over_and_count

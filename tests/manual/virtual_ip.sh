@@ -1,0 +1,71 @@
+#!/bin/bash
+# virtual_ip.sh health-check|managed: lets keepalived hold an address on the primary, with a PgBouncer in front of that address, as
+# doc/other-load-balancers.md says.
+# play in CI: health-check
+# play in CI: managed
+# shellcheck source=tests/manual/player.sh
+. "$(dirname "$0")/player.sh"
+
+readonly page=doc/other-load-balancers.md heading='A virtual IP with keepalived' address=10.99.0.100
+
+has_address() { [[ $(on "$1" root "ip -o address show to $address") ]]; }
+
+# prepare NODE OTHER OTHER
+prepare() {
+  instead+=([10.0.0.1]=$(address_of "$1") [10.0.0.2]=$(address_of "$2") [10.0.0.3]=$(address_of "$3"))
+  copy_examples "$1" keepalived-check
+  replaced <deploy/examples/keepalived.conf | put "$1" keepalived.conf
+}
+
+play_keepalived() {
+  local settings
+  recipe $page "$heading"
+  mapfile -t settings < <(block $page "$heading" vote_lease | grep -v '^#')
+  raise_lease "${settings[@]}"
+  prepare n1 n2 n3
+  prepare n2 n1 n3
+  prepare n3 n1 n2
+  take_installation keepalived
+  play
+  await 'the address leads to the primary' writes_to "$primary" "host=$address"
+}
+
+# Without its check, keepalived would take the address.
+fails_closed() {
+  local check=/usr/local/lib/primgr/keepalived-check
+  step 'the check is missing on the primary'
+  must "$primary" root "mv $check $check.away && systemctl restart keepalived"
+  await 'keepalived takes a missing check for a failed one' says "$primary" 'journalctl -u keepalived' 'now returning 127'
+  ! has_address "$primary" || fail 'a node without its check has no address'
+  must "$primary" root "mv $check.away $check"
+  await 'the address returns with the check' has_address "$primary"
+}
+
+# The settings in the comment of the hook that begin with one of these words.
+settings_of_hook() { sed -nE "s/^# {5}(($1).*)/\\1/p" deploy/examples/pgbouncer | replaced; }
+
+play_pgbouncer() {
+  local node
+  recipe $page 'In front of a virtual IP'
+  instead+=([10.0.0.11]=lb [10.0.0.12]=lb)
+  start_pgbouncer lb "$(settings_of_hook '\*' | cut -c 5-)" "$(settings_of_hook admin_users)" 'server_login_retry = 1'
+  for node in "${nodes[@]}"; do
+    replaced <deploy/examples/pgbouncer | put "$node" pgbouncer
+    must "$node" root "install -D -m 755 pgbouncer /usr/local/lib/primgr/pgbouncer &&
+      echo '$(settings_of_hook on_change)' >>/etc/primgr.conf && systemctl reload primgr"
+  done
+  await 'the hook has run on the primary' says "$primary" 'journalctl -u primgr' '(none, Primary) finished'
+  await 'PgBouncer leads to the primary' writes_to "$primary" 'host=lb port=6432'
+}
+
+cluster_with_past "$1"
+must lb root 'systemctl stop haproxy'
+instead[10.0.0.100]=$address
+play_keepalived
+fails_closed
+play_pgbouncer
+start_client "host=$address keepalives_idle=5"
+fail_over_and_count
+await 'the hook has run on the new primary' says "$primary" "journalctl -u primgr | grep -v none" ', Primary) finished'
+await 'PgBouncer leads to the new primary' writes_to "$primary" 'host=lb port=6432'
+! has_address "$old_primary" || fail 'the old primary has no address'
