@@ -32,7 +32,7 @@ start_client 'host=lb port=6432'
 await_healthy
 
 step 'PgBouncer stops on the primary'
-must "$primary" root 'systemctl stop pgbouncer'
+must "$primary" root 'systemctl kill --signal=KILL pgbouncer && systemctl stop pgbouncer'
 await 'HAProxy notices that' routes_no_writes
 must "$primary" root 'systemctl start pgbouncer'
 fail_over_and_count
