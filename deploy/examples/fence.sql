@@ -1,14 +1,6 @@
--- The database function that the example hook `fence` calls. After `primgr --setup` has created the role primgr, run
--- this file once on the primary, as a superuser, in the database that contains the repmgr extension:
+-- The database function that the example hook `fence` calls. doc/hooks.md#install-the-fence explains how to install it.
 --
---     psql -X -v ON_ERROR_STOP=1 -d repmgr -f fence.sql
---
--- On each node, create the empty file primgr_fence in the directory of pg_hba.conf. PostgreSQL 16 and later do not
--- start if it is missing.
---
---     sudo -u postgres touch /etc/postgresql/15/main/primgr_fence
---
--- Then put these two rules at the top of pg_hba.conf, and reload PostgreSQL:
+-- The function writes the file primgr_fence, which these two rules at the top of pg_hba.conf use:
 --
 --     local   template0,@primgr_fence   all         reject
 --     host    template0,@primgr_fence   all   all   reject
@@ -23,6 +15,14 @@
 -- also wait for an unreachable synchronous standby, and make the WAL diverge.
 
 BEGIN;
+-- The health check alone has no such role. It is created without LOGIN, so that the hook keeps working if the daemon
+-- gets that role later.
+DO $$
+BEGIN
+  IF to_regrole('primgr') IS NULL THEN
+    CREATE ROLE primgr;
+  END IF;
+END $$;
 CREATE SCHEMA IF NOT EXISTS primgr;
 GRANT USAGE ON SCHEMA primgr TO primgr;
 
