@@ -97,7 +97,7 @@ void check_refused_looks(const Lab& lab, const Once& once) {
   for (const char* node : {"n2", "n3"}) CHECK(lab.answers(node, 200, "/primary"));
 }
 
-// The commands in the section of doc/command-line.md on shell scripts.
+// The commands in the section "Use in shell scripts" of doc/command-line.md.
 std::vector<std::string> documented_commands() {
   const std::string page = read_file("doc/command-line.md"),
                     heading = "\n## Use in shell scripts\n";
