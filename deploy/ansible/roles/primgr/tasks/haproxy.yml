@@ -33,6 +33,14 @@
   register: primgr_listeners
   failed_when: primgr_listeners.files | selectattr('path', 'search', '/conf\.d/') | list | length > 0
 
+# After a reload, a process that runs another file would keep its sessions without health checks.
+- name: Find out whether the present haproxy.cfg closes the write sessions at a reload
+  ansible.builtin.command: grep -qs HAPROXY_RELOAD_ENDS_WRITES {{ primgr_haproxy_file | quote }}
+  register: primgr_safe_reload
+  changed_when: false
+  failed_when: false
+  check_mode: false
+
 - name: Install haproxy.cfg
   ansible.builtin.copy:
     content: "{{ primgr_haproxy.content }}"
@@ -43,8 +51,8 @@
   register: primgr_haproxy_copy
   when: primgr_haproxy.status == 200
 
-- name: Start or reload HAProxy
+- name: Start, reload or restart HAProxy
   ansible.builtin.systemd:
     name: haproxy
-    state: "{{ 'reloaded' if primgr_haproxy_copy is changed else 'started' }}"
+    state: "{{ 'started' if primgr_haproxy_copy is not changed else 'reloaded' if primgr_safe_reload.rc == 0 else 'restarted' }}"
     enabled: true
