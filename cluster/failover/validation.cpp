@@ -42,6 +42,39 @@ bool primary_sends_wal(const Election_Evidence& evidence, Time window) {
          *evidence.since_new_wal < window;
 }
 
+// Whether the primary has a quorum, and a promotion would discard one of its transactions. Clients
+// can commit although no new one is admitted at the registered address: sessions stay open, and a
+// pooler or a second network may reach the server. A winner that is cut off hears no WAL of them.
+//
+// WAL positions would not do, because a server that has only restarted writes WAL too. Neither
+// would a quiet interval, because clients that pause have still committed since the link broke.
+bool primary_has_unsent_transactions(const Election_Evidence& evidence) {
+  const Node_Status* primary = find_status(evidence.reports, evidence.self.primary);
+  const Node_Status* winner = find_status(evidence.reports, evidence.self.name);
+  return primary && primary->is_primary() && primary->transactions && winner &&
+         winner->transactions && primary->transactions->has_more_than(*winner->transactions);
+}
+
+// What shows that a primary with a quorum is in use, as a predicate; empty: nothing does.
+std::string find_sign_of_use(const Election_Evidence& evidence, const Repmgrd_Times& times,
+                             Time window) {
+  if (primary_serves_clients(evidence, times)) return "admits clients";
+  if (primary_sends_wal(evidence, window)) return "sends new WAL";
+  if (primary_has_unsent_transactions(evidence))
+    return "transactions that " + evidence.self.name + " lacks";
+  return {};
+}
+
+// Whether the node's server has just come up again, and is still collecting its votes. Its history
+// has the new state only when the voters have answered.
+bool is_regaining_quorum(const Node_Status& node) {
+  constexpr Time time_for_votes = 5s;
+  if (!node.writes() || node.is_primary() || node.history.empty()) return false;
+  const State_Change& last = node.history.back();
+  const bool was_down = last.to == State::down || last.from == State::down;
+  return was_down && node.time_in_state < time_for_votes;
+}
+
 // Whether the node's server is down, but should be back soon, according to its daemon.
 bool is_restarting(const Node_Status& node) {
   return node.server == Server::starting || node.server == Server::stopping ||
@@ -102,8 +135,16 @@ bool Election_Judge::awaits_restart(const Election_Evidence& evidence, Time now)
                             (is_down && is_restarting(*report)) ||
                             (has_awaited_restart_ && !is_gone);
   last_seen_ = std::min(last_seen_, now - evidence.self.time_without_upstream());
-  if (is_down) last_seen_ = std::min(last_seen_, now - report->time_in_state);
-  return is_under_way && now < last_seen_ + patience;
+  if (is_down) went_down_ = std::min(went_down_.value_or(now), now - report->time_in_state);
+  return (is_under_way && now < restart_began() + patience) ||
+         (report && is_regaining_quorum(*report));
+}
+
+// The patience counts from repmgrd's last probe before the shutdown. If a veto has stood, the last
+// one that succeeded is long ago, and the restart would get no time at all.
+Time Election_Judge::restart_began() const {
+  if (!went_down_) return last_seen_;
+  return std::clamp(last_seen_, *went_down_ - times_.monitor * 1s, *went_down_);
 }
 
 Validation Election_Judge::judge(const Election_Evidence& evidence, Time now) {
@@ -113,13 +154,11 @@ Validation Election_Judge::judge(const Election_Evidence& evidence, Time now) {
   if (evidence.self.is_paused) return veto_because("repmgrd is paused");
   if (is_premature(evidence.self, times_)) return {Validation::Result::pending};
   const Time window = (times_.monitor + 1) * 1s;
-  if (const bool serves = primary_serves_clients(evidence, times_);
-      serves || primary_sends_wal(evidence, window)) {
+  if (const std::string sign = find_sign_of_use(evidence, times_, window); !sign.empty()) {
     // Just after a failure, the other nodes may not have noticed it yet. And a single record, such
     // as an idle server writes by itself, is no sign of commits.
     return {now <= began + window ? Validation::Result::pending : Validation::Result::vetoed,
-            primary + " still has a quorum and " + (serves ? "admits clients" : "sends new WAL"),
-            Veto_Cause::primary_in_use};
+            primary + " still has a quorum and " + sign, Veto_Cause::primary_in_use};
   }
   if (const std::string successor = find_new_primary(evidence); !successor.empty()) {
     return {Validation::Result::vetoed, successor + " has been promoted already", Veto_Cause::other,

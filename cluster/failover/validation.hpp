@@ -2,7 +2,7 @@
 // clock and does no I/O.
 //
 // Only positive evidence delays or vetoes a promotion, so a judge that knows nothing approves. A
-// wait ends at the latest when the loss of the primary's host would have led to a promotion.
+// server that is down is awaited until the loss of its host would have led to a promotion.
 
 #pragma once
 
@@ -54,10 +54,12 @@ class Election_Judge {
 
  private:
   bool awaits_restart(const Election_Evidence& evidence, Time now);
+  Time restart_began() const;
 
   Repmgrd_Times times_;
   std::optional<Time> began_;
-  Time last_seen_ = Time::max();  // the primary, at the latest
+  Time last_seen_ = Time::max();   // the primary by repmgrd, at the latest
+  std::optional<Time> went_down_;  // the primary's server, according to its daemon
   bool has_awaited_restart_ = false;
 };
 

@@ -84,6 +84,10 @@ void fields(Fields& f, Primary_Position& seen) {
   f("intervalSeconds", seen.interval)("commitWait", seen.commit_wait);
 }
 
+void fields(Fields& f, Transactions& transactions) {
+  f("xmin", transactions.xmin)("xmax", transactions.xmax);
+}
+
 void fields(Fields& f, Replication_Slot& slot) {
   f("name", slot.name)("logical", slot.is_logical)("active", slot.is_active);
   f("failover", slot.survives_failover)("retainedBytes", slot.retained);
@@ -216,6 +220,7 @@ void fields(Fields& f, Node_Status& status) {
     v("leaseSeconds", status.lease)("voters", status.voters)("before", status.former_lists);
   });
   f("failover", status.failover)("unanswered", status.unanswered)("elsewhere", status.elsewhere);
+  f("votesForUnreachable", status.votes_for_unreachable);
   bool took_over = status.handover.has_value();
   f.object("handover", took_over, [&](Fields& h) {
     if (!status.handover) status.handover.emplace();
@@ -232,6 +237,7 @@ void fields(Fields& f, Node_Status& status) {
   f("lostWal", status.lost_wal)("overtaken", status.overtaken)("overtakenBy", status.overtaken_by);
   f("timeline", replication.timeline).position("position", status.position);
   f.position("lastPosition", status.last_position)("primaryPosition", status.primary_position);
+  f("transactions", status.transactions);
   f.object("replication", status.in_recovery, [&](Fields& r) {
     Lag& lag = status.lag;
     r("streaming", lag.streaming)("streamedAgoSeconds", status.streamed);

@@ -64,6 +64,13 @@ std::vector<std::vector<Voter>> voters_at(const Core& core, Time now) {
   return described;
 }
 
+// Whether a node keeps asking for this node's vote, although nothing answers at its address. A host
+// that is lost stops doing both at about the same time, which is no such case.
+bool renews_vote_unreached(const Known_Node& member, Time max_age, Time now) {
+  if (!member.silent || !member.granted_at || now - *member.granted_at > max_age) return false;
+  return !member.something_answered || *member.granted_at - *member.something_answered > max_age;
+}
+
 // "took over from n1 1.1 s after its last 200 (…)".
 std::string describe_handover(const Handover& handover) {
   return "took over from " + handover.from + " " + describe_duration(handover.total()) +
@@ -87,6 +94,7 @@ void Journal::looked(const Core& core, Time now) {
   if (facts.reachable && facts.replication.known) {
     last_position_ = facts.in_recovery ? std::nullopt : facts.replication.position;
   }
+  if (facts.replication.transactions) transactions_ = facts.replication.transactions;
   if (facts.replication.status == "streaming") streamed_at_ = now;
   note_wal_progress(facts);
   note_replay_progress(facts);
@@ -418,6 +426,7 @@ Report Journal::report(const Core& core, Now at) const {
   if (auto& seen = report.notes.upstream_seen) *seen += in_seconds(now - facts.notes.read_at);
   if (is_up) report.clients_blocked = why_clients_are_blocked(facts);
   report.last_position = last_position_;
+  if (is_up) report.transactions = transactions_;
   report.primary_position = primary_position_;
   if (primary_position_) report.primary_position->age = now - primary_read_at_;
   if (replay_ && is_up) report.replay_idle = now - replay_->at;
@@ -435,6 +444,8 @@ Report Journal::report(const Core& core, Now at) const {
     Reason error = state_error(core, node.id);
     if (!error.empty()) report.unanswered.push_back({node.name, std::move(error)});
     const Known_Node& member = core.members[node.id];
+    if (renews_vote_unreached(member, core.max_peer_age(), now))
+      report.votes_for_unreachable = node.name;
     const std::string& host = member.address.host;
     const std::vector<Node_Host> hosts = hosts_of(node);
     const bool listed = node.host == host || std::ranges::count(hosts, host, &Node_Host::name);

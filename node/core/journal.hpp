@@ -78,8 +78,9 @@ class Journal {
   // The queries of the database, and the start of the last one.
   Poll_Count looks_;
   std::optional<Time> looked_at_;
-  std::optional<Lsn> last_position_;  // as in Report
-  std::optional<Time> streamed_at_;   // when its server streamed WAL the last time
+  std::optional<Lsn> last_position_;          // as in Report
+  std::optional<Transactions> transactions_;  // the same
+  std::optional<Time> streamed_at_;           // when its server streamed WAL the last time
   std::optional<Primary_Position> primary_position_;
   Time primary_read_at_{};  // when that position was read
   // `primary_position_` when this node became the primary, until the loss is known.

@@ -57,6 +57,7 @@ struct Field {
   void read(bool& to) const { to = text == "t" || text == "on"; }
   void read(std::optional<bool>& to) const { to = text.empty() ? to : text == "t"; }
   void read(int& to) const { to = whole_number(text).value_or(to); }
+  void read(std::uint64_t& to) const { to = whole_number<std::uint64_t>(text).value_or(to); }
   void read(std::optional<Lsn>& to) const { to = parse_lsn(text); }
   void read(std::optional<double>& to) const { to = number(text); }
   void read(std::optional<Time>& to) const { to = seconds(text); }
@@ -171,7 +172,8 @@ const Database::Statement Database::statements[] = {
      // Without a WAL receiver, what was received may be of an older timeline.
      " CASE WHEN r THEN greatest(pg_last_wal_replay_lsn(),"
      " CASE WHEN w.pid IS NOT NULL THEN pg_last_wal_receive_lsn() END)"
-     " ELSE pg_current_wal_flush_lsn() END"
+     " ELSE pg_current_wal_flush_lsn() END,"
+     " pg_snapshot_xmin(pg_current_snapshot()), pg_snapshot_xmax(pg_current_snapshot())"
      " FROM pg_is_in_recovery() AS r LEFT JOIN pg_stat_wal_receiver AS w ON true",
      [](Database& database, Result& result) {
        Replication& known = database.facts_.replication;
@@ -187,9 +189,11 @@ const Database::Statement Database::statements[] = {
        if (!read.known)
          read.problem = Reason(std::to_string(rows) + " rows of replication instead of one");
        std::string file, receiver, restartpoint;
+       Transactions ended;
        result.read_row(0, read.position, file, receiver, read.status, restartpoint, read.from,
                        read.sender_lsn, read.received, read.since_commit, read.paused,
-                       read.server_started, read.apply_delay, read.stored);
+                       read.server_started, read.apply_delay, read.stored, ended.xmin, ended.xmax);
+       if (ended.xmax != 0) read.transactions = ended;
        read.receiving = !receiver.empty();
        // A promotion is likely now, and a primary that returns must learn of it in time.
        if (!read.receiving && database.facts_.notes.promotion_pending.has_value()) {

@@ -109,6 +109,19 @@ struct Attached_Standby {
   std::optional<Lsn> unsent = {};  // what it has not flushed, in bytes, where that is told
 };
 
+// Which transactions have ended on a server, by the bounds of a snapshot. A standby knows only
+// those that it has replayed.
+struct Transactions {
+  std::uint64_t xmin = 0;  // the oldest one that is still running, or else xmax
+  std::uint64_t xmax = 0;  // the one after the newest that has ended
+
+  // Whether a transaction has ended here that has not ended on `other`. xmax alone would miss a
+  // long transaction that ends last.
+  bool has_more_than(const Transactions& other) const {
+    return xmax > other.xmax || xmin > other.xmin;
+  }
+};
+
 // The state of replication to and from the local server. What does not apply is none or empty.
 struct Replication {
   Time asked_at{};     // when it was queried, successfully or not
@@ -118,6 +131,7 @@ struct Replication {
   std::optional<Lsn> position;
   std::optional<Lsn> stored;  // the end of the WAL that is on its disk, for certain
   std::optional<int> timeline;
+  std::optional<Transactions> transactions;
   std::string server_started;              // when the server started, as the server prints it
   std::vector<Attached_Standby> standbys;  // by name
   // When they were queried. This is earlier than asked_at while they are being queried anew.

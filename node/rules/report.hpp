@@ -152,6 +152,8 @@ struct Report {
   Reason clients_blocked;  // why a new client cannot work, although the server is up
   // The same when the server took writes the last time; none: not since this process started.
   std::optional<Lsn> last_position;
+  // As last read, so that one query that fails does not lift a veto. None: its server is down.
+  std::optional<Transactions> transactions;
   std::optional<Primary_Position> primary_position;  // of the one that it names, or named last
   std::optional<Time> streamed;  // how long ago a standby streamed; none: not since it started
   std::vector<Node> nodes;       // the rows of repmgr.nodes as last read
@@ -179,6 +181,8 @@ struct Report {
   std::optional<Drain> drain;                    // it has no effect on a Primary
   std::optional<Failover_Votes> failover;        // for a standby: its votes if it were promoted
   std::vector<Missing_Vote> unanswered;          // registered nodes that do not answer this node
+  // One of these that keeps renewing this node's vote, and so is running; empty: none.
+  std::string votes_for_unreachable;
   std::string lost_wal;  // the node whose server has lost WAL, as this voter knows; empty: none
   // The nodes whose promotion, if they have one, is void as this voter knows; and the last Primary
   // that it has voted for, if there are any.

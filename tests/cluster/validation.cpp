@@ -24,9 +24,12 @@ struct Won_Election {
   void primary_is(const char* server, bool was_shut_down = false) {
     nodes.down(1, server);
     nodes.at(1)["shutDown"] = was_shut_down;
-    nodes.at(1)["stateSeconds"] = 0;
+    nodes.at(1)["stateSeconds"] = 2;  // the first judgement comes that long after the failure
     const bool listens = std::string_view(server) != "stopped";
     evidence.primary = listens ? Primary_Answer::rejects : Primary_Answer::none;
+  }
+  void has_transactions(int id, int xmin, int xmax) {
+    nodes.at(id)["transactions"] = {{"xmin", xmin}, {"xmax", xmax}};
   }
   // "approved", "pending", or the reason for the veto.
   std::string at(Time now) {
@@ -173,6 +176,81 @@ TEST_CASE("a primary that admits no clients is kept while its open sessions send
   CHECK(election.last.cause == Veto_Cause::primary_in_use);
   election.evidence.since_new_wal = 2s;
   CHECK(election.at(17s) == "approved");
+}
+
+TEST_CASE("a primary that admits no clients is kept while it has a transaction that n2 lacks") {
+  Won_Election election;
+  election.nodes.at(1)["clientsBlocked"] = "max_connections is used up";
+  election.has_transactions(2, 700, 705);
+  SUBCASE("a new transaction") {
+    election.has_transactions(1, 700, 706);
+  }
+  SUBCASE("a long transaction that has ended last") {
+    election.has_transactions(1, 705, 705);
+  }
+  CHECK(election.at(13s) == "pending");
+  CHECK(election.at(15100ms) == "n1 still has a quorum and transactions that n2 lacks");
+  CHECK(election.last.cause == Veto_Cause::primary_in_use);
+  CHECK(election.at(1h) == "n1 still has a quorum and transactions that n2 lacks");
+}
+
+TEST_CASE("transactions delay no promotion if the winner has them, or without a quorum") {
+  Won_Election election;
+  election.nodes.at(1)["clientsBlocked"] = "new clients hang";
+  election.has_transactions(1, 705, 705);
+  election.has_transactions(2, 700, 700);
+  SUBCASE("the primary has only written WAL") {
+    election.has_transactions(2, 705, 705);
+    election.nodes.at(1)["position"] = "0/9000000";
+  }
+  SUBCASE("no quorum") {
+    election.nodes.writes(1, "Unknown", 1);
+  }
+  SUBCASE("a crash") {
+    election.primary_is("stopped");
+  }
+  SUBCASE("the primary runs an older version") {
+    election.nodes.at(1).erase("transactions");
+  }
+  SUBCASE("the winner does") {
+    election.nodes.at(2).erase("transactions");
+  }
+  CHECK(election.at(13s) == "approved");
+}
+
+TEST_CASE("a restart gets its time after a veto has stood, counted from the shutdown") {
+  Won_Election election;
+  election.primary_is("stopped", true);
+  const auto after = [&](int seconds) {
+    election.nodes.at(1)["stateSeconds"] = seconds;
+    // While a veto is prolonged, each second has a judge of its own.
+    election.judge = Election_Judge(times_for(15s).value());
+    return election.at(10min + seconds * 1s);
+  };
+  CHECK(after(0) == "pending");
+  CHECK(after(11) == "pending");
+  CHECK(after(12) == "approved");
+}
+
+TEST_CASE("a server that has just started gets a moment to regain its quorum") {
+  Won_Election election;
+  election.nodes.writes(1, "Unknown", 1);
+  election.nodes.at(1)["stateSeconds"] = 1;
+  Json& history = election.nodes.at(1)["history"];
+  SUBCASE("its voters have not answered yet") {
+    history = {{{"from", "Primary"}, {"to", "Down"}}};
+    CHECK(election.at(10min) == "pending");
+  }
+  SUBCASE("they refuse it") {
+    history = {{{"from", "Down"}, {"to", "Unknown"}}};
+    CHECK(election.at(10min) == "pending");
+    election.nodes.at(1)["stateSeconds"] = 5;
+    CHECK(election.at(10min + 4s) == "approved");
+  }
+  SUBCASE("it has lost its quorum without a restart") {
+    history = {{{"from", "Primary"}, {"to", "Unknown"}}};
+    CHECK(election.at(10min) == "approved");
+  }
 }
 
 TEST_CASE("WAL from a primary without a quorum delays no promotion") {

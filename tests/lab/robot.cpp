@@ -262,6 +262,11 @@ TEST_CASE("a primary whose postmaster hangs is not replaced while its sessions c
   play_all(read_scenes(own_scenes, "postmaster-hangs-under-load"), "--hosts debian");
 }
 
+TEST_CASE("a primary that the standbys cannot reach is not replaced while clients commit on it" *
+          doctest::test_suite("lab-long")) {
+  play_all(read_scenes(own_scenes, "primary-in-use-behind-firewall"), "--hosts debian");
+}
+
 TEST_CASE("the veto of --max-loss outlasts a reboot of the witness" *
           doctest::test_suite("lab-long")) {
   play_all(read_scenes(own_scenes, "witness-reboots-during-veto"), "--hosts debian");
