@@ -139,7 +139,7 @@ First_Fault wrong_listen_address() {
 // A routing rule discards what n1 sends from port 5432, and needs no packet filter. The addresses
 // of the nodes are in the lower half of the lab's network, and that of HAProxy in the upper.
 First_Fault draw_firewall(Dice& dice, bool has_setup) {
-  const bool admits_clients = dice.one_in(2);
+  const bool admits_clients = !dice.one_in(3);
   const std::string rule = std::string(admits_clients ? "to 10.99.0.0/25" : "to 10.99.0.0/24") +
                            " ipproto tcp sport 5432 blackhole";
   return {.name = std::string("a firewall closes port 5432 of n1 to ") +
@@ -150,7 +150,8 @@ First_Fault draw_firewall(Dice& dice, bool has_setup) {
           .is_unreachable = true,
           .veto = has_setup ? Veto::stands : Veto::may_approve,
           .advice = "firewall",
-          .is_veto_overruled = dice.one_in(2)};
+          .is_veto_overruled = dice.one_in(2),
+          .is_in_use = admits_clients};
 }
 
 std::string signal_postmaster(const std::string& signal) {
@@ -321,6 +322,21 @@ Second_Event draw_event_beside_lasting_fault(Dice& dice) {
   return dice.one_in(2) ? draw_service_restart(dice) : draw_delay(dice);
 }
 
+// Clients have committed on n1 since the standbys lost it. None of these events may end the veto,
+// which has stood for longer than a restart may take.
+Second_Event draw_event_on_primary_in_use(Dice& dice) {
+  const std::string stand = pause_of(15), later = "15 s later, ";
+  const std::string fill_connections =
+      "postgres@n1$ for i in $(seq 100); do psql -Xc 'SELECT pg_sleep(15)' >/dev/null 2>&1 & done; "
+      "wait";
+  return dice.one_of<Second_Event>(
+      {{later + "max_connections is used up on n1" + lasting(15), {stand, fill_connections}},
+       {later + "the postmaster of n1 hangs" + lasting(25),
+        {stand, signal_postmaster("STOP"), pause_of(25), signal_postmaster("CONT")}},
+       {later + "n1 is stopped" + lasting(4),
+        {stand, "stop n1", pause_of(4), "root@n1# " + control_server("start")}}});
+}
+
 Second_Event draw_event_in_rejoin(Dice& dice) {
   const std::size_t kind = dice.below(7);
   if (kind == 0) return draw_service_restart(dice);
@@ -409,6 +425,11 @@ Round draw_round(unsigned seed) {
   round.event = round.rejoin ? draw_event_in_rejoin(dice)
                 : is_lasting ? draw_event_beside_lasting_fault(dice)
                              : draw_second_event(dice, !round.fault.comeback.empty());
+  // With --max-loss 0, no commit is acknowledged behind the firewall, so n1 may be replaced.
+  if (round.fault.is_in_use && has_setup && round.setup.find("--max-loss 0") == std::string::npos &&
+      !dice.one_in(4)) {
+    round.event = draw_event_on_primary_in_use(dice);
+  }
 
   round.scene.name = "seed " + std::to_string(seed);
   round.scene.description =

@@ -44,6 +44,8 @@ struct First_Fault {
   std::string advice = {};
   // The operator then takes the step that stops n1, instead of ending the fault first.
   bool is_veto_overruled = false;
+  // Clients reach n1, although the standbys cannot.
+  bool is_in_use = false;
   // The session that stays open commits nothing.
   bool is_session_idle = false;
   // A verb of lab/lab that lets the lab come down, however the round has ended.
