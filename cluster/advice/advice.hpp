@@ -42,6 +42,7 @@ struct Advice {
   std::string_view when;  // for an alternative: the condition under which it is right
   std::optional<std::string_view> warning;
   std::string value;
+  std::string remark;                        // a sentence that follows `why`, without placeholders
   bool with_yes = false;                     // the command has --yes
   bool is_overdue = false;                   // it was a wait, whose deadline has passed
   std::vector<std::string> lost;             // the arguments of Repair::declare_lost

@@ -109,13 +109,12 @@ Advices primary_blocks_clients(const Cluster_View& view) {
   const Node_Status& primary = *view.primary;
   const Cause cause = primary.clients_blocked.cause();
   if (cause == Cause::wal_stalled) return wal_is_stalled(view);
-  const Node_Status* best = view.best_standby();
   Advices admit = admit_clients(primary);
-  if (const Node_Status* winner = find_vetoed_successor(view)) {
-    admit.front().value += ". primgr vetoes the promotion of " + winner->row.name + ", because " +
-                           winner->veto->reason;
-  }
-  if (cause != Cause::connections || !best) return admit;
+  if (cause == Cause::not_listening)
+    admit = or_else(admit, "For that restart", restart_cut_off_primary(view));
+  const Node_Status* best = view.best_standby();
+  if (cause != Cause::connections || !best || find_vetoed_successor(view))
+    return with_veto(view, admit);
   return or_else(admit, "To end all its sessions by moving the primary",
                  {{Repair::switchover, *best, primary, "Switch over from {other} to {node}."}});
 }

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "cluster/advice/situations.hpp"
+#include "cluster/failover/failover_loss.hpp"
 
 namespace primgr::situations {
 
@@ -51,23 +52,70 @@ bool is_unreachable_for_standbys(const Cluster_View& view) {
   return has_evidence;
 }
 
-// The repair stops a primary with a quorum only if it can see that the standby does not stream.
-Advices fail_over_nonetheless(const Node_Status& primary, const Node_Status& standby) {
-  const bool is_confirmed = !standby.lag.streaming && reaches(primary, standby);
-  return {Advice(is_confirmed ? Repair::stop : Repair::by_hand, primary, standby,
-                 "Stop PostgreSQL on {node}. repmgrd can then promote a standby.")
-              .with_warning("The commits that no standby has received from {node} are lost.")};
+// The host and port of a node, as a copy of repmgr.nodes has them.
+std::string address_in(const std::vector<Node>& rows, const std::string& name) {
+  const Node* row = find_node(rows, name);
+  std::vector<std::string> words = split(row ? row->reached_by : "", ' ');
+  std::erase_if(words, [](const std::string& word) {
+    return !word.starts_with("host=") && !word.starts_with("port=");
+  });
+  return joined(words, " ");
 }
 
-Advices lift_veto(const Node_Status& primary, const Node_Status& winner) {
+// Where `node` looks for the primary. A standby learns of a new address only by replication.
+std::string describe_tried_address(const Node_Status& node, const Node_Status& primary) {
+  const std::string& name = primary.row.name;
+  const std::string tried = address_in(node.nodes, name), own = address_in(primary.nodes, name);
+  if (tried.empty()) return "its registered address";
+  if (own.empty() || own == tried) return tried;
+  return tried + ", although " + name + " is registered with " + own;
+}
+
+// The repairs stop a primary with a quorum only if they can see that the standby does not stream.
+bool can_confirm_cut(const Node_Status& primary, const Node_Status& standby) {
+  return !standby.lag.streaming && reaches(primary, standby);
+}
+
+constexpr std::string_view to_fail_over = "To fail over nonetheless";
+constexpr std::string_view loses_unsent_commits =
+    "The commits that no standby has received from {node} are lost.";
+
+std::string_view describe_failover_after_stop(const Node_Status& standby, bool is_vetoed) {
+  if (is_vetoed) {
+    return "Stop PostgreSQL on {node}. primgr then vetoes the failover too, because {value}. "
+           "Clients cannot write until you promote a standby with the command that primgr --status "
+           "then shows.";
+  }
+  if (!standby.conf.max_loss)
+    return "Stop PostgreSQL on {node}. repmgrd can then promote a standby.";
+  return "Stop PostgreSQL on {node}. repmgrd can then promote a standby, unless that has come to "
+         "lose more than --max-loss allows.";
+}
+
+bool renews_vote_unreached(const Node_Status& primary, const Node_Status& voter) {
+  return names_equal(voter.votes_for_unreachable, primary.row.name);
+}
+
+Advice reach_primary(const Node_Status& primary, const Node_Status& voter) {
+  return Advice(Repair::by_hand, primary, voter,
+                "{node} is running, because it keeps renewing the vote of {other}, and clients may "
+                "be committing there. {other} gets no answer at {value}. Check the network and the "
+                "firewall. If {node} has a new address, give it to the other nodes as the manual "
+                "describes in \"Rename or move a node\".")
+      .with_value(describe_tried_address(voter, primary));
+}
+
+Advices lift_veto(const Cluster_View& view, const Node_Status& winner) {
+  const Node_Status& primary = *view.primary;
   const std::string_view why =
       reaches(winner, primary)
           ? "Check the firewall and listen_addresses on {node}: {other} cannot connect to its "
-            "PostgreSQL. primgr vetoes the promotion of {other}, because {value}."
-          : "Repair the network between {node} and {other}. primgr vetoes the promotion of "
-            "{other}, because {value}.";
-  return or_else({Advice(Repair::by_hand, primary, winner, why).with_value(winner.veto->reason)},
-                 "To fail over nonetheless", fail_over_nonetheless(primary, winner));
+            "PostgreSQL at {value}."
+          : "Repair the network between {node} and {other}, which gets no answer at {value}.";
+  const Advice step = Advice(Repair::by_hand, primary, winner, why)
+                          .with_value(describe_tried_address(winner, primary));
+  return or_else(with_veto(view, {step}), "If a corrected setting needs a restart",
+                 restart_cut_off_primary(view));
 }
 
 }  // namespace
@@ -78,6 +126,49 @@ const Node_Status* find_vetoed_successor(const Cluster_View& view) {
   // A restart of the primary may have removed the cause, which repmgrd notices only later.
   const std::optional<double>& started = view.primary->notes.started;
   return started && *started < in_seconds(winner->veto->ago) ? nullptr : winner;
+}
+
+Advices with_veto(const Cluster_View& view, Advices steps) {
+  const Node_Status* winner = find_vetoed_successor(view);
+  if (!winner) return steps;
+  const Node_Status& primary = *view.primary;
+  steps.front().remark = "primgr vetoes the promotion of " + winner->row.name + ", because " +
+                         winner->veto->reason + ".";
+  const std::string next_veto = find_reported_veto(view.all, *winner);
+  return or_else(
+      steps, to_fail_over,
+      {Advice(can_confirm_cut(primary, *winner) ? Repair::stop : Repair::by_hand, primary, *winner,
+              describe_failover_after_stop(*winner, !next_veto.empty()))
+           .with_value(next_veto)
+           .with_warning(loses_unsent_commits)});
+}
+
+Advices restart_cut_off_primary(const Cluster_View& view) {
+  for (const Node_Status* standby : view.standbys) {
+    if (!can_confirm_cut(*view.primary, *standby)) continue;
+    return {
+        {Repair::restart, *view.primary, *standby,
+         "Restart PostgreSQL on {node} with this repair, which pauses repmgrd meanwhile. A slow "
+         "restart would otherwise cause a failover."}};
+  }
+  return {};
+}
+
+const Node_Status* find_voter_of_unreachable_primary(const Cluster_View& view) {
+  if (!view.last || view.last->answered || !view.primaries.empty() || !view.writers.empty())
+    return nullptr;
+  const auto found = std::ranges::find_if(
+      view.all, [&](const Node_Status& node) { return renews_vote_unreached(*view.last, node); });
+  return found == view.all.end() ? nullptr : &*found;
+}
+
+Advices last_primary_is_running(const Cluster_View& view) {
+  const Node_Status* voter = find_voter_of_unreachable_primary(view);
+  if (!voter) return {};
+  return or_else({reach_primary(*view.last, *voter)}, to_fail_over,
+                 {Advice(Repair::by_hand, *view.last,
+                         "Stop PostgreSQL on {node}, and run primgr --status again.")
+                      .with_warning(loses_unsent_commits)});
 }
 
 Advices link_is_broken(const Cluster_View& view) {
@@ -91,8 +182,11 @@ Advices link_is_broken(const Cluster_View& view) {
 
 Advices primary_is_unreachable(const Cluster_View& view) {
   if (!view.primary) return {};
-  if (const Node_Status* winner = find_vetoed_successor(view))
-    return lift_veto(*view.primary, *winner);
+  if (const Node_Status* winner = find_vetoed_successor(view)) return lift_veto(view, *winner);
+  for (const Node_Status* standby : view.standbys) {
+    if (renews_vote_unreached(*view.primary, *standby) && !view.is_heard(*standby))
+      return {reach_primary(*view.primary, *standby)};
+  }
   if (!is_unreachable_for_standbys(view)) return {};
   return or_else({{Repair::by_hand, *view.primary,
                    "Check listen_addresses and the firewall on {node}: its PostgreSQL is running, "

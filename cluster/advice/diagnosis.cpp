@@ -23,6 +23,7 @@ constexpr Situation by_urgency[] = {
     situations::failover_under_way,       // it resolves by itself
     situations::wrong_identity,           // the node has no vote
     situations::key_differs,              // the same, and its state is not believed
+    situations::last_primary_is_running,  // although no node reaches it
     situations::primgr_is_down,           // nobody can know what its server does
     situations::database_refuses_primgr,  // the same
     situations::two_writers,              // one must stop before the others vote

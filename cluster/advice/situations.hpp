@@ -85,6 +85,13 @@ Advices primary_is_unreachable(const Cluster_View& view);
 Advices link_is_broken(const Cluster_View& view);
 // The standby whose promotion is vetoed because view.primary is still in use; null: there is none.
 const Node_Status* find_vetoed_successor(const Cluster_View& view);
+// If there is such a standby, adds the veto to the first of the steps, and the way out below.
+Advices with_veto(const Cluster_View& view, Advices steps);
+// Restarts view.primary without a failover. Empty: no standby confirms that it is cut off.
+Advices restart_cut_off_primary(const Cluster_View& view);
+Advices last_primary_is_running(const Cluster_View& view);
+// A node whose vote view.last keeps renewing, although no node reaches it; null: there is none.
+const Node_Status* find_voter_of_unreachable_primary(const Cluster_View& view);
 
 // ---- membership.cpp: repmgr.nodes does not match the cluster
 

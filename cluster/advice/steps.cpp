@@ -31,7 +31,7 @@ std::string with_prompt(const std::string& user, const std::string& node,
 Step make_step(const Advice& advice) {
   Step step;
   step.when = advice.fill(advice.when);
-  step.why = advice.fill(advice.why);
+  step.why = advice.fill(advice.why) + (advice.remark.empty() ? "" : " " + advice.remark);
   step.risk = advice.risk();
   step.is_overdue = advice.is_overdue;
   const Repair_Definition* repair = find_repair(advice.repair);

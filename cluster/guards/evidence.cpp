@@ -101,7 +101,10 @@ std::string find_contradiction(const Evidence& evidence, Repair repair, const st
   if (repair == Repair::rejoin || repair == Repair::clone) {
     return why_not_replace_data(evidence, named);
   }
-  if (repair == Repair::restart && self.role != Role::silent && self.is_promoting != true) {
+  const bool is_cut_off =
+      self.role == Role::writer && named && named->role == Role::standby && !named->is_streaming;
+  if (repair == Repair::restart && self.role != Role::silent && self.is_promoting != true &&
+      !is_cut_off) {
     return "PostgreSQL on " + self.node.name + " neither hangs nor is being promoted";
   }
   if (repair == Repair::unregister_node && named && named->role != Role::silent) {

@@ -174,6 +174,10 @@ std::string_view to_string(Health health) {
 Cluster_Verdict find_verdict(const Assessment& assessment) {
   const Cluster_View& view = assessment.view;
   if (view.primaries.size() > 1) return {Health::split_brain, describe_split_brain(view)};
+  if (situations::find_voter_of_unreachable_primary(view)) {
+    return {Health::degraded,
+            view.last->row.name + " is running and renews its votes, but no node reaches it."};
+  }
   if (!view.primary) return {Health::no_primary, describe_missing_primary(view)};
   return judge_with_primary(assessment);
 }

@@ -53,6 +53,24 @@ TEST_CASE("a primary that the others follow is stopped only if its own server co
   CHECK(find_contradiction(evidence, Repair::stop, "n2") == "");
 }
 
+TEST_CASE("a primary that answers is restarted only if a standby confirms that it is cut off") {
+  Evidence evidence{.self = {make_node(1, "n1"), Server_Evidence::Role::writer}};
+  evidence.others = {{make_node(2, "n2"), Server_Evidence::Role::standby}};
+  CHECK(find_contradiction(evidence, Repair::restart, "n2") == "");
+  evidence.others.front().is_streaming = true;
+  CHECK(find_contradiction(evidence, Repair::restart, "n2") != "");
+}
+
+TEST_CASE("the transactions that were last read are still reported while they cannot be read") {
+  World world;
+  Facts facts = make_facts(make_site(3));
+  facts.replication.transactions = {700, 705};
+  world.look(facts);
+  facts.replication = {};
+  world.look(facts);
+  CHECK(world.node.get_report().transactions.value_or(Transactions()).xmax == 705);
+}
+
 TEST_CASE("what would spoil the next failover is reported") {
   Nodes nodes;
   SUBCASE("no keepalives") {

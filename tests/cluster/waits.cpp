@@ -123,13 +123,92 @@ TEST_CASE("while a veto stands, the step has its reason and a way out, and repmg
     Nodes nodes = behind_firewall(streams);
     nodes.at(2)["repmgr"]["veto"] = veto_of("primaryInUse", "n1 still has a quorum");
     const std::vector<std::string> steps = nodes.steps();
-    REQUIRE(steps.size() == 2);
+    REQUIRE(steps.size() == (streams ? 2 : 3));
     CHECK(steps[0].starts_with("Check the firewall"));
+    CHECK(count(steps[0], "host=n1") == 1);
+    if (!streams) CHECK(steps[2] == "root@n1 primgr --repair restart");
     CHECK(steps[0].ends_with("vetoes the promotion of n2, because n1 still has a quorum."));
     CHECK(steps[1].starts_with(streams ? "Stop PostgreSQL on n1" : "root@n1 primgr --repair stop"));
     CHECK(count(forecast_of(nodes), "hangs") == 0);
   }
   CHECK(count(forecast_of(behind_firewall(true)), "hangs") > 0);
+}
+
+TEST_CASE("the way out of a veto does not promise a promotion that --max-loss would veto") {
+  Nodes nodes = behind_firewall(false);
+  nodes.at(2)["repmgr"]["veto"] = veto_of("primaryInUse", "n1 still has a quorum");
+  nodes.at(1)["position"] = "0/3800000";
+  const auto way_out = [&] {
+    const std::vector<Node_Status> told = nodes.told();
+    return make_step(diagnose(Cluster_View(told)).at(1)).why;
+  };
+  CHECK(way_out().ends_with("repmgrd can then promote a standby."));
+  for (Json& node : nodes.documents) node["repmgr"]["maxLossBytes"] = 1 << 20;
+  CHECK(count(way_out(), "repmgrd can then") == 0);
+  CHECK(count(way_out(), "--max-loss is 1MB") == 1);
+}
+
+TEST_CASE("a veto for a primary that admits no new clients is named, with its repair and way out") {
+  for (const char* cause : {"notListening", "connections"}) {
+    CAPTURE(cause);
+    Nodes nodes = behind_firewall(false);
+    nodes.at(1)["clientsBlocked"] = "clients cannot work";
+    nodes.at(1)["clientsBlockedCause"] = cause;
+    nodes.at(2)["repmgr"]["veto"] = veto_of("primaryInUse", "n1 has transactions");
+    const std::vector<std::string> steps = nodes.steps();
+    CHECK(steps.front().ends_with("vetoes the promotion of n2, because n1 has transactions."));
+    CHECK(steps.back() == "root@n1 primgr --repair stop");
+    CHECK((steps.at(1) == "root@n1 primgr --repair restart") ==
+          (cause == std::string("notListening")));
+  }
+}
+
+TEST_CASE("a standby does not advise replacing the primary that keeps renewing its vote") {
+  Nodes nodes = after_loss_of_primary(600);
+  nodes.at(2)["repmgr"]["running"] = false;
+  REQUIRE(nodes.next().ends_with("--repair promote"));
+  nodes.at(3)["votesForUnreachable"] = "n1";
+  for (const std::string& step : nodes.steps()) CHECK(count(step, "--repair") == 0);
+  CHECK(nodes.next().starts_with("n1 is running"));
+  CHECK(count(nodes.steps().front(), "host=n1") == 1);
+  const std::vector<Node_Status> told = nodes.told();
+  CHECK(find_verdict(Assessment(told)).health == Health::degraded);
+}
+
+TEST_CASE("a primary with a new address names the one that its standbys still try") {
+  Nodes nodes = behind_firewall(false);
+  nodes.at(1)["nodes"][0]["reachedBy"] = "host=new user=repmgr dbname=repmgr";
+  for (const int id : {2, 3}) {
+    nodes.at(id)["unanswered"] = {{{"name", "n1"}}};
+    nodes.at(id)["votesForUnreachable"] = "n1";
+  }
+  const std::string step = nodes.steps().front();
+  CHECK(count(step, "at host=n1, although n1 is registered with host=new") == 1);
+  CHECK(count(step, "Rename or move a node") == 1);
+}
+
+TEST_CASE("a voter reports a primary that it does not reach only while that one renews its vote") {
+  World world(World::named("n2"));
+  const auto pass = [&](int seconds, bool renews) {
+    for (int second = 0; second < seconds; ++second) {
+      world.look(make_facts(make_site(3), true));
+      if (renews) world.node.grant_vote({"n1", 3s, ""});
+      world.pass(1s);
+    }
+    return world.node.get_report().votes_for_unreachable;
+  };
+  world.primary_reports(100);
+  CHECK(pass(6, true) == "");
+  world.answers = [](const std::string&, const std::string&) {
+    return Http_Reply{0, {}, Cause::timed_out, {}};
+  };
+  SUBCASE("its host is lost") {
+    for (int second = 0; second < 6; ++second) CHECK(pass(1, false) == "");
+  }
+  SUBCASE("it has a new address") {
+    CHECK(pass(7, true) == "n1");
+    CHECK(pass(5, false) == "");
+  }
 }
 
 TEST_CASE("a past veto degrades nothing") {
@@ -169,6 +248,8 @@ TEST_CASE("a primary that does not listen at its address gets a step that names 
   nodes.at(1)["clientsBlocked"] = "PostgreSQL does not listen at its registered address, n1:5432";
   nodes.at(1)["clientsBlockedCause"] = "notListening";
   CHECK(nodes.next().starts_with("Check listen_addresses and port on n1"));
+  for (const int id : {2, 3}) nodes.at(id)["replication"]["streaming"] = false;
+  CHECK(nodes.alternative() == "root@n1 primgr --repair restart");
 }
 
 TEST_CASE(
