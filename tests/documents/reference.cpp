@@ -236,6 +236,7 @@ struct Situations {
     primary.replication.known = true;
     primary.replication.position = primary.replication.stored = 0x1000;
     primary.replication.timeline = 3;
+    primary.replication.transactions = {700, 705};
     primary.replication.standbys = {{"n2", "10.0.0.2", "streaming", "async", Lsn{0x800}, 20ms, 3s},
                                     {"n3", "", "", "", std::nullopt, std::nullopt}};
     primary.notes = {true, false, 1.0, false, "n2, n3", 1, 1, "100 8 10 0 64"};
@@ -384,6 +385,8 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
   with_alternative.steps =
       make_steps(or_else({{Repair::start, told, "Start it."}}, "If it does not start",
                          {{Repair::clone, told, primary, "Clone it."}}));
+  reference.check("/cluster", Json::parse(print_cluster_status(with_alternative)));
+  with_alternative.steps = make_steps({{Repair::clone, told, primary, "Clone it."}});
   reference.check("/cluster", Json::parse(print_cluster_status(with_alternative)));
   Voter_Lists lost = held_lists();
   lost.voted = {0, 4, 0, 1};
