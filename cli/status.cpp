@@ -252,11 +252,11 @@ std::vector<std::string> own_problems(const Cluster_Status& cluster, const Site_
   const auto is_explained = [&](const Missing_Vote& vote) {
     return reports_hindrance(cluster, vote.name);
   };
-  for (const Cluster_Node& node : site.nodes) {
-    if (node.failover && !node.failover->missing.empty() &&
-        std::ranges::all_of(node.failover->missing, is_explained)) {
+  for (const Cluster_Node* node : cluster.nodes()) {
+    if (node->failover && !node->failover->missing.empty() &&
+        std::ranges::all_of(node->failover->missing, is_explained)) {
       std::erase_if(problems, [&](const Problem& problem) {
-        return problem.cause == Problem::Kind::too_few_votes && problem.subject == node.row.name;
+        return problem.cause == Problem::Kind::too_few_votes && problem.subject == node->row.name;
       });
     }
   }

@@ -5,7 +5,9 @@
 #include "base/time.hpp"
 #include "cluster/advice/doubts.hpp"
 #include "cluster/advice/guesses.hpp"
+#include "cluster/advice/routing.hpp"
 #include "cluster/advice/situations.hpp"
+#include "cluster/advice/succession.hpp"
 #include "cluster/advice/waits.hpp"
 
 namespace primgr {
@@ -31,6 +33,7 @@ constexpr Situation by_urgency[] = {
     situations::no_writer,                // start the last primary, or promote a standby
     situations::clients_cannot_write,     // from here on, there is a primary
     situations::primary_is_unreachable,   // no standby could follow it
+    situations::writes_are_not_routed,    // clients cannot write
     situations::link_is_broken,           // that standby could take over without the last commits
     situations::detached_node,            // stop, start, follow, rejoin, clone
     situations::checks_are_too_slow,      // a failover could cause split brain
@@ -49,6 +52,7 @@ constexpr Situation by_urgency[] = {
     situations::rehearsal_has_failed,     // a failover or a restart may fail
     situations::archive_has_gap,          // no backup can be restored to the present
     situations::slot_retains_wal,         // the disk will fill up
+    situations::one_route_fails,          // clients have another load balancer
     situations::read_only_database,       // it may be intended
     situations::unexpected_standby,       // it may be intended
 };
@@ -58,7 +62,7 @@ Advices most_urgent(const Cluster_View& view) {
   for (const Situation situation : by_urgency) {
     if (choice.offer(situation(view))) break;
   }
-  return choice.steps();
+  return with_recovery_target_cleared(choice.steps());
 }
 
 // Whether this repair has failed, and nothing suggests that a second attempt would end otherwise.

@@ -52,7 +52,7 @@ struct Low_Limit {
 std::optional<Low_Limit> find_low_limit(const std::vector<Node_Status>& nodes,
                                         const Node_Status& primary) {
   const auto is_near = [&](const Node_Status& node) {
-    return node.is_standby() && node.row.site == primary.row.site;
+    return node.is_standby() && (node.votes_for_cluster() || node.row.site == primary.row.site);
   };
   for (const Node_Status& candidate : nodes) {
     if (!is_near(candidate) || candidate.row.priority <= 0 || !candidate.failover) continue;

@@ -5,6 +5,7 @@
 #include "cluster/advice/diagnosis.hpp"
 #include "cluster/advice/situations.hpp"
 #include "cluster/advice/steps.hpp"
+#include "cluster/advice/succession.hpp"
 
 namespace primgr {
 
@@ -43,6 +44,12 @@ bool could_not_follow(const Node_Status& node) {
 constexpr Prerequisite prerequisites[] = {
     {[](const Node_Status& n) { return !n.row.active && !n.nodes.empty() && n.is_up(); },
      Repair::register_node, "repmgr.nodes has {node} as inactive, so repmgrd does not count it.",
+     false},
+    // An operator may be taking a delayed standby to the moment before a mistake.
+    {[](const Node_Status& n) { return would_fail_promotion(n) && !is_delayed(n); },
+     Repair::clear_recovery_target,
+     "PostgreSQL would shut down instead of being promoted, because a recovery target is set on "
+     "{node}.",
      false},
     {[](const Node_Status& n) { return n.repmgrd_runs() == false; }, Repair::restart_repmgrd,
      "repmgrd is not running on {node}."},
@@ -128,6 +135,9 @@ Node_Pointers find_nodes_lacking(const Prerequisite& prerequisite,
     // is inactive, but it must not register.
     const bool must_step_down = node.writes() && !(has_primary && node.is_primary());
     if (must_step_down && prerequisite.repair == Repair::register_node) continue;
+    // The last primary has a recovery target while it is being restored.
+    const bool is_restored = !has_primary && node.row.type == "primary";
+    if (is_restored && prerequisite.repair == Repair::clear_recovery_target) continue;
     const bool is_for_setup = prerequisite.repair == Repair::set_up && prerequisite.by_hand.empty();
     if (is_for_setup && node.lacks_setup) continue;
     const bool blames_repmgrd =

@@ -71,4 +71,23 @@ bool is_replaying_towards(const Node_Status& standby, const Node_Status& writer)
   return is_replaying(standby) && !is_at_fork && timeline_of(standby) <= timeline_of(writer);
 }
 
+bool would_fail_promotion(const Node_Status& standby) {
+  // A standby that has reached its target pauses there.
+  return standby.is_standby() && !standby.notes.recovery_target.empty() &&
+         !standby.replication.paused;
+}
+
+Advices with_recovery_target_cleared(Advices advices) {
+  for (Advice& advice : advices) {
+    const bool promotes = advice.repair == Repair::promote || advice.repair == Repair::switchover;
+    if (!promotes || !would_fail_promotion(*advice.on)) continue;
+    const std::string_view when = advice.when;
+    advice = Advice(Repair::clear_recovery_target, *advice.on,
+                    "Remove the {value} of {node}, so that it can be promoted.")
+                 .with_value(advice.on->notes.recovery_target);
+    advice.when = when;
+  }
+  return advices;
+}
+
 }  // namespace primgr

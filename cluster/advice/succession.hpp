@@ -10,6 +10,7 @@
 
 #pragma once
 
+#include "cluster/advice/advice.hpp"
 #include "cluster/advice/cluster_view.hpp"
 #include "cluster/reports/promotion_times.hpp"
 
@@ -33,5 +34,11 @@ bool is_timeline_taken_up(const Cluster_View& view, const Node_Status& writer);
 bool is_replaying(const Node_Status& standby);
 // The same, unless it has come as far as the promotion of `writer` on the old timeline.
 bool is_replaying_towards(const Node_Status& standby, const Node_Status& writer);
+
+// Whether the standby has a recovery target that it has not reached. PostgreSQL then ends with
+// "recovery ended before configured recovery target was reached" when it is promoted.
+bool would_fail_promotion(const Node_Status& standby);
+// Replaces each step that promotes such a standby by the one that removes its recovery target.
+Advices with_recovery_target_cleared(Advices advices);
 
 }  // namespace primgr

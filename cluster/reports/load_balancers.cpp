@@ -127,7 +127,7 @@ std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>
 std::string describe_unreported(const std::vector<Balancer_Section>& sections) {
   std::vector<std::string> names;
   for (const Balancer_Section& section : sections) {
-    if (!section.reports_use) add_once(names, section.name + " (" + section.request + ")");
+    if (section.section.empty()) add_once(names, section.name + " (" + section.request + ")");
   }
   if (names.empty()) return {};
   return "primgr cannot tell to which nodes these load balancers route: " + joined(names) +
@@ -151,13 +151,14 @@ void Balancer_Sections::add(const std::string& node, const std::vector<Load_Bala
     known.sessions += state.sessions;
     known.interval = std::max(known.interval, balancer.interval.value_or(Time::zero()));
     add_once(known.addresses, balancer.address);
+    if (state.up || balancer.is_recent())
+      known.total_weight = std::max(known.total_weight, state.total_weight);
     if (!state.up) continue;
     if (state.is_drained()) {
       add_once(known.drained, node);
       continue;
     }
     if (add_once(known.up, node)) known.weight += state.weight;
-    known.total_weight = std::max(known.total_weight, state.total_weight);
     const bool is_standby = balancer.status == 202;
     if (is_standby) add_once(known.standbys_up, node);
     if (balancer.for_writes && !is_standby) add_once(known.writes_to, node);
@@ -178,8 +179,12 @@ std::vector<Balancer_Section> Balancer_Sections::list() const {
   std::vector<Balancer_Section> list;
   for (const auto& [names, section] : sections_) {
     Balancer_Section& shown = list.emplace_back(section);
-    shown.reports_use = !section.section.empty();
-    shown.name = shown.reports_use ? names.first : name_at(names.first);
+    // It has a server that no node reports, as in the first seconds after the primary's daemon has
+    // started. The weight of a section for reads may be that of a backup server.
+    const bool uses_unknown_node = section.for_writes && section.up.empty() &&
+                                   section.drained.empty() && section.total_weight > 0;
+    shown.reports_use = !section.section.empty() && !uses_unknown_node;
+    shown.name = section.section.empty() ? name_at(names.first) : names.first;
     shown.some_drained = section.weight > section.total_weight;
     std::string& problem = shown.problem;
     if (section.writes_to.size() > 1) {

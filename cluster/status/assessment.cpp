@@ -1,6 +1,7 @@
 #include "cluster/status/assessment.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <set>
 #include <utility>
 
@@ -39,6 +40,35 @@ bool votes_protect_nothing(const std::vector<Node_Status>& nodes) {
     sites.insert(node.row.site);
   }
   return nodes.size() > 1 && sites.size() == nodes.size();
+}
+
+// The site under which the forecast and the outages of this node's electorate are reported. With
+// `consensus = cluster` there is one electorate, and that is the site of the last primary.
+const std::string& reporting_site(const Cluster_View& view, const Node_Status& node) {
+  if (std::ranges::none_of(view.all, &Node_Status::votes_for_cluster)) return node.row.site;
+  return (view.last ? *view.last : view.all.front()).row.site;
+}
+
+// The nodes that each forecast concerns, by reporting_site().
+std::map<std::string, std::vector<Node_Status>> group_by_electorate(const Cluster_View& view) {
+  std::map<std::string, std::vector<Node_Status>> groups;
+  for (const Node_Status& node : view.all) groups[reporting_site(view, node)].push_back(node);
+  // repmgrd may elect a standby of another electorate, whose own voters then decide.
+  const Node_Status* winner = view.primary ? view.find(view.promotion.by) : nullptr;
+  if (winner && reporting_site(view, *winner) != view.primary->row.site && winner->failover &&
+      winner->failover->enough()) {
+    groups[view.primary->row.site].push_back(*winner);
+  }
+  return groups;
+}
+
+// For a site whose nodes vote with another one, which has the forecast for both.
+Outlook share_outlook(const Cluster_View& view, const Outlook& whole, const std::string& site) {
+  Outlook part;
+  part.works = whole.works;
+  std::ranges::copy_if(whole.candidates, std::back_inserter(part.candidates),
+                       [&](const std::string& name) { return view.find(name)->row.site == site; });
+  return part;
 }
 
 // The next step for a cluster that is not healthy, and is in none of the diagnosis's situations.
@@ -122,7 +152,9 @@ void add_loss(const Cluster_View& view, const std::string& site, Site_Failover& 
 Site_Status assess_site(const Assessment& assessment, const std::string& name,
                         std::vector<Cluster_Node> members) {
   Outage_Finder outages;
-  for (const Cluster_Node& node : members) outages.add(node.row.name, node.history);
+  for (const Node_Status& node : assessment.view.all) {
+    if (reporting_site(assessment.view, node) == name) outages.add(node.row.name, node.history);
+  }
   const auto outlook = assessment.outlooks.find(name);
   const Promotion promotion = assessment.promotion_in(name);
   const bool has_estimate = promotion.unknowns.empty();
@@ -140,14 +172,15 @@ Site_Status assess_site(const Assessment& assessment, const std::string& name,
 
 Assessment::Assessment(const std::vector<Node_Status>& nodes)
     : view(nodes), advices(diagnose(view)) {
-  std::map<std::string, std::vector<Node_Status>> sites;
+  for (const auto& [site, members] : group_by_electorate(view))
+    outlooks[site] = find_outlook(members, view.primary, promotion_in(site));
   Balancer_Sections sections;
   for (const Node_Status& node : nodes) {
-    sites[node.row.site].push_back(node);
     sections.add(node.row.name, node.balancers);
+    const std::string& site = node.row.site;
+    if (!outlooks.contains(site))
+      outlooks[site] = share_outlook(view, outlooks.at(reporting_site(view, node)), site);
   }
-  for (const auto& [site, members] : sites)
-    outlooks[site] = find_outlook(members, view.primary, promotion_in(site));
   balancers = sections.list();
   // More urgent advice must not hide these.
   if (votes_protect_nothing(nodes)) {

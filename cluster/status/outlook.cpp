@@ -8,6 +8,7 @@
 #include "base/text.hpp"
 #include "cluster/advice/diagnosis.hpp"
 #include "cluster/advice/doubts.hpp"
+#include "cluster/advice/succession.hpp"
 #include "cluster/failover/failover_loss.hpp"
 #include "cluster/reports/contact.hpp"
 #include "node/rules/voting.hpp"
@@ -74,6 +75,25 @@ std::string describe_lack_of_successor(const std::vector<Node_Status>& nodes,
   const bool has_silent_standby = std::ranges::any_of(
       nodes, [](const Node_Status& node) { return !node.answered && node.row.type == "standby"; });
   return has_silent_standby ? "no node that answers can take over." : "no node can take over.";
+}
+
+// Why no candidate takes over, although repmgrd would run its election.
+std::string describe_failed_election(const std::vector<Node_Status>& nodes,
+                                     const Promotion& promotion) {
+  if (promotion.obstacle) return describe_obstacle(*promotion.obstacle);
+  const Node_Status* winner = find_status(nodes, promotion.by);
+  return "repmgrd promotes " + promotion.by +
+         (winner && would_fail_promotion(*winner) ? ", which has a recovery target"
+                                                  : ", which would have no quorum");
+}
+
+// Any standby may be ahead at the moment of a failure, and repmgrd then elects it.
+std::string find_election_doubt(const std::vector<Node_Status>& nodes) {
+  const auto found = std::ranges::find_if(nodes, [](const Node_Status& node) {
+    return would_fail_promotion(node) && node.row.priority > 0 && !node.repmgrd_has_left();
+  });
+  if (found == nodes.end()) return {};
+  return "repmgrd may elect " + found->row.name + ", which has a recovery target";
 }
 
 // Reports nodes with different values.
@@ -179,7 +199,7 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
     });
     if (!member.answered && !is_lost) silent.push_back(member.row.name);
     if (member.is_primary() && member.votes.of > 0) now = &member.votes;
-    if (!promoted) continue;
+    if (!promoted || would_fail_promotion(member)) continue;
     if (promoted->enough()) {
       outlook.candidates.push_back(member.row.name);
       // It is never promoted.
@@ -197,7 +217,8 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
   const bool is_ruled_out =
       by_repmgrd && !candidates.empty() &&
       (promotion.obstacle || std::ranges::count(candidates, promotion.by) == 0);
-  const std::string doubt = primary ? find_failover_doubt(nodes, *primary) : "";
+  std::string doubt = primary ? find_failover_doubt(nodes, *primary) : "";
+  if (doubt.empty() && by_repmgrd) doubt = find_election_doubt(nodes);
   outlook.is_in_doubt = !is_ruled_out && !candidates.empty() && !doubt.empty();
   const bool fails = is_ruled_out || outlook.is_in_doubt;
   outlook.summary = name.empty() ? "If repmgr promotes a standby: " : "If " + name + " fails: ";
@@ -205,10 +226,8 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
   if (outlook.is_in_doubt) {
     outlook.summary += "the failover may not work, because " + doubt + ".";
   } else if (fails) {
-    const std::string why =
-        promotion.obstacle ? describe_obstacle(*promotion.obstacle)
-                           : "repmgrd promotes " + promotion.by + ", which would have no quorum";
-    outlook.summary += "no node takes over, because " + why + ".";
+    outlook.summary +=
+        "no node takes over, because " + describe_failed_election(nodes, promotion) + ".";
   } else if (!candidates.empty()) {
     outlook.summary += listed(able) + " can take over.";
   } else if (silent.size() >= votes_needed(nodes.size())) {

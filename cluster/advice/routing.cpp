@@ -1,0 +1,93 @@
+#include "cluster/advice/routing.hpp"
+
+#include <algorithm>
+#include <set>
+
+#include "base/text.hpp"
+
+namespace primgr::situations {
+
+namespace {
+
+// A load balancer gets that long to notice a new primary, or a daemon that has restarted.
+constexpr Time time_to_route = 10s;
+
+// One that has stopped checking is no evidence, neither for a route nor against it.
+bool is_current(const Load_Balancer& check) {
+  return check.age && *check.age <= std::max<Time>(5s, 3 * check.interval.value_or(Time::zero()));
+}
+
+// "lb1 (postgres_write)"
+std::string section_of(const Load_Balancer& check) {
+  const Server_State state = check.state.value_or(Server_State());
+  return (state.balancer.empty() ? check.address : state.balancer) + " (" +
+         state.server.substr(0, state.server.find('/')) + ")";
+}
+
+struct Write_Routes {
+  std::set<std::string> failing;  // the sections for writes that do not use the primary
+  bool may_reach_primary = false;
+};
+
+Write_Routes find_write_routes(const Cluster_View& view) {
+  if (!view.primary || !view.primary->answered || view.primary->time_in_state < time_to_route)
+    return {};
+  const Node_Status& primary = *view.primary;
+  Write_Routes routes;
+  // To the primary, a section that rejects its 200 looks like one for reads. The other nodes know.
+  std::set<std::string> for_writes, with_server, without_server, with_other_server;
+  for (const Node_Status& node : view.all) {
+    // Another site may have a load balancer for a primary of its own.
+    const bool is_near = primary.votes_for_cluster() || node.row.site == primary.row.site;
+    for (const Load_Balancer& check : node.balancers) {
+      if (&node == &primary || !check.state || !is_current(check)) continue;
+      if (check.state->up) with_other_server.insert(section_of(check));
+      if (!check.for_writes) continue;
+      for_writes.insert(section_of(check));
+      if (check.state->total_weight > 0) with_server.insert(section_of(check));
+      if (check.state->total_weight == 0 && is_near) without_server.insert(section_of(check));
+    }
+  }
+  for (const Load_Balancer& check : primary.balancers) {
+    if (!is_current(check)) continue;
+    if (!check.state) {
+      routes.may_reach_primary |= check.status == 200;
+      continue;
+    }
+    const std::string section = section_of(check);
+    if (!check.for_writes && !for_writes.contains(section)) continue;
+    with_server.erase(section);
+    without_server.erase(section);
+    if (check.state->up && !check.state->is_drained()) {
+      routes.may_reach_primary = true;
+    } else if (!with_other_server.contains(section)) {
+      routes.failing.insert(section);
+    }
+  }
+  // The primary does not list the remaining sections: they do not check it, or have just begun to.
+  routes.failing.merge(without_server);
+  routes.may_reach_primary |= !with_server.empty();
+  return routes;
+}
+
+Advices check_routes(const Cluster_View& view, const Write_Routes& routes) {
+  if (routes.failing.empty()) return {};
+  return {Advice(Repair::by_hand, *view.primary,
+                 "{node} answers its health checks with 200, but gets no writes from {value}. "
+                 "Check there whether that server is drained or disabled, and whether its check "
+                 "includes a pooler or a port that does not answer.")
+              .with_value(listed({routes.failing.begin(), routes.failing.end()}))};
+}
+
+}  // namespace
+
+Advices writes_are_not_routed(const Cluster_View& view) {
+  const Write_Routes routes = find_write_routes(view);
+  return routes.may_reach_primary ? Advices() : check_routes(view, routes);
+}
+
+Advices one_route_fails(const Cluster_View& view) {
+  return check_routes(view, find_write_routes(view));
+}
+
+}  // namespace primgr::situations
