@@ -27,6 +27,53 @@ void add_prefixed(Texts& texts, const Texts& more, const std::string& prefix) {
   for (const std::string& text : more) texts.push_back(prefix + text);
 }
 
+// Whether the site's nodes vote with those of another site, which has the forecast for both.
+bool shares_forecast(const Site_Status& site) {
+  return site.failover.summary.empty();
+}
+
+bool has_no_failover(const Site_Status& site) {
+  return !shares_forecast(site) && (site.failover.candidates.empty() || !site.failover.works);
+}
+
+// Whether a check below reports why the verdict is not HEALTHY.
+bool is_explained(const Cluster_Status& cluster, const Cluster_Verdict& verdict) {
+  if (cluster.real_primary.empty()) return true;
+  const std::vector<const Cluster_Node*> nodes = cluster.nodes();
+  if (verdict.cannot_write) {
+    return std::ranges::any_of(nodes, [](const Cluster_Node* node) {
+      return node->is_primary() && (!node->clients_blocked.empty() || commits_wait(*node));
+    });
+  }
+  const auto node_fails = [](const Cluster_Node* node) {
+    return !node->problems.empty() || (node->rehearsal && !node->rehearsal->has_passed());
+  };
+  const auto site_fails = [](const Site_Status& site) {
+    return has_no_failover(site) || !site.failover.problems.empty();
+  };
+  const auto balancer_fails = [](const Balancer_Section& section) {
+    return !section.problem.empty();
+  };
+  return std::ranges::any_of(nodes, node_fails) || std::ranges::any_of(cluster.sites, site_fails) ||
+         std::ranges::any_of(cluster.balancers, balancer_fails);
+}
+
+// Whatever --status finds reaches a monitoring system here, without a check of its own.
+void check_verdict(const Cluster_Status& before, const Cluster_Status& after, Findings& findings) {
+  if (!after.verdict) {
+    findings.push_back({Level::unchecked, "verdict",
+                        "could not check the health of the cluster, because primgr on " +
+                            after.from + " is another version, which gives no verdict"});
+    return;
+  }
+  const Cluster_Verdict& verdict = *after.verdict;
+  if (verdict.health == Health::healthy || is_explained(after, verdict)) return;
+  const bool is_outage = verdict.cannot_write && before.verdict && before.verdict->cannot_write;
+  const std::string step = after.steps.empty() ? "" : " " + after.steps.front().why;
+  findings.push_back({is_outage ? Level::problem : Level::warning, "verdict",
+                      verdict.summary + step + " See `primgr --status`."});
+}
+
 // What the nodes report of themselves and of each other.
 void check_nodes(const Cluster_Status& cluster, Findings& findings) {
   Texts primary, paths;
@@ -86,11 +133,10 @@ void check_failover(const Site_Status& site, bool several, std::optional<bool> i
   const std::string summary = prefix + failover.summary;
   const Texts unread = check_unread_confs(site, is_automatic, findings);
   Texts problems;
-  if (failover.candidates.empty() || !failover.works) {
-    problems.push_back(summary);
-  }
+  if (has_no_failover(site)) problems.push_back(summary);
   add_prefixed(problems, texts_of(failover.problems), prefix);
-  if (unread.empty() || !problems.empty()) add_check(findings, "failover", summary, problems);
+  const bool is_confirmed = unread.empty() && !shares_forecast(site);
+  if (is_confirmed || !problems.empty()) add_check(findings, "failover", summary, problems);
   if (unread.empty()) return;
   const bool is_missing = std::ranges::any_of(site.nodes, [](const Cluster_Node& node) {
     return node.guesses.lacks_repmgr_conf && !node.conf.automatic;
@@ -201,6 +247,7 @@ void check_authentication(const Cluster_Status& cluster, Findings& findings) {
 Findings check_answers(const Cluster_Status& before, const Cluster_Status& after,
                        std::optional<bool> is_automatic) {
   Findings findings;
+  check_verdict(before, after, findings);
   check_nodes(after, findings);
   const std::vector<Site_Status>& sites = after.sites;
   for (const Site_Status& site : sites)

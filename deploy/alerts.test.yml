@@ -488,3 +488,88 @@ tests:
           - {labels: 'ALERTS{alertname="PrimgrCertificateExpires", alertstate="firing", severity="warning", job="primgr", instance="n3"}', value: 1}
           - {labels: 'ALERTS{alertname="PrimgrCertificateExpires", alertstate="firing", severity="warning", job="primgr", instance="n4"}', value: 1}
           - {labels: 'ALERTS{alertname="PrimgrCertificateExpires", alertstate="firing", severity="critical", job="primgr", instance="n4"}', value: 1}
+
+  # ---- the verdict -------------------------------------------------------------------------------
+
+  # Two nodes of a report it. The primary of b admits no client, which has an alert of its own; in c, that alert is
+  # about a standby. The node of d is cut off, and the fault of e is over in 45 s.
+  - name: clients cannot write
+    interval: 15s
+    input_series:
+      - {series: 'up{job="primgr", cluster="a", instance="a1"}', values: 1x120}
+      - {series: 'primgr_state{state="Primary", job="primgr", cluster="a", instance="a1"}', values: 1x120}
+      - {series: 'primgr_verdict{health="healthy", job="primgr", cluster="a", instance="a1"}', values: 0x120}
+      - {series: 'primgr_verdict{health="degraded", job="primgr", cluster="a", instance="a1"}', values: 1x120}
+      - {series: 'primgr_verdict_cannot_write{job="primgr", cluster="a", instance="a1"}', values: 1x120}
+      - {series: 'primgr_verdict_may_be_intended{job="primgr", cluster="a", instance="a1"}', values: 0x120}
+      - {series: 'primgr_verdict{health="healthy", job="primgr", cluster="a", instance="a2"}', values: 0x120}
+      - {series: 'primgr_verdict{health="degraded", job="primgr", cluster="a", instance="a2"}', values: 1x120}
+      - {series: 'primgr_verdict_cannot_write{job="primgr", cluster="a", instance="a2"}', values: 1x120}
+      - {series: 'primgr_verdict_may_be_intended{job="primgr", cluster="a", instance="a2"}', values: 0x120}
+      - {series: 'up{job="primgr", cluster="b", instance="b1"}', values: 1x120}
+      - {series: 'primgr_state{state="Primary", job="primgr", cluster="b", instance="b1"}', values: 1x120}
+      - {series: 'primgr_verdict{health="healthy", job="primgr", cluster="b", instance="b1"}', values: 0x120}
+      - {series: 'primgr_verdict{health="degraded", job="primgr", cluster="b", instance="b1"}', values: 1x120}
+      - {series: 'primgr_verdict_cannot_write{job="primgr", cluster="b", instance="b1"}', values: 1x120}
+      - {series: 'primgr_verdict_may_be_intended{job="primgr", cluster="b", instance="b1"}', values: 0x120}
+      - {series: 'primgr_clients_blocked{job="primgr", cluster="b", instance="b1"}', values: 1x120}
+      - {series: 'primgr_verdict{health="healthy", job="primgr", cluster="c", instance="c1"}', values: 0x120}
+      - {series: 'primgr_verdict{health="degraded", job="primgr", cluster="c", instance="c1"}', values: 1x120}
+      - {series: 'primgr_verdict_cannot_write{job="primgr", cluster="c", instance="c1"}', values: 1x120}
+      - {series: 'primgr_verdict_may_be_intended{job="primgr", cluster="c", instance="c1"}', values: 0x120}
+      - {series: 'primgr_clients_blocked{job="primgr", cluster="c", instance="c2"}', values: 1x120}
+      - {series: 'primgr_verdict{health="healthy", job="primgr", cluster="d", instance="d2"}', values: 0x120}
+      - {series: 'primgr_verdict{health="degraded", job="primgr", cluster="d", instance="d2"}', values: 0x120}
+      - {series: 'primgr_verdict_cannot_write{job="primgr", cluster="d", instance="d2"}', values: 1x120}
+      - {series: 'primgr_verdict_may_be_intended{job="primgr", cluster="d", instance="d2"}', values: 0x120}
+      - {series: 'primgr_verdict{health="healthy", job="primgr", cluster="e", instance="e1"}', values: 0x3 1x117}
+      - {series: 'primgr_verdict{health="degraded", job="primgr", cluster="e", instance="e1"}', values: 1x3 0x117}
+      - {series: 'primgr_verdict_cannot_write{job="primgr", cluster="e", instance="e1"}', values: 1x3 0x117}
+      - {series: 'primgr_verdict_may_be_intended{job="primgr", cluster="e", instance="e1"}', values: 0x120}
+    promql_expr_test:
+      - eval_time: 20m
+        expr: max_over_time(ALERTS{alertstate="firing"}[21m])
+        exp_samples:
+          - {labels: '{alertname="PrimgrCannotWrite", alertstate="firing", severity="critical", cluster="a"}', value: 1}
+          - {labels: '{alertname="PrimgrClientsBlocked", alertstate="firing", severity="critical", cluster="b", job="primgr", instance="b1"}', value: 1}
+          - {labels: '{alertname="PrimgrCannotWrite", alertstate="firing", severity="critical", cluster="c"}', value: 1}
+          - {labels: '{alertname="PrimgrClientsBlocked", alertstate="firing", severity="critical", cluster="c", job="primgr", instance="c2"}', value: 1}
+          - {labels: '{alertname="PrimgrDegraded", alertstate="firing", severity="warning", cluster="d"}', value: 1}
+
+  # Two nodes of a report it, and its hook has failed, which explains nothing. The state of b may be intended, c has a
+  # more specific alert, and d is healthy again after 14 minutes.
+  - name: degraded
+    interval: 15s
+    input_series:
+      - {series: 'up{job="primgr", cluster="a", instance="a1"}', values: 1x120}
+      - {series: 'primgr_state{state="Primary", job="primgr", cluster="a", instance="a1"}', values: 1x120}
+      - {series: 'primgr_verdict{health="healthy", job="primgr", cluster="a", instance="a1"}', values: 0x120}
+      - {series: 'primgr_verdict{health="degraded", job="primgr", cluster="a", instance="a1"}', values: 1x120}
+      - {series: 'primgr_verdict_cannot_write{job="primgr", cluster="a", instance="a1"}', values: 0x120}
+      - {series: 'primgr_verdict_may_be_intended{job="primgr", cluster="a", instance="a1"}', values: 0x120}
+      - {series: 'primgr_verdict{health="healthy", job="primgr", cluster="a", instance="a2"}', values: 0x120}
+      - {series: 'primgr_verdict{health="degraded", job="primgr", cluster="a", instance="a2"}', values: 1x120}
+      - {series: 'primgr_verdict_cannot_write{job="primgr", cluster="a", instance="a2"}', values: 0x120}
+      - {series: 'primgr_verdict_may_be_intended{job="primgr", cluster="a", instance="a2"}', values: 0x120}
+      - {series: 'primgr_on_change_failures_total{job="primgr", cluster="a", instance="a1"}', values: 0 1x119}
+      - {series: 'primgr_verdict{health="healthy", job="primgr", cluster="b", instance="b1"}', values: 0x120}
+      - {series: 'primgr_verdict{health="degraded", job="primgr", cluster="b", instance="b1"}', values: 1x120}
+      - {series: 'primgr_verdict_cannot_write{job="primgr", cluster="b", instance="b1"}', values: 0x120}
+      - {series: 'primgr_verdict_may_be_intended{job="primgr", cluster="b", instance="b1"}', values: 1x120}
+      - {series: 'primgr_verdict{health="healthy", job="primgr", cluster="c", instance="c1"}', values: 0x120}
+      - {series: 'primgr_verdict{health="degraded", job="primgr", cluster="c", instance="c1"}', values: 1x120}
+      - {series: 'primgr_verdict_cannot_write{job="primgr", cluster="c", instance="c1"}', values: 0x120}
+      - {series: 'primgr_verdict_may_be_intended{job="primgr", cluster="c", instance="c1"}', values: 0x120}
+      - {series: 'primgr_repmgrd_ready{job="primgr", cluster="c", instance="c2"}', values: 0x120}
+      - {series: 'primgr_verdict{health="healthy", job="primgr", cluster="d", instance="d1"}', values: 0x55 1x65}
+      - {series: 'primgr_verdict{health="degraded", job="primgr", cluster="d", instance="d1"}', values: 1x55 0x65}
+      - {series: 'primgr_verdict_cannot_write{job="primgr", cluster="d", instance="d1"}', values: 0x120}
+      - {series: 'primgr_verdict_may_be_intended{job="primgr", cluster="d", instance="d1"}', values: 0x120}
+    promql_expr_test:
+      - {eval_time: 14m45s, expr: 'ALERTS{alertstate="firing", alertname="PrimgrDegraded"}'}
+      - eval_time: 30m
+        expr: max_over_time(ALERTS{alertstate="firing"}[31m])
+        exp_samples:
+          - {labels: '{alertname="PrimgrDegraded", alertstate="firing", severity="warning", cluster="a"}', value: 1}
+          - {labels: '{alertname="PrimgrOnChangeFails", alertstate="firing", severity="warning", cluster="a", job="primgr", instance="a1"}', value: 1}
+          - {labels: '{alertname="PrimgrNoRepmgrd", alertstate="firing", severity="warning", cluster="c", job="primgr", instance="c2"}', value: 1}

@@ -355,3 +355,38 @@ groups:
         expr: primgr_tls_certificate_expiry_timestamp_seconds - time() < 3 * 86400
         labels: {severity: critical}
         annotations: *expiry
+
+      # The verdict of `primgr --status`, for whatever has no alert above. These two rules must stay last, because they
+      # read ALERTS. A node that sees no primary may merely be cut off, so its word does not count here.
+      - alert: PrimgrCannotWrite
+        expr: >-
+          max by (cluster) (primgr_verdict_cannot_write == 1
+                            and on (cluster, instance) primgr_verdict{health="degraded"} == 1)
+          unless on (cluster) (
+            ALERTS{alertstate="firing", alertname=~"PrimgrNoPrimary|PrimgrNoWrites"}
+            or (ALERTS{alertstate="firing", alertname="PrimgrClientsBlocked"}
+                and on (cluster, instance) primgr_state{state="Primary"} == 1))
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          runbook: /usr/share/doc/primgr/doc/runbook.md#clients-cannot-write
+          summary: Clients cannot write to the primary{{ with $labels.cluster }} of cluster {{ . }}{{ end }}
+          description: >-
+            A primary has a quorum, but commits fail or hang, or no load balancer routes to it. `primgr --status` on a
+            database host shows the cause and the next step.
+
+      # It waits for longer than any alert above. Those that are excepted here do not explain a verdict.
+      - alert: PrimgrDegraded
+        expr: >-
+          max by (cluster) (1 - primgr_verdict{health="healthy"} == 1
+                            unless on (cluster, instance) primgr_verdict_may_be_intended == 1)
+          unless on (cluster) ALERTS{alertstate="firing", alertname=~"Primgr.+",
+            alertname!~"Primgr(Degraded|Failover|PrimariesOverlapped|OnChangeFails|CertificateExpires)"}
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          runbook: /usr/share/doc/primgr/doc/runbook.md#start-here
+          summary: The cluster{{ with $labels.cluster }} {{ . }}{{ end }} has not been healthy for 15 minutes
+          description: >-
+            The next failover may not work, or something else needs attention. `primgr --status` on a database host
+            shows the cause and the next step. If it says HEALTHY there, run it on the other nodes too.

@@ -61,12 +61,14 @@ void site_fields(Fields& f, Site_Status& site) {
 void verdict_fields(Fields& f, std::optional<Cluster_Verdict>& verdict) {
   bool is_there = verdict.has_value();
   f.object("verdict", is_there, [&](Fields& v) {
-    std::string word(verdict ? to_string(verdict->health) : ""),
-        summary = verdict ? verdict->summary : "";
-    v("health", word)("summary", summary);
+    Cluster_Verdict value = verdict.value_or(Cluster_Verdict());
+    std::string word(verdict ? to_string(value.health) : "");
+    v("health", word)("summary", value.summary)("cannotWrite", value.cannot_write);
+    v("mayBeIntended", value.may_be_intended);
     for (const Health health :
          {Health::healthy, Health::degraded, Health::no_primary, Health::split_brain}) {
-      if (to_string(health) == word) verdict = {health, summary};
+      value.health = health;
+      if (to_string(health) == word) verdict = value;
     }
   });
 }

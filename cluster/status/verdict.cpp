@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/advice/guesses.hpp"
+#include "cluster/advice/routing.hpp"
 #include "cluster/advice/situations.hpp"
 #include "cluster/status/assessment.hpp"
 
@@ -130,6 +131,7 @@ std::string find_weakness(const Assessment& assessment) {
         find_lack_of_redundancy(view, outlook), find_node_in_trouble(view)}) {
     if (!reason.empty()) return reason;
   }
+  if (!situations::one_route_fails(view).empty()) return "a load balancer does not send them there";
   const bool has_problems =
       std::ranges::any_of(outlooks, [](const auto& site) { return !site.second.problems.empty(); });
   if (has_problems || !advices.empty()) return "the cluster needs attention";
@@ -145,13 +147,20 @@ Cluster_Verdict judge_with_primary(const Assessment& assessment) {
   const auto degraded = [&](const std::string& predicate) {
     return Cluster_Verdict{Health::degraded, primary.row.name + " " + predicate + "."};
   };
+  const auto unwritable = [&](const std::string& predicate) {
+    Cluster_Verdict verdict = degraded(predicate);
+    verdict.cannot_write = true;
+    return verdict;
+  };
   if (!primary.answered) {
     return degraded("is the primary according to other nodes, but is unreachable from here");
   }
-  if (primary.conf.no_space) return degraded("is the primary, but its disk is full");
+  if (primary.conf.no_space) return unwritable("is the primary, but its disk is full");
   if (!situations::clients_cannot_write(view).empty()) {
-    return degraded("is the primary, but clients cannot write to it");
+    return unwritable("is the primary, but clients cannot write to it");
   }
+  if (!situations::writes_are_not_routed(view).empty())
+    return unwritable("is the primary, but no load balancer sends writes to it");
   if (!situations::primary_is_unreachable(view).empty())
     return degraded("is the primary, but a standby cannot connect to it, nor perhaps clients");
   if (const std::string weakness = find_weakness(assessment); !weakness.empty()) {
@@ -164,6 +173,35 @@ Cluster_Verdict judge_with_primary(const Assessment& assessment) {
                               : " accepts writes, and the cluster can tolerate a node failure.")};
 }
 
+// The reports of the nodes, had the operator not drained, paused or write-protected anything.
+std::vector<Node_Status> without_intended_states(const Cluster_View& view) {
+  std::vector<Node_Status> nodes = view.all;
+  for (Node_Status& node : nodes) {
+    const bool is_paused = view.is_delayed_on_purpose(node) && node.replication.paused;
+    // Each of the two is listed as one of the node's problems.
+    if (node.problems.size() <= (node.drain ? 1U : 0U) + (is_paused ? 1U : 0U))
+      node.problems.clear();
+    node.drain.reset();
+    node.notes.read_only_database.clear();
+  }
+  return nodes;
+}
+
+// Assesses the cluster again, because a state that may be intended can hide a less urgent fault.
+bool may_be_intended(const Cluster_View& degraded) {
+  const std::vector<Node_Status> nodes = without_intended_states(degraded);
+  Assessment rest(nodes);
+  const Node_Status& primary = *rest.view.primary;
+  // That situation is the least urgent one, so it hides no other.
+  const Advices unexpected = situations::unexpected_standby(rest.view);
+  if (!unexpected.empty() && rest.advices.front().why == unexpected.front().why)
+    rest.advices.clear();
+  // Two voters cannot tolerate a failure, whatever the operator repairs.
+  std::optional<std::size_t>& losses = rest.outlooks.at(primary.row.site).losses;
+  if (losses && primary.votes.of <= 2) losses = 1;
+  return judge_with_primary(rest).health == Health::healthy;
+}
+
 }  // namespace
 
 std::string_view to_string(Health health) {
@@ -173,13 +211,15 @@ std::string_view to_string(Health health) {
 
 Cluster_Verdict find_verdict(const Assessment& assessment) {
   const Cluster_View& view = assessment.view;
-  if (view.primaries.size() > 1) return {Health::split_brain, describe_split_brain(view)};
+  if (view.primaries.size() > 1) return {Health::split_brain, describe_split_brain(view), true};
   if (situations::find_voter_of_unreachable_primary(view)) {
     return {Health::degraded,
             view.last->row.name + " is running and renews its votes, but no node reaches it."};
   }
-  if (!view.primary) return {Health::no_primary, describe_missing_primary(view)};
-  return judge_with_primary(assessment);
+  if (!view.primary) return {Health::no_primary, describe_missing_primary(view), true};
+  Cluster_Verdict verdict = judge_with_primary(assessment);
+  if (verdict.health == Health::degraded) verdict.may_be_intended = may_be_intended(view);
+  return verdict;
 }
 
 std::vector<std::string> find_old_primaries(const Cluster_View& view) {

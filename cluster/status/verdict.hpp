@@ -28,6 +28,11 @@ std::string_view to_string(Health health);
 struct Cluster_Verdict {
   Health health;
   std::string summary;  // what this means for writes, with the most serious reason
+  // There is evidence that new clients cannot commit. Always true for the last two of Health.
+  bool cannot_write = false;
+  // It is degraded only by what an operator may have chosen: a drain, a read-only database, a
+  // delayed standby that is paused, an unexpected standby, or fewer than three voters.
+  bool may_be_intended = false;
 };
 
 Cluster_Verdict find_verdict(const Assessment& assessment);

@@ -62,7 +62,27 @@ void Cluster::note_veto(const Cluster_Status& cluster) {
   if (!veto.empty()) vetoed_at_ = std::chrono::steady_clock::now();
 }
 
+std::optional<Cluster_Verdict> Cluster::poll_verdict() {
+  const Time now = boottime();
+  std::optional<Cluster_Verdict> verdict;
+  {
+    const Mutex_Lock lock(mutex_);
+    if (now < verdict_asked_at_ + verdict_lifetime) verdict = verdict_;
+    if (now < refresh_due_) return verdict;
+    refresh_due_ = now + 1s;
+  }
+  refresher_.run_within([this] { assess(); }, 0ms);
+  return verdict;
+}
+
 Answer Cluster::collect() {
+  Collected collected = assess();
+  note_veto(collected.status);
+  return {collected.knows_nodes ? 200 : 503, print_cluster_status(std::move(collected.status))};
+}
+
+Cluster::Collected Cluster::assess() {
+  const Time began = boottime();
   std::vector<Node> nodes = node_.get_all_nodes();
   const bool is_saved = nodes.empty();
   if (is_saved) {
@@ -133,8 +153,13 @@ Answer Cluster::collect() {
                                         make_node_document(node_, process_), {}));
   }
   Cluster_Status cluster = assess_cluster(node_.name(), std::move(members), node_.get_all_nodes());
-  note_veto(cluster);
-  return {nodes.empty() ? 503 : 200, print_cluster_status(std::move(cluster))};
+  const Mutex_Lock lock(mutex_);
+  // Two assessments may overlap, and the earlier one may end last.
+  if (began >= verdict_asked_at_) {
+    verdict_asked_at_ = began;
+    verdict_ = nodes.empty() ? std::nullopt : cluster.verdict;
+  }
+  return {std::move(cluster), !nodes.empty()};
 }
 
 }  // namespace primgr

@@ -10,6 +10,7 @@
 #include "base/json.hpp"
 #include "base/log.hpp"
 #include "base/mutex.hpp"
+#include "base/threads.hpp"
 #include "cluster/status/cluster_status.hpp"
 #include "daemon/api/node_document.hpp"
 #include "daemon/http/http.hpp"
@@ -24,6 +25,8 @@ namespace primgr {
 // Thread-safe. The mutex guards the last answer and whether a collection is running. It is not held
 // while the peers are asked. A request that comes during a collection, or within 200 ms after it,
 // gets the same answer. So many clients cause no more requests to the peers than one client.
+//
+// The destructor blocks until a refresh of the verdict has ended.
 class Cluster {
  public:
   Cluster(const Repmgr_Node& node, const Process& process, Http_Get get, const Stderr_Log& log);
@@ -37,7 +40,20 @@ class Cluster {
   // `primgr --validate-failover` causes an assessment in each election. Does not block.
   bool is_failover_vetoed();
 
+  // For /metrics: the last verdict, unless that is older than `verdict_lifetime`. Does not block,
+  // and starts a refresh in another thread, once a second at most. That refresh makes its own
+  // requests, so get() never waits for it, and never returns what it has found.
+  std::optional<Cluster_Verdict> poll_verdict();
+  // Longer than Prometheus' default scrape_interval of a minute.
+  static constexpr Time verdict_lifetime = 90s;
+
  private:
+  struct Collected {
+    Cluster_Status status;
+    bool knows_nodes;
+  };
+  // Asks the peers, and notes the verdict.
+  Collected assess();
   Answer collect();
   void note_veto(const Cluster_Status& cluster);
   // For how long it waits for the peers.
@@ -53,6 +69,11 @@ class Cluster {
   Deadline collected_at_ GUARDED_BY(mutex_){};
   std::optional<Deadline> vetoed_at_ GUARDED_BY(mutex_);
   Answer answer_ GUARDED_BY(mutex_){503, R"({"error":"nothing is known yet"})"};
+  std::optional<Cluster_Verdict> verdict_ GUARDED_BY(mutex_);
+  Time verdict_asked_at_ GUARDED_BY(mutex_){};  // by boottime(), as is the next one
+  Time refresh_due_ GUARDED_BY(mutex_){};
+  // The last member, because its thread uses the members above. It has none between two scrapes.
+  Thread_Pool refresher_{{.min = 0, .max = 1, .stack_size = 256 << 10, .spare_address_space = 0}};
 };
 
 }  // namespace primgr

@@ -352,6 +352,7 @@ Answer Endpoints::metrics(const Request&) {
   Metrics metrics;
   const Report report = node_.get_report();
   write_node_metrics(metrics, report, process_, node_.get_history());
+  if (const auto verdict = cluster_.poll_verdict()) write_verdict_metrics(metrics, *verdict);
   metrics.gauge("failover_vetoed", "1 while primgr vetoes a failover because of --max-loss.",
                 report.claimants.empty() && cluster_.is_failover_vetoed());
   metrics.gauge("tls_certificate_expiry_timestamp_seconds",

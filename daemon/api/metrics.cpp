@@ -234,4 +234,18 @@ void write_node_metrics(Metrics& metrics, const Report& report, const Process& p
   write_database(metrics, report, process);
 }
 
+void write_verdict_metrics(Metrics& metrics, const Cluster_Verdict& verdict) {
+  metrics.family("verdict", "gauge",
+                 "1 for the verdict of primgr --status on this node, and 0 for the others.");
+  for (const Health health :
+       {Health::healthy, Health::degraded, Health::no_primary, Health::split_brain}) {
+    metrics.sample(verdict.health == health, {{"health", std::string(to_string(health))}});
+  }
+  metrics.gauge("verdict_cannot_write", "1 if the verdict is that clients cannot write.",
+                verdict.cannot_write);
+  metrics.gauge("verdict_may_be_intended",
+                "1 if the cluster is degraded only by a state that may be intended.",
+                verdict.may_be_intended);
+}
+
 }  // namespace primgr

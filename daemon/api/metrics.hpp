@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/time.hpp"
+#include "cluster/status/verdict.hpp"
 #include "daemon/api/node_document.hpp"
 #include "node/rules/model.hpp"
 #include "node/rules/report.hpp"
@@ -44,5 +45,6 @@ class Metrics {
 // doc/http.md describes each metric. `history`: the node's changes of state.
 void write_node_metrics(Metrics& metrics, const Report& report, const Process& process,
                         const History& history);
+void write_verdict_metrics(Metrics& metrics, const Cluster_Verdict& verdict);
 
 }  // namespace primgr

@@ -4,6 +4,8 @@
 
 #include <doctest/doctest.h>
 
+#include "cli/cluster_checks.hpp"
+#include "cli/status.hpp"
 #include "cluster/status/assessment.hpp"
 #include "tests/nodes.hpp"
 
@@ -44,10 +46,45 @@ struct Judged_Nodes : Nodes {
     const Cluster_Verdict found = find_verdict(Assessment(reports()));
     return std::string(to_string(found.health)) + ": " + found.summary;
   }
+  Cluster_Status status() const {
+    std::vector<Cluster_Node> members;
+    for (const Node_Status& node : reports()) members.push_back({node, "{}", node.answered});
+    return assess_cluster("n1", members, {});
+  }
+  Cluster_Verdict judged() const { return find_verdict(Assessment(reports())); }
+
+  // That HAProxy checks each node for writes, and uses n1 or no server. The daemon of n1 takes a
+  // section that rejects its 200 for one that wants 202.
+  void checked_by(const std::string& name, bool routes, double age = 0.1) {
+    for (const int id : {1, 2, 3}) {
+      at(id)["loadBalancers"].push_back({{"name", name},
+                                         {"server", "write/n" + std::to_string(id)},
+                                         {"status", id == 1 ? 200 : 202},
+                                         {"up", id == 1 && routes},
+                                         {"weight", 1},
+                                         {"totalWeight", routes ? 1 : 0},
+                                         {"forWrites", id != 1 || routes},
+                                         {"ageSeconds", age}});
+    }
+  }
+  void place(int id, const char* site) {
+    for (Json& document : documents) document["nodes"][id - 1]["site"] = site;
+  }
+
   std::vector<std::string> old_primaries() const {
     return find_old_primaries(Cluster_View(reports()));
   }
 };
+
+// The findings of that check of --check-cluster which need attention, each as "LEVEL: TEXT".
+std::string findings(const char* check, const Cluster_Status& before, const Cluster_Status& after) {
+  std::string text;
+  for (const checks::Finding& finding : checks::check_answers(before, after, true)) {
+    if (finding.check != check || finding.level < checks::Level::warning) continue;
+    text += (finding.level == checks::Level::problem ? "problem: " : "warning: ") + finding.text;
+  }
+  return text;
+}
 
 }  // namespace
 
@@ -188,6 +225,161 @@ TEST_CASE("verdict: a primary is an old primary from its replacement until it is
   CHECK(nodes.old_primaries() == std::vector<std::string>{"n1"});
   nodes.follows(1, "n2");
   CHECK(nodes.old_primaries().empty());
+}
+
+TEST_CASE("verdict: --check-cluster has a problem if clients cannot write in both samples") {
+  Judged_Nodes nodes;
+  const Cluster_Status healthy = nodes.status();
+  nodes.at(1)["readOnly"] = true;
+  const Cluster_Status read_only = nodes.status();
+  CHECK(findings("verdict", read_only, read_only).starts_with("problem: n1 is the primary, but"));
+  CHECK(findings("verdict", healthy, read_only).starts_with("warning: "));
+  CHECK(findings("verdict", read_only, healthy) == "");
+  CHECK(parse_cluster_status(print_cluster_status(read_only)).value().verdict.value().cannot_write);
+
+  // Another problem does not explain it, unless that is its cause.
+  nodes.at(3)["problems"] = {"replay is paused"};
+  CHECK(findings("verdict", read_only, nodes.status()).starts_with("problem: "));
+  nodes.at(1)["readOnly"] = false;
+  CHECK(findings("verdict", nodes.status(), nodes.status()) == "");
+}
+
+TEST_CASE("verdict: a state that may be intended hides no fault") {
+  Judged_Nodes nodes;
+  CHECK_FALSE(nodes.judged().may_be_intended);
+  SUBCASE("a drain") {
+    nodes.at(3)["drain"] = {{"since", "noon"}};
+    nodes.at(3)["problems"] = {"drained since noon"};
+  }
+  SUBCASE("a read-only database") {
+    nodes.at(1)["readOnlyDatabase"] = "shop";
+  }
+  SUBCASE("a standby that is not registered") {
+    nodes.at(1)["standbys"].push_back({{"name", "barman"}, {"lagBytes", 0}});
+  }
+  SUBCASE("two voters") {
+    nodes.place(3, "west");
+    nodes.at(1)["votes"]["counted"] = nodes.at(1)["votes"]["of"] = 2;
+    nodes.at(2)["failover"] = {{"counted", 1}, {"needed", 2}, {"of", 2}};
+  }
+  CHECK(nodes.judged().health == Health::degraded);
+  CHECK(nodes.judged().may_be_intended);
+  nodes.at(1)["slotDetails"] = {{{"name", "old"}, {"active", false}, {"retainedBytes", 1e11}}};
+  CHECK_FALSE(nodes.judged().may_be_intended);
+}
+
+TEST_CASE("verdict: clients cannot write if no load balancer routes to the primary") {
+  Judged_Nodes nodes;
+  nodes.checked_by("lb1", false);
+  Json& at_primary = nodes.at(1)["loadBalancers"][0];
+  SUBCASE("its check fails for another reason than the state") {}
+  SUBCASE("it is drained there") {
+    at_primary["up"] = at_primary["forWrites"] = true;
+  }
+  SUBCASE("only the section for reads checks it") {
+    at_primary["server"] = "read/n1";
+  }
+  SUBCASE("the other load balancer has stopped") {
+    nodes.checked_by("lb2", true, 30);
+  }
+  CHECK(nodes.verdict() == "degraded: n1 is the primary, but no load balancer sends writes to it.");
+  CHECK(nodes.judged().cannot_write);
+  CHECK(nodes.next().find("gets no writes from lb1 (write).") != std::string::npos);
+}
+
+TEST_CASE("verdict: one of several load balancers that fails is a warning") {
+  Judged_Nodes nodes;
+  nodes.checked_by("lb1", false);
+  SUBCASE("the other one routes to the primary") {
+    nodes.checked_by("lb2", true);
+  }
+  SUBCASE("the other one does not report where it routes") {
+    nodes.at(1)["loadBalancers"].push_back({{"status", 200}, {"ageSeconds", 1}});
+  }
+  CHECK(nodes.verdict() ==
+        "degraded: n1 accepts writes, but a load balancer does not send them there.");
+  CHECK(findings("verdict", nodes.status(), nodes.status()).starts_with("warning: "));
+}
+
+TEST_CASE("verdict: a load balancer that has stopped, or has had no time, is no evidence") {
+  Judged_Nodes nodes;
+  SUBCASE("it has stopped") {
+    nodes.checked_by("lb1", false, 30);
+  }
+  SUBCASE("the primary is new") {
+    nodes.checked_by("lb1", false);
+    nodes.at(1)["stateSeconds"] = 5;
+  }
+  SUBCASE("the primary's daemon does not list it yet") {
+    nodes.checked_by("lb1", true);
+    nodes.at(1).erase("loadBalancers");
+    const std::string screen = print_status(nodes.status(), {});
+    CHECK(screen.find("| unknown\n") != std::string::npos);
+    CHECK(screen.find("send-state") == std::string::npos);
+  }
+  SUBCASE("it is for a primary of another site") {
+    nodes.checked_by("lb1", false);
+    nodes.place(3, "west");
+    nodes.checked_by("lb2", true);
+    for (const int id : {1, 2}) nodes.at(id)["loadBalancers"].erase(0);
+  }
+  CHECK(nodes.judged().health == Health::healthy);
+}
+
+TEST_CASE("verdict: a standby with a recovery target cannot take over") {
+  Judged_Nodes nodes;
+  const auto set_target = [&](int id) {
+    nodes.at(id)["replication"]["recoveryTarget"] = "recovery_target_xid";
+  };
+  const auto forecast = [&] { return nodes.status().sites.at(0).failover.summary; };
+  SUBCASE("repmgrd would elect it") {
+    set_target(2);
+    CHECK(forecast().ends_with("repmgrd promotes n2, which has a recovery target."));
+  }
+  set_target(3);
+  CHECK(nodes.judged().health == Health::degraded);
+  CHECK(forecast().find("n3 can take over") == std::string::npos);
+  CHECK(forecast().find("n2 can take over") == std::string::npos);
+  CHECK(nodes.next().ends_with("primgr --repair clear-recovery-target"));
+
+  set_target(2);
+  nodes.no_repmgrd();
+  nodes.gone(1);
+  for (const int id : {2, 3}) set_target(id);
+  const std::string steps = joined(nodes.steps());
+  CHECK(steps.find("--repair clear-recovery-target") != std::string::npos);
+  CHECK(steps.find("--repair promote") == std::string::npos);
+}
+
+TEST_CASE("verdict: the forecast goes by the voters of the standby that repmgrd elects") {
+  Judged_Nodes nodes;
+  nodes.place(2, "west");
+  SUBCASE("all nodes vote") {
+    for (Json& document : nodes.documents) document["consensus"] = "cluster";
+    nodes.at(1)["history"] = {{{"from", "Standby"}, {"to", "Primary"}, {"agoSeconds", 100}}};
+    nodes.at(2)["history"] = {
+        {{"from", "Primary"}, {"to", "Down"}, {"agoSeconds", 105}, {"seconds", 500}}};
+    const Site_Status west = nodes.status().sites.at(1);
+    CHECK(west.outages.empty());
+    CHECK(west.failover.candidates == std::vector<std::string>{"n2"});
+  }
+  SUBCASE("each site votes for itself") {}
+  const Cluster_Status status = nodes.status();
+  CHECK(status.sites.at(0).failover.promotes == "n2");
+  CHECK(status.sites.at(0).failover.works);
+  CHECK(nodes.judged().health == Health::healthy);
+  CHECK(findings("failover", status, status) == "");
+}
+
+TEST_CASE("verdict: with consensus = cluster, a site without a candidate is no problem") {
+  Judged_Nodes nodes;
+  for (Json& document : nodes.documents) {
+    document["consensus"] = "cluster";
+    document["repmgr"]["automatic"] = false;
+  }
+  nodes.place(1, "east");
+  CHECK(nodes.judged().health == Health::healthy);
+  CHECK(findings("failover", nodes.status(), nodes.status()) == "");
 }
 
 TEST_SUITE_END();

@@ -178,6 +178,38 @@ TEST_CASE("/cluster: waits for no longer than a connection has, whatever peer_ti
   CHECK(waits.load() + 1s < Connections::request_time);
 }
 
+TEST_CASE("/metrics has the last verdict, and its refresh delays no request") {
+  World world(World::named("n2"));
+  world.look(make_facts(make_site(2), true));
+  Config config;
+  config.node.peer_timeout = 20s;
+  std::atomic<int> asked = 0;
+  std::function<void(Http_Reply)> held;
+  const Served served(world, config, [&](const Node&, const std::string&, Time, const auto& done) {
+    if (asked == 0) held = done;
+    if (asked++ > 0) done({200, R"({"name":"n1","state":"Primary"})", "", {}});
+  });
+  const auto has = [&](const char* text) {
+    return count(served.ask("GET", "/metrics").body, text) > 0;
+  };
+  served.ask("GET", "/node");
+  CHECK(asked == 0);
+  CHECK_FALSE(has("primgr_verdict"));
+  REQUIRE(eventually(20, [&] { return asked == 1; }));
+
+  // The veto asks for /cluster, and the peers are asked again for it.
+  CHECK(Json::parse(served.ask("GET", "/cluster").body)["realPrimary"] == "n1");
+  CHECK(asked == 2);
+  held({0, {}, "refused", {}});
+  CHECK(has("primgr_verdict{health=\"degraded\"} 1"));
+
+  // Scrapes alone keep it up to date, and the late refresh does not replace a newer verdict.
+  CHECK(eventually(20, [&] {
+    CHECK(has("primgr_verdict{health=\"degraded\"} 1"));
+    return asked > 2;
+  }));
+}
+
 TEST_CASE("--status: a table, and each problem in words") {
   const Json cluster = Json::parse(R"json({"from":"n2","at":"now","realPrimary":"n1","sites":[
     {"site":"default","nodes":[

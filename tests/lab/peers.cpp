@@ -358,6 +358,7 @@ TEST_CASE("a failover over TLS, and a client without a certificate is refused") 
     // Who has checked for some seconds is a load balancer.
     return metrics("n3").find("\nprimgr_replay_lag_seconds ") != std::string::npos &&
            metrics("n2").find("\nprimgr_last_handover_seconds ") != std::string::npos &&
+           metrics("n2").find("\nprimgr_verdict{") != std::string::npos &&
            metrics("n1").find("\nprimgr_load_balancer_used_seconds{") != std::string::npos;
   }));
   check_dashboard(

@@ -18,6 +18,7 @@
 #include "tests/lab/robot_cluster.hpp"
 #include "tests/lab/robot_lifetime.hpp"
 #include "tests/lab/robot_operator.hpp"
+#include "tests/monitoring_rule.hpp"
 
 namespace robot {
 
@@ -70,6 +71,15 @@ struct Log_Keeper {
   bool is_needed = true;
 };
 
+// Whether the daemon that answers --status has the same verdict in its metrics, if any answers.
+bool exports_verdict(const Scene_Cluster& cluster) {
+  const primgr::Cluster_Status status = cluster.read_status();
+  // A daemon that does not know the other nodes exports none.
+  if (!status.verdict || status.nodes().size() < 2) return true;
+  const Ran metrics = cluster.type({"root", status.from, "curl -s localhost:5999/metrics"});
+  return shows_verdict(metrics.output, *status.verdict);
+}
+
 // `options`: for `lab/lab up`.
 Scene_Result play(const Scene& scene, const std::string& options) try {
   std::cout << scene.name << ": " << scene.description << '\n' << std::flush;
@@ -80,6 +90,8 @@ Scene_Result play(const Scene& scene, const std::string& options) try {
   const auto is_broken = [&] { return !cluster.find_illness().empty() || has_advice(cluster); };
   if (!scene.is_round_of_campaign && !eventually(30, is_broken))
     return {scene.name, "not played: the fault has no effect"};
+  if (!scene.is_round_of_campaign && !eventually(20, [&] { return exports_verdict(cluster); }))
+    return {scene.name, "the metrics lack the verdict"};
   Scene_Result result = judge(scene, follow_advice(cluster, scene));
   logs.is_needed = !result.is_as_expected;
   return result;

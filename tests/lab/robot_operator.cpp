@@ -1,11 +1,14 @@
 #include "tests/lab/robot_operator.hpp"
 
+#include <doctest/doctest.h>
+
 #include <algorithm>
 #include <iostream>
 #include <nlohmann/json.hpp>
 #include <regex>
 
 #include "base/text.hpp"
+#include "tests/monitoring_rule.hpp"
 
 namespace robot {
 
@@ -31,6 +34,7 @@ struct Advice_Shown {
 Advice_Shown read_advice(const Scene_Cluster& cluster) {
   static const std::regex duration(R"(\b\d[\d.]*( (ms|s|min|h|bytes|kB|MB)\b)?)");
   const primgr::Json status = primgr::parse_json(cluster.status("--json"), 9);
+  CHECK(find_monitoring_gap(primgr::read_cluster_status(status)) == "");
   Advice_Shown advice;
   for (const primgr::Json& step : primgr::list_at(status, "steps")) {
     // That command only shows an error, which the operator has to correct by hand.
