@@ -13,12 +13,56 @@ namespace {
 // handed_back_interval: they may receive the hand-back a moment later.
 constexpr Time hand_back_time = 1s, handed_back_interval = 50ms;
 
-// This node is no candidate, or has no votes any more.
+// Ends this node's candidacy in every site, when it is no candidate or has released its votes.
 void drop_candidates(Core& core) {
   for (lists::Participant& part : core.parts) part.campaign = {};
   core.sites.clear();
   const auto self = core.members.all.find(core.id);
   if (self != core.members.all.end()) self->second.to_fetch.clear();
+}
+
+// Why a voter refuses a candidate, whichever membership the two hold.
+enum class Refusal { none, not_named, bound, lost_wal, older_timeline, overtaken };
+
+bool names_candidate(const Core::Awaited& asked) {
+  return !asked.named.empty() && names_equal(asked.named, asked.question.candidate);
+}
+
+// A node that has just started does not know its last lease, and waits until any would have
+// expired. The only voter need not wait, because no other node can have had its vote.
+bool is_bound_to_another(const Promise& promise, const Core::Awaited& asked, Time now) {
+  const bool is_lease_unknown = !promise.is_bound_to_another({}, now);
+  return promise.is_bound_to_another(asked.question.caller(), now) &&
+         !(asked.alone && is_lease_unknown);
+}
+
+// Whether the candidate has less WAL than a standby has received from it. The request is at most a
+// peer_timeout old, because the candidate would not count a later response.
+bool shows_lost_wal(const Core& core, const Core::Awaited& asked) {
+  const auto& [scope, numbers, timeline, wal] = *asked.question.lists;
+  const Core::Voted::Wal& known = core.voted.wal;
+  return wal && numbers.candidate == known.node && timeline == known.timeline &&
+         has_lost_wal(known.received, wal->end,
+                      asked.asked_at - wal->age - core.settings.peer_timeout);
+}
+
+// REQUIRES: the request has a membership, as all but those of version 1 do.
+Refusal find_refusal(const Core& core, const Core::Awaited& asked, Time now) {
+  const auto& [scope, numbers, timeline, wal] = *asked.question.lists;
+  const Primary_Timeline& voted = core.voted.last;
+  // A voter follows its own database, so that repmgr alone chooses the primary.
+  if (!names_candidate(asked)) return Refusal::not_named;
+  // One lease at a time, or two nodes could have a quorum.
+  if (is_bound_to_another(core.promise, asked, now)) return Refusal::bound;
+  // What this node remembers of one cluster says nothing about another, as after pg_upgrade.
+  if (core.as_held(scope).system != voted.system) return Refusal::none;
+  // Its new commits would replace those that only the standbys still have.
+  if (shows_lost_wal(core, asked)) return Refusal::lost_wal;
+  // It lacks the commits of the later primary for which this node has voted.
+  if (timeline && timeline < voted.number) return Refusal::older_timeline;
+  // It lacks the commits that another primary has acknowledged since its promotion.
+  if (core.is_overtaken(numbers.candidate)) return Refusal::overtaken;
+  return Refusal::none;
 }
 
 }  // namespace
@@ -33,24 +77,25 @@ Caller Core_Step::as_caller(int id) const {
 void Core_Step::operator()(const Asked& event) {
   const Vote_Question& question = event.question;
   const std::string& candidate = question.candidate;
-  // Who asks. An older version says only its name.
+  // The candidate's node_id. Version 1 sends only its name.
   const int asks = question.lists ? question.lists->numbers.candidate : core_.id_of(candidate);
   const std::optional<const Node*> known = named_for(asks);
   const Node* named = known.value_or(nullptr);
   effects.look = !named || !names_equal(named->name, candidate);
   const bool down = !named && core_.state_at(now_) == State::down;
-  // No vote while Down, or while it is not known whom to name. No vote either if the candidate
-  // would count it for longer than it is granted, or if it has the name of the node that is named,
-  // and is another one.
+  // The response names nobody while this node is Down or does not know whom to name. The same holds
+  // for a candidate that only shares the name of the named node, and for one that would count the
+  // vote for longer than the lease lasts.
   const bool namesake = named && !effects.look && named->id != asks;
   const bool too_long = !question.token && question.lease > core_.settings.vote_lease;
   if (!known || down || namesake || too_long) {
     effects.ballot.emplace();
     return;
   }
-  // A copy of the candidate, such as a restored backup, has its name and its database. It does not
-  // have its address. If nobody answers there, the candidate is believed: it may be cut off from
-  // here in that direction alone, as by a firewall. The promise is still to one of the two.
+  // A copy of the candidate, such as a restored backup, has its name and its database, but not its
+  // address. So the request must come from the daemon that answers at that address. If none
+  // answers, as behind a firewall, the request is accepted: the lease still goes to only one of the
+  // two.
   const std::string& seen = core_.members[asks].instance;
   if (!seen.empty() && !question.instance.empty() && seen != question.instance) {
     return verify_candidate(asks);
@@ -92,40 +137,37 @@ void Core_Step::vote(Core::Awaited&& asked) {
   Promise& promise = core_.promise;
   const Primary_Timeline& voted = core_.voted.last;
   const Vote_Question& question = asked.question;
-  const bool named = !asked.named.empty() && names_equal(asked.named, question.candidate);
   if (question.lists) {
     const auto& [scope, numbers, timeline, wal] = *question.lists;
-    const bool silent = !promise.is_bound_to_another({}, now_.time);
-    const bool votes = named && (!promise.is_bound_to_another(question.caller(), now_.time) ||
-                                 (asked.alone && silent));
-    const bool same_cluster = core_.as_held(scope).system == voted.system;
-    const bool newer = timeline && timeline < voted.number && same_cluster;
-    // The question was sent a peer_timeout ago at the most: a later answer does not count.
-    const Core::Voted::Wal& known = core_.voted.wal;
-    const bool lost = wal && same_cluster && numbers.candidate == known.node &&
-                      timeline == known.timeline &&
-                      has_lost_wal(known.received, wal->end,
-                                   asked.asked_at - wal->age - core_.settings.peer_timeout);
-    const bool overtaken = same_cluster && core_.is_overtaken(numbers.candidate);
+    const Refusal refusal = find_refusal(core_, asked, now_.time);
     const lists::Participant none{.forgetful = !core_.saved.unreadable.empty()};
     const lists::Participant* part = core_.part(scope);
     const lists::Stated said =
-        lists::stated(part ? *part : none, numbers, !votes || newer || lost || overtaken);
+        lists::stated(part ? *part : none, numbers, refusal != Refusal::none);
     if (said.fetch) want(numbers.candidate, scope);
     asked.says = said.statement;
-    // It would get the vote, except for its list or its WAL.
-    if (votes && !said.statement.vote) ballot.emplace();
-    if (votes && (newer || lost)) {
-      ballot->newer_timeline = voted.number;
-      ballot->lost_wal = lost || numbers.candidate == voted.lost;
-      refuse(asked);
-    } else if (votes && overtaken) {
-      ballot->overtaken = true;
+    switch (refusal) {
+      case Refusal::none:
+        if (!said.statement.vote) ballot.emplace();  // the two hold different memberships
+        break;
+      case Refusal::not_named:
+      case Refusal::bound:
+        break;  // Promise::vote() names the node that has this vote
+      case Refusal::lost_wal:
+      case Refusal::older_timeline:
+        ballot = {.newer_timeline = voted.number,
+                  .lost_wal = refusal == Refusal::lost_wal || numbers.candidate == voted.lost};
+        refuse(asked);
+        break;
+      case Refusal::overtaken:
+        ballot = {.overtaken = true};
+        break;
     }
   } else if (const lists::Participant* own = core_.part();
-             named && own && (own->held.current.number.round.maker || own->held.pending.number)) {
-    // An older version, which would count the votes by its database. A list that was made may
-    // differ from what databases say.
+             names_candidate(asked) && own &&
+             (own->held.current.number.round.maker || own->held.pending.number)) {
+    // The candidate runs version 1, which takes the voters from its own database. Once a primary
+    // has changed the membership, that could be another quorum, so it gets no vote.
     ballot.emplace();
   }
   if (!ballot) ballot = promise.vote(question, asked.named, asked.fresh, now_.time, asked.alone);
@@ -225,7 +267,7 @@ void Core_Step::own_ballot(const Ballot& ballot, const Core::Awaited& asked) {
   if (ballot.overtaken) why = Cause::overtaken;
   self.vote = {asked.asked_at, ballot.names, why, vote_lease};
   self.vote->to = core_.id_of(ballot.names);
-  // It may have been renamed since it asked. So may it below.
+  // If this node has been renamed since it asked, no row has the name in the ballot any more.
   if (self.vote->to == 0 && ballot.names == asked.question.candidate) self.vote->to = core_.id;
   self.vote->bound_until = bound_until;
   self.vote->forgetful = asked.says && asked.says->forgetful;
@@ -337,6 +379,7 @@ void Core_Step::take_vote(const Replied& event) {
   const std::string& named = ballot->names;
   if (!named.empty()) {
     voter->vote->to = core_.id_of(named);
+    // This node may have been renamed since it sent the request.
     if (voter->vote->to == 0 && named == asked.candidate) voter->vote->to = core_.id;
   }
   const lists::Participant* part = core_.part(scope);
@@ -350,8 +393,8 @@ void Core_Step::take_vote(const Replied& event) {
 }
 
 void Core_Step::take_state(const Replied& event, const State_Report& report) {
-  // A wrong address leads to another node. That node does not send the detailed report, as it was
-  // asked by a name that is not its own.
+  // Another node has answered, because the address is wrong. It has sent no detailed report, since
+  // the request did not have its name.
   if (!report.detailed && report.id && report.id != event.from) {
     Replied nothing = event;
     nothing.says = State_Report();
@@ -362,7 +405,7 @@ void Core_Step::take_state(const Replied& event, const State_Report& report) {
   Known_Node* from = core_.members.replied(event, now_.time);
   effects.accepted = from != nullptr;
   if (from && from->instance.empty()) from->instance = std::move(original);  // see Core::is_copy()
-  // Where it answered, it is asked until it answers elsewhere, also after a restart.
+  // The address at which a peer has last answered is stored, and used for the next requests.
   const Node* row = find_node(core_.nodes, event.from);
   const bool elsewhere = !event.host.empty();
   const bool other_cluster = are_two_clusters(report.system, core_.voted.last.system);
@@ -443,7 +486,7 @@ void Core_Step::take_timeline() {
     voted = {voted.system};
     core_.voted.outdated = 0;
     core_.voted.refused.clear();
-    // The operator does without what standbys have more than the primary.
+    // The operator gives up the WAL that the standbys have and the primary lacks.
     core_.voted.wal.received.at = Time::max();
     core_.voted.wal.doubted = {};
   }
@@ -492,7 +535,7 @@ std::optional<Stored_Wal> Core::stored_wal(Now at) const {
 void Core_Step::watch_wal() {
   Primary_Timeline& voted = core_.voted.last;
   if (core_.members[voted.lost].state() == State::standby) voted.lost = 0;
-  // If it has lost WAL, what standbys have is still followed, for --forget-timeline.
+  // The standbys of a primary that has lost WAL are still tracked, for --forget-timeline.
   const int node = voted.node ? voted.node : voted.lost;
   const int timeline = voted.node ? voted.number : voted.number - 1;
   if (!node || node == core_.id) return;
