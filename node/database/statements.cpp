@@ -85,6 +85,104 @@ std::vector<Replication_Slot> read_slot_details(const std::string& text) {
   return slots;
 }
 
+// Server_Notes, and the columns from which some of its members are derived.
+struct Notes_Row : Server_Notes {
+  std::string slot_names, slot_list;
+  std::optional<Lsn> flushed;
+};
+
+struct Notes_Column {
+  void (*read)(const Field& field, Notes_Row& row);
+  const char* sql;
+};
+
+template <auto member>
+void into(const Field& field, Notes_Row& row) {
+  field.read(row.*member);
+}
+
+constexpr Notes_Column notes_columns[] = {
+    {into<&Notes_Row::repmgrd_runs>, "repmgr.repmgrd_is_running()"},
+    {into<&Notes_Row::repmgrd_paused>, "repmgr.repmgrd_is_paused()"},
+    {into<&Notes_Row::upstream_seen>, "repmgr.get_upstream_last_seen()"},
+    // reset_val, because primgr's own session is read-only.
+    {into<&Notes_Row::read_only>,
+     "(SELECT reset_val FROM pg_settings WHERE name = 'default_transaction_read_only')"},
+    {into<&Notes_Row::synchronous>, "current_setting('synchronous_standby_names')"},
+    {into<&Notes_Row::promoted_at>,
+     "CASE WHEN NOT pg_is_in_recovery() THEN pg_last_wal_replay_lsn() END"},
+    {into<&Notes_Row::limits>,
+     "concat_ws(' ', current_setting('max_connections'), current_setting('max_worker_processes'),"
+     " current_setting('max_wal_senders'), current_setting('max_prepared_transactions'),"
+     " current_setting('max_locks_per_transaction'))"},
+    {into<&Notes_Row::recovery_target>,
+     "CASE WHEN pg_is_in_recovery() THEN (SELECT min(name) FROM pg_settings"
+     " WHERE setting <> '' AND name ~ '^recovery_target(_lsn|_name|_time|_xid)?$') END"},
+    {into<&Notes_Row::replay_blocked>,
+     "CASE WHEN pg_is_in_recovery() THEN"
+     " EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup'"
+     " AND (wait_event_type = 'Lock' OR"
+     " wait_event ~ '^(RecoveryConflict|BufferPin|BufferCleanup)')) END"},
+    {into<&Notes_Row::started>,
+     "extract(epoch FROM clock_timestamp() - pg_postmaster_start_time())"},
+    {into<&Notes_Row::configured>, "extract(epoch FROM clock_timestamp() - pg_conf_load_time())"},
+    {into<&Notes_Row::rewindable>,
+     "'on' IN (current_setting('wal_log_hints'), current_setting('data_checksums'))"},
+    {into<&Notes_Row::repmgrd_connected>,
+     "CASE WHEN pg_is_in_recovery() THEN"
+     " (SELECT extract(epoch FROM clock_timestamp() - max(backend_start)) FROM pg_stat_activity"
+     " WHERE datname = current_database() AND application_name = 'repmgr') END"},
+    {into<&Notes_Row::slot>,
+     "CASE WHEN pg_is_in_recovery() THEN current_setting('primary_slot_name', true) END"},
+    {into<&Notes_Row::slot_names>,
+     "(SELECT concat(string_agg(slot_name, ' '))"
+     " FROM (SELECT slot_name FROM pg_replication_slots LIMIT 100) AS s)"},
+    {into<&Notes_Row::read_only_database>,
+     "(SELECT min(datname) FROM pg_db_role_setting JOIN pg_database AS d ON d.oid = setdatabase"
+     " WHERE setrole = 0 AND"
+     " array_to_string(setconfig, ' ') ~* 'default_transaction_read_only=(on|true|yes|1)')"},
+    {into<&Notes_Row::repmgrd_registered>, "repmgr.get_repmgrd_pid() > 0"},
+    {into<&Notes_Row::synchronous_commit>,
+     "current_setting('synchronous_commit') NOT IN ('off', 'local') OR"
+     " EXISTS (SELECT FROM pg_db_role_setting, unnest(setconfig) AS c"
+     " WHERE c ~* '^synchronous_commit=(on|true|yes|1|remote_)')"},
+    {into<&Notes_Row::slot_list>,
+     "(SELECT string_agg(concat_ws(',', slot_name, slot_type, active, failover, bytes), ' ') FROM"
+     " (SELECT slot_name, slot_type, active, coalesce(to_jsonb(s) ->> 'failover', 'false'),"
+     " greatest(pg_wal_lsn_diff(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()"
+     " ELSE pg_current_wal_lsn() END, restart_lsn), 0) FROM pg_replication_slots AS s"
+     // A standby's copy of a failover slot follows the primary's, and cannot be dropped there.
+     " WHERE NOT temporary AND (NOT active OR slot_type = 'logical')"
+     " AND NOT (pg_is_in_recovery() AND to_jsonb(s) ->> 'synced' IS NOT DISTINCT FROM 'true')"
+     " ORDER BY 5 DESC LIMIT 16)"
+     " AS s (slot_name, slot_type, active, failover, bytes))"},
+    {into<&Notes_Row::free_connections>,
+     "greatest(current_setting('max_connections')::int - clients -"
+     " current_setting('superuser_reserved_connections')::int -"
+     " coalesce(current_setting('reserved_connections', true)::int, 0), 0)"},
+    {into<&Notes_Row::waits_for_wal>, "waits_for_wal"},
+    {into<&Notes_Row::flushed>,
+     "CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END"},
+    {into<&Notes_Row::opted_out>, opted_out_sql},
+    {into<&Notes_Row::replay_on_schedule>,
+     "pg_is_in_recovery() AND delay > '0' AND (waits_for_delay OR"
+     " clock_timestamp() - pg_last_xact_replay_timestamp() - delay BETWEEN '-1 s' AND '5 s')"},
+    // See sql_of().
+    {into<&Notes_Row::repmgrd_has_notice>, "{has notice}"},
+    {into<&Notes_Row::has_restore_command>, "current_setting('restore_command') <> ''"},
+};
+
+std::string notes_sql() {
+  std::vector<std::string> columns;
+  for (const Notes_Column& column : notes_columns) columns.emplace_back(column.sql);
+  return "SELECT " + joined(columns) +
+         " FROM (SELECT count(*) FILTER (WHERE backend_type = 'client backend'),"
+         " bool_or(wait_event ~* '^wal(init)?(write|sync)$'),"
+         " bool_or(wait_event = 'RecoveryApplyDelay') FROM pg_stat_activity)"
+         " AS activity (clients, waits_for_wal, waits_for_delay),"
+         " CAST(current_setting('recovery_min_apply_delay') AS interval) AS delay";
+}
+
 }  // namespace
 
 std::string promotion_sql() {
@@ -260,76 +358,19 @@ const Database::Statement Database::statements[] = {
                          read.silent, read.flushed);
        }
      }},
-    // For people only, so it need not come with each look. primgr's own session is read-only.
-    {"SELECT repmgr.repmgrd_is_running(), repmgr.repmgrd_is_paused(),"
-     " repmgr.get_upstream_last_seen(),"
-     " (SELECT reset_val FROM pg_settings WHERE name = 'default_transaction_read_only'),"
-     " current_setting('synchronous_standby_names'),"
-     " CASE WHEN NOT pg_is_in_recovery() THEN pg_last_wal_replay_lsn() END,"
-     " concat_ws(' ', current_setting('max_connections'), current_setting('max_worker_processes'),"
-     " current_setting('max_wal_senders'), current_setting('max_prepared_transactions'),"
-     " current_setting('max_locks_per_transaction')),"
-     // These cost more, and are for standbys.
-     " CASE WHEN pg_is_in_recovery() THEN (SELECT min(name) FROM pg_settings"
-     " WHERE setting <> '' AND name ~ '^recovery_target(_lsn|_name|_time|_xid)?$') END,"
-     " CASE WHEN pg_is_in_recovery() THEN"
-     " EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup'"
-     " AND (wait_event_type = 'Lock' OR wait_event ~ "
-     "'^(RecoveryConflict|BufferPin|BufferCleanup)')) END,"
-     " extract(epoch FROM clock_timestamp() - pg_postmaster_start_time()),"
-     " extract(epoch FROM clock_timestamp() - pg_conf_load_time()),"
-     " 'on' IN (current_setting('wal_log_hints'), current_setting('data_checksums')),"
-     " CASE WHEN pg_is_in_recovery() THEN"
-     " (SELECT extract(epoch FROM clock_timestamp() - max(backend_start)) FROM pg_stat_activity"
-     " WHERE datname = current_database() AND application_name = 'repmgr') END,"
-     " CASE WHEN pg_is_in_recovery() THEN current_setting('primary_slot_name', true) END,"
-     " (SELECT concat(string_agg(slot_name, ' '))"
-     " FROM (SELECT slot_name FROM pg_replication_slots LIMIT 100) AS s),"
-     " (SELECT min(datname) FROM pg_db_role_setting JOIN pg_database AS d ON d.oid = setdatabase"
-     " WHERE setrole = 0 AND"
-     " array_to_string(setconfig, ' ') ~* 'default_transaction_read_only=(on|true|yes|1)'),"
-     " repmgr.get_repmgrd_pid() > 0,"
-     " current_setting('synchronous_commit') NOT IN ('off', 'local') OR"
-     " EXISTS (SELECT FROM pg_db_role_setting, unnest(setconfig) AS c"
-     " WHERE c ~* '^synchronous_commit=(on|true|yes|1|remote_)'),"
-     " (SELECT string_agg(concat_ws(',', slot_name, slot_type, active, failover, bytes), ' ') FROM"
-     " (SELECT slot_name, slot_type, active, coalesce(to_jsonb(s) ->> 'failover', 'false'),"
-     " greatest(pg_wal_lsn_diff(CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn()"
-     " ELSE pg_current_wal_lsn() END, restart_lsn), 0) FROM pg_replication_slots AS s"
-     // A standby's copy of a failover slot follows the primary's, and cannot be dropped there.
-     " WHERE NOT temporary AND (NOT active OR slot_type = 'logical')"
-     " AND NOT (pg_is_in_recovery() AND to_jsonb(s) ->> 'synced' IS NOT DISTINCT FROM 'true')"
-     " ORDER BY 5 DESC LIMIT 16)"
-     " AS s (slot_name, slot_type, active, failover, bytes)),"
-     " greatest(current_setting('max_connections')::int - clients -"
-     " current_setting('superuser_reserved_connections')::int -"
-     " coalesce(current_setting('reserved_connections', true)::int, 0), 0), waits_for_wal,"
-     " CASE WHEN NOT pg_is_in_recovery() THEN pg_current_wal_flush_lsn() END, "
-     " {opted out}, pg_is_in_recovery() AND delay > '0' AND (waits_for_delay OR"
-     " clock_timestamp() - pg_last_xact_replay_timestamp() - delay BETWEEN '-1 s' AND '5 s'),"
-     " {has notice}, current_setting('restore_command') <> ''"
-     " FROM (SELECT count(*) FILTER (WHERE backend_type = 'client backend'),"
-     " bool_or(wait_event ~* '^wal(init)?(write|sync)$'),"
-     " bool_or(wait_event = 'RecoveryApplyDelay') FROM pg_stat_activity)"
-     " AS activity (clients, waits_for_wal, waits_for_delay),"
-     " CAST(current_setting('recovery_min_apply_delay') AS interval) AS delay",
+    // For people only, so it need not come with each look. Its SQL is that of notes_sql().
+    {"",
      [](Database& database, Result& result) {
-       Server_Notes read;
-       std::string slots, slot_details;
-       std::optional<Lsn> flushed;
-       result.read_row(0, read.repmgrd_runs, read.repmgrd_paused, read.upstream_seen,
-                       read.read_only, read.synchronous, read.promoted_at, read.limits,
-                       read.recovery_target, read.replay_blocked, read.started, read.configured,
-                       read.rewindable, read.repmgrd_connected, read.slot, slots,
-                       read.read_only_database, read.repmgrd_registered, read.synchronous_commit,
-                       slot_details, read.free_connections, read.waits_for_wal, flushed,
-                       read.opted_out, read.replay_on_schedule, read.repmgrd_has_notice,
-                       read.has_restore_command);
+       Notes_Row row;
+       int index = 0;
+       for (const Notes_Column& column : notes_columns) column.read({result.text(index++)}, row);
+       Server_Notes& read = row;
        read.read_at = result.asked_at;
-       if (PQntuples(result.rows) > 0) database.note_commit_wait(read, flushed);
-       read.slot_details = read_slot_details(slot_details);
+       if (PQntuples(result.rows) > 0) database.note_commit_wait(read, row.flushed);
+       read.slot_details = read_slot_details(row.slot_list);
        if (PQntuples(result.rows) > 0) {
-         read.slots = slots.empty() ? std::vector<std::string>() : split(slots, ' ');
+         read.slots =
+             row.slot_names.empty() ? std::vector<std::string>() : split(row.slot_names, ' ');
        }
        // These are read by later statements.
        const Server_Notes& known = database.facts_.notes;
@@ -411,9 +452,7 @@ void Database::note_commit_wait(Server_Notes& read, std::optional<Lsn> flushed) 
 
 std::string Database::sql_of(int statement) const {
   if (statement == promotion && !has_current_schema_) return promotion_sql();
-  std::string sql = statements[statement].sql;
-  if (constexpr std::string_view place = "{opted out}"; statement == notes)
-    sql.replace(sql.find(place), place.size(), opted_out_sql);
+  std::string sql = statement == notes ? notes_sql() : statements[statement].sql;
   if (constexpr std::string_view place = "{has notice}"; statement == notes) {
     const bool can_read = !has_schema_ || has_notice_function_;
     sql.replace(sql.find(place), place.size(),
