@@ -5,7 +5,7 @@
 # header, because primgr sets its limits at compile time.
 
 # The pinned Debian source packages. They are looked for in these suites, in this order. If no suite has the pinned
-# version any more, the build takes the first other version that it can use, and warns.
+# version any more, the build takes another version of that package, or else stable's major version, and warns.
 HTTPLIB_PIN       = cpp-httplib=0.18.7-1+deb13u1
 HTTPLIB_SUITES    = trixie stable testing
 POSTGRESQL_PIN    = postgresql-18=18.6-3
