@@ -138,7 +138,8 @@ check-postgresql: need-root primgr lab-deps ## run a failover on other major ver
 	@tools/check-postgresql $(POSTGRESQL_VERSIONS)
 
 check-major-upgrade: need-root primgr lab-deps /var/tmp/primgr-postgresql/17/bin/repmgrd ## follow the manual through pg_upgrade to PostgreSQL 17, and then fail over
-	@tests/lab/major_upgrade.sh /var/tmp/primgr-postgresql/17/bin
+	tests/manual/major_upgrade.sh health-check
+	tests/manual/major_upgrade.sh managed
 
 check-updates: need-root primgr lab-deps ## try --setup with Debian's needrestart and unattended-upgrades, on a host of the lab
 	@tests/lab/automatic_updates.sh

@@ -1,27 +1,23 @@
-// What the pages for operators show, tried: pieces of configuration files by the programs that read
-// them, and commands on a cluster, by user and host. doc/setup.md is in setup.cpp.
+// Each piece of a configuration file that a page shows is checked by the program that reads it.
+// The commands of the pages are played in tests/manual.
 
 #include <doctest/doctest.h>
 
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
-#include <functional>
 #include <map>
-#include <regex>
 #include <sstream>
 
 #include "base/file.hpp"
 #include "tests/certificates.hpp"
-#include "tests/lab/hosts.hpp"
+#include "tests/lab/lab.hpp"
 
 using namespace primgr;
 
 TEST_SUITE_BEGIN("lab");
 
 namespace {
-
-// ---- configuration files ------------------------------------------------------------------------
 
 // Lines that a page shows of a file: a block of code, or a part of one, that begins with
 // `# /etc/FILE`.
@@ -125,119 +121,6 @@ TEST_CASE("each piece of a configuration file in a page is accepted by its progr
     CAPTURE(file);
     CHECK(complaints({"", file, "mistake = 1\n"}, folder) != "");
   }
-}
-
-// ---- commands -----------------------------------------------------------------------------------
-
-TEST_CASE("the commands of the guides and of Troubleshooting work as they stand" *
-          doctest::test_suite("lab-long")) {
-  if (!hosts_possible("doc/runbook.md")) return;
-  const Lab lab("--hosts debian --ssh --no-repmgrd");
-  const Hosts hosts(lab);
-  const std::string unit = lab.run("env | sed -n 's/^PG_UNIT=//p'");
-  const auto follow = [&](const std::string& page, const std::string& heading) {
-    const std::string section = std::regex_replace(text_below(read_file("doc/" + page), heading),
-                                                   std::regex("postgresql@15-main"), unit);
-    for (const Command& command : commands_of(section)) hosts.follow(command);
-  };
-  const auto has_all_votes = [&](const std::string& node) {
-    return eventually(30, [&] { return lab.metric(node, "primgr_votes") == 3; });
-  };
-  const auto admits_clients = [&](const std::string& node) {
-    return hosts.run(node, "postgres", "psql -Xc 'SELECT 1' -d postgres").status == 0;
-  };
-  // Makes `standby` the primary, and starts the old primary again.
-  const auto fail_over = [&](const std::string& primary, const std::string& standby) {
-    // n3 could not follow if it had received more WAL than `standby`.
-    lab.run("cut " + primary + " n3");
-    const std::string written = lab.sql(primary, "SELECT pg_current_wal_flush_lsn()");
-    REQUIRE(eventually(20, [&] {
-      return lab.sql(standby, "SELECT pg_last_wal_receive_lsn() >= '" + written + "'") == "t";
-    }));
-    lab.run("kill " + primary);
-    lab.run("heal");
-    hosts.must(standby, "postgres", "repmgr standby promote");
-    hosts.must("n3", "postgres", "repmgr standby follow");
-    REQUIRE(lab.answers(standby, 200));
-    lab.run("start " + primary);
-    REQUIRE(lab.answers(primary, 509));
-  };
-  follow("operations.md", "## Drain a standby");
-  follow("operations.md", "## Restart PostgreSQL");
-  CHECK(
-      eventually(20, [&] { return lab.sql("n3", "SHOW wal_retrieve_retry_interval") == "500ms"; }));
-  follow("operations.md", "## Pause automatic failover");
-  REQUIRE(has_all_votes("n1"));
-  follow("nodes.md", "## Rename or move a node");
-  follow("runbook.md", "## repmgr.nodes is blocked");
-
-  fail_over("n1", "n2");
-  follow("runbook.md", "## After a failover");
-  CHECK(lab.answers("n1", 202));
-  hosts.must("n1", "postgres", "repmgr standby switchover --siblings-follow");
-  REQUIRE(has_all_votes("n1"));
-
-  // These hosts have the program, but not the package with its examples.
-  REQUIRE(shell("cp -r deploy/examples " + lab_folder()).status == 0);
-  for (const std::string& node : lab.nodes()) {
-    hosts.must(node, "root", "install -D -t /usr/share/doc/primgr/examples /run/lab/examples/*");
-  }
-  // Their daemons were started without a configuration file, so a reload adds the hook.
-  follow("hooks.md", "### Install the fence");
-  CHECK(admits_clients("n1"));
-  fail_over("n1", "n2");
-  CHECK(eventually(20, [&] { return !admits_clients("n1"); }));
-  follow("runbook.md", "## After a failover");
-  CHECK(lab.answers("n1", 202));
-  CHECK(eventually(20, [&] { return admits_clients("n1"); }));
-
-  hosts.must("n1", "postgres", "repmgr standby switchover --siblings-follow");
-  REQUIRE(has_all_votes("n1"));
-  lab.run("cut n1");
-  lab.run("cut n2");
-  follow("runbook.md", "## Quorum is lost for good");
-  CHECK(lab.answers("n3", 200));
-  CHECK(eventually(20, [&] { return lab.metric("n3", "primgr_voters") == 1; }));
-}
-
-TEST_CASE("a site is lost and comes back, by the commands of doc/multisite.md" *
-          doctest::test_suite("lab-long")) {
-  if (!hosts_possible("doc/multisite.md")) return;
-  const std::string page = read_file("doc/multisite.md");
-  const Lab lab("--hosts debian --site east:2 --site west:2 --witness east --names e1,e2,w1,w2,e3");
-  const Hosts hosts(lab);
-  // The first Primary makes the list of west a moment after its own.
-  for (const char* node : {"w1", "w2"}) REQUIRE(lab.holds_list(node, 2));
-  // The page promotes the standby with the highest position. That is w1, if w2 is cut off first.
-  lab.run("partition e1 / w2");
-  const std::string written = lab.sql("e1", "SELECT pg_logical_emit_message(true, '', '')");
-  REQUIRE(eventually(20, [&] {
-    return lab.sql("w1", "SELECT pg_last_wal_receive_lsn() >= '" + written + "'") == "t";
-  }));
-  lab.run("partition e1,e2,e3 / w1,w2 --hub second");
-  for (const Command& command : commands_of(text_below(page, "### East is lost"))) {
-    hosts.follow(command);
-  }
-  CHECK(eventually(20, [&] { return lab.server("write") == "w1"; }));
-  lab.run("heal");
-  // Both are Primary, and HAProxy lets nobody write.
-  CHECK(lab.answers("e1", 200));
-  CHECK(eventually(20, [&] { return lab.attempt("write 'SELECT 1'").status != 0; }));
-  for (const Command& command : commands_of(text_below(page, "### East is back"))) {
-    if (command.hosts.front() != "e3") {
-      hosts.follow(command);
-      continue;
-    }
-    // repmgrd on the witness may be faster.
-    const Ran ran = hosts.run("e3", command.user, command.text);
-    CAPTURE(ran.output);
-    CHECK((ran.status == 0 || ran.output.find("does not need this repair") != ran.output.npos));
-  }
-  CHECK(eventually(
-      20, [&] { return hosts.run("e3", "root", "primgr --once primary").output == "w1"; }));
-  CHECK(eventually(20, [&] { return lab.server("write") == "w1"; }));
-  for (const char* node : {"e1", "e2", "w2"}) CHECK(lab.answers(node, 202));
-  CHECK(eventually(20, [&] { return lab.metric("w1", "primgr_votes") == 2; }));
 }
 
 TEST_SUITE_END();
