@@ -76,7 +76,7 @@ std::string man_page() {
 std::string markdown(const std::string& text, const std::string& own_key) {
   const std::regex code(
       R"(peer[.](<name>|'a=b')|<name>|(primgr )?--[a-z-]+|repmgr[.]nodes|[a-z]+(_[a-z]+)+|)"
-      R"(~?/[\w./]*\w|[*](:\d+)?(?= means|$)|user=.*)");
+      R"(~?/[\w./-]*\w|[*](:\d+)?(?= means|$)|user=.*)");
   std::string page = std::regex_replace(text, code, "`$&`");
   for (const Config_Key& key : config_keys()) {
     const std::string name = key.name;
