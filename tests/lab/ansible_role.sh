@@ -7,19 +7,29 @@
 # play: redhat
 set -euo pipefail
 export LAB=${LAB:-ansible-$$}
+export LAB_DIR=${LAB_DIR:-/tmp/primgr-lab-$LAB}
 trap 'lab/lab down' EXIT
 lab/lab up --hosts "$1" --bare --ssh >/dev/null
 for node in $(lab/lab nodes); do lab/lab on "$node" root 'install -D -m 600 /run/lab/ssh/key.pub .ssh/authorized_keys'; done
-lab/lab on lb root "echo $(tar -C deploy -cz ansible | base64 -w 0) | base64 -d | tar -xz
-  printf '[postgresql]\nn1\nn2\nn3\n[haproxy]\nlb ansible_connection=local\n' >inventory"
+inventory=$(sed -n '/^    \[postgresql]$/,/^$/s/^    //p' doc/automation.md)
+command=$(sed -n 's/^    \(ansible-playbook .*\)/\1/p' doc/automation.md)
+lab/lab on lb root "echo $(tar -cz deploy/ansible | base64 -w 0) | base64 -d | tar -xz
+  echo '$inventory ansible_connection=local' >inventory"
+if [[ $1 == debian ]]; then
+  VERSION=$("${PRIMGR:-./primgr}" --version | cut -d ' ' -f 2) OUT=$LAB_DIR DPKG_DEB_COMPRESSOR_LEVEL=1 \
+    tools/make-package deb "${PRIMGR:-primgr}" "$(dpkg --print-architecture)" >/dev/null
+  lab/lab on lb root 'cp /run/lab/primgr_*.deb primgr.deb'
+else
+  command=${command/primgr_package=*/primgr_binary=/run/lab/primgr}
+fi
 # play OPTION…: prints the recap, or all output if the play fails.
 play() {
-  lab/lab on lb root "LC_ALL=C.UTF-8 ANSIBLE_HOST_KEY_CHECKING=no ANSIBLE_PIPELINING=yes ansible-playbook -i inventory \
-    --private-key /run/lab/ssh/key -e ansible_python_interpreter=/usr/bin/python3 -e primgr_binary=/run/lab/primgr $* \
-    ansible/site.yml >log 2>&1 && grep ' changed=' log || { tail -n 40 log >&2; exit 1; }"
+  lab/lab on lb root "LC_ALL=C.UTF-8 ANSIBLE_HOST_KEY_CHECKING=no ANSIBLE_PIPELINING=yes $command \
+    --private-key /run/lab/ssh/key -e ansible_python_interpreter=/usr/bin/python3 $* \
+    >log 2>&1 && grep ' changed=' log || { tail -n 40 log >&2; exit 1; }"
 }
 play --check
-lab/lab on n1 root '! test -e /usr/local/bin/primgr'
+lab/lab on n1 root '! command -v primgr'
 play
 play --limit n2,lb -e primgr_check=false
 again=$(play -e primgr_check=false)

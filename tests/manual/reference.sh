@@ -1,0 +1,71 @@
+#!/bin/bash
+# reference.sh health-check|managed: the commands of the manual that read the cluster or change a setting, and the sample requests.
+# play: health-check
+# play: managed
+# shellcheck source=tests/manual/player.sh
+. "$(dirname "$0")/player.sh"
+
+# sample_requests PAGE: each works. If its sample answer ends in an HTTP status, so does the real one.
+sample_requests() {
+  local request sample
+  while IFS= read -r request && IFS= read -r sample; do
+    step "  $request"
+    must lb root "set -o pipefail; ${request#    \$ }"
+    [[ ! $sample =~ \ [0-9]{3}$ || $said == *"${sample: -4}" ]] || fail "the answer is like $sample: $said"
+  done < <(grep -A 1 --no-group-separator '^    \$ curl' "$1" | replaced)
+}
+
+change_configuration() {
+  put "$primary" /etc/primgr.conf < <(on "$primary" root 'cat /etc/primgr.conf 2>/dev/null; echo "log_level = debug"')
+  recipe doc/configuration.md 'Applying changes'
+  play
+  await 'the reload is logged' says "$primary" 'journalctl -u primgr' log_level
+}
+
+exempt_from_log() {
+  local role=primgr
+  is_managed || role=postgres
+  recipe doc/monitoring.md "PostgreSQL's log"
+  take 'ALTER ROLE primgr'
+  follow <<<"${taken/ROLE primgr/ROLE $role}"
+  [[ $(on "$primary" "$role" "psql -XAt -d repmgr -c \"SELECT source FROM pg_settings WHERE name = 'log_statement'\"") == 'database user' ]] ||
+    fail "the role $role is exempt"
+}
+
+# The lab has the trust rules of repmgr's quickstart, of which it rightly warns.
+check_for_nagios() {
+  recipe doc/monitoring.md 'Nagios, Icinga and other systems'
+  take --nagios
+  follow <<<"$taken; test \$? -le 1"
+  [[ $said == 'PRIMGR '*"the primary is $primary | problems=0;"* ]] || fail "the plugin prints its line: $said"
+}
+
+keep_files() {
+  local rule='local repmgr primgr peer' files="/etc/postgresql/*/main/pg_hba.conf $conf" before
+  must n2 root "sed -i '/^$rule/d' $files"
+  before=$(on n2 root "cksum $files")
+  recipe doc/automation.md 'Keep files under your own control'
+  play
+  [[ $said == *"pg_hba.conf:"$'\n'"      $rule"* ]] || fail "--setup prints the rule: $said"
+  [[ $(on n2 root "cksum $files") == "$before" ]] || fail 'the files are unchanged'
+  must n2 root "sed -i '1i $rule' ${files% *} && systemctl reload $unit"
+}
+
+choose_downtime() {
+  local node
+  for node in "${nodes[@]}"; do must "$node" root "sed -i '/^reconnect_/d' $conf"; done
+  recipe doc/failover.md 'Choose the downtime'
+  play
+  await_healthy
+  must "$primary" root "primgr --status | grep -E 'for (about )?1[0-5] s if the host is lost'"
+}
+
+cluster_with_past "$1"
+for page in doc/{http,status-fields,monitoring}.md; do sample_requests "$page"; done
+change_configuration
+exempt_from_log
+check_for_nagios
+if is_managed; then
+  keep_files
+  choose_downtime
+fi
