@@ -17,6 +17,14 @@ prepare() {
   replaced <deploy/examples/keepalived.conf | put "$1" keepalived.conf
 }
 
+# The check gives up after 0.5 s, so that on a busy machine no node would keep the address.
+prefer_checks() {
+  local node
+  for node in "${nodes[@]}"; do
+    must "$node" root 'pgrep -x "keepalived|primgr" | xargs -n 1 chrt --all-tasks --rr --pid 1 || true'
+  done
+}
+
 play_keepalived() {
   local settings
   recipe $page "$heading"
@@ -27,6 +35,7 @@ play_keepalived() {
   prepare n3 n1 n2
   take_installation keepalived
   play
+  prefer_checks
   await 'the address leads to the primary' writes_to "$primary" "host=$address"
 }
 
@@ -35,6 +44,7 @@ fails_closed() {
   local check=/usr/local/lib/primgr/keepalived-check
   step 'the check is missing on the primary'
   must "$primary" root "mv $check $check.away && systemctl restart keepalived"
+  prefer_checks
   await 'keepalived takes a missing check for a failed one' says "$primary" 'journalctl -u keepalived' 'now returning 127'
   ! has_address "$primary" || fail 'a node without its check has no address'
   must "$primary" root "mv $check.away $check"
