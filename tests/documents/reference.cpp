@@ -217,7 +217,6 @@ struct Situations {
         200, R"({"state":"Primary","unbound":null,"position":"0/100","timeline":3})", ""};
     world.states["n3"] = {202, R"({"state":"Standby"})", ""};
     Facts standby = standby_facts(0x2000, 0x1800, 0x1000);
-    standby.notes.recovery_target = "recovery_target_name";
     standby.nodes = nodes;
     world.look(standby);
     world.standbys["n2"] = {200, R"({"sync":"async","ageSeconds":0.5})", ""};
@@ -350,6 +349,7 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
   for (const char* target : {"", "n2"}) {
     told.notes.promotion_pending = told.in_recovery = true;
     told.notes.promotion_waits_for = "replay";
+    told.notes.recovery_target = "recovery_target_name";
     told.failed_repair = Failed_Repair{"rejoin", target, "The login failed."};
     told.veto = Veto_Record{"n1 is running"};
     told.time_starting = 3s;
