@@ -237,6 +237,25 @@ TEST_CASE("SQL runs after the search_path is fixed, and its parameters are not s
   CHECK(count(server.received(), "generated") == 1);
 }
 
+TEST_CASE("only a session for physical replication keeps the search_path of its conninfo") {
+  const Workplace place;
+  for (const std::string value : {"0", "off", "database", "", "true"}) {
+    const Recording_Server server("");
+    ops::Login login = server.login();
+    login.conninfo["replication"] = value;
+    CHECK(place.apply(ops::Run_Sql{{login, "SELECT 1"}}) == "");
+    CHECK_MESSAGE(count(server.received(), "SET search_path") == (value == "true" ? 0 : 1), value);
+  }
+}
+
+TEST_CASE("a value that is no secret is copied without a setting that needs a superuser") {
+  const Workplace place;
+  const Recording_Server server("slots");
+  const ops::Query query{server.login(), "SELECT 1"};
+  CHECK(place.apply(ops::Copy_Value{.from = query, .to = query, .is_secret = false}) == "");
+  CHECK(count(server.received(), "log_parameter") == 0);
+}
+
 TEST_CASE("a copied value reaches the other server as a parameter that is not logged") {
   const Workplace place;
   const Recording_Server from("the key"), to("");

@@ -178,9 +178,12 @@ void Session::log_in(Login login) {
   is_prepared_ = false;
 }
 
-// The replication protocol has no SQL.
+// A session for physical replication has no SQL. With another value of that keyword, which a row of
+// repmgr.nodes may have, the session can be an ordinary one.
 void Session::prepare(Time patience) {
-  if (std::exchange(is_prepared_, true) || login_.conninfo.contains("replication")) return;
+  const auto replication = login_.conninfo.find("replication");
+  const bool is_physical = replication != login_.conninfo.end() && replication->second == "true";
+  if (std::exchange(is_prepared_, true) || is_physical) return;
   const auto timeout = std::max<Time>(timeout_(), 1ms) / 1ms;
   execute(connection_.get(), patience,
           session_settings + ("; SET statement_timeout = " + std::to_string(timeout)));
