@@ -15,6 +15,7 @@
 #include "cli/client.hpp"
 #include "cli/terminal.hpp"
 #include "daemon/api/node_document.hpp"
+#include "ops/host/actions/abandoned_timeline.hpp"
 #include "ops/host/inspection/rehearsal_marks.hpp"
 #include "ops/setup/rehearsal.hpp"
 
@@ -173,6 +174,8 @@ void add_reports_of_daemons(ops::Inputs& inputs, const Cluster_Status& cluster, 
 
 void refresh_rehearsal(const std::string& config_file, const ops::Inputs* probed) noexcept try {
   const ops::Host host = ops::inspect_configuration(config_file);
+  if (probed && probed->probes.knows_timeline && probed->probes.history_error.empty())
+    ops::record_abandoned_history(probed->host, probed->probes.abandoned_history);
   const fs::path directory = fs::path(result_path(host)).parent_path();
   if (access(directory.c_str(), W_OK) != 0) return;
   ops::forget_marks(host);

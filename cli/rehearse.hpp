@@ -17,7 +17,8 @@ namespace primgr {
 void add_reports_of_daemons(ops::Inputs& inputs, const Cluster_Status& cluster, Time elapsed);
 
 // Rehearses, if this host has the timer and the caller may. A failure to do so is left to the
-// timer's next run. `probed`: inputs that the caller has just gathered.
+// timer's next run. `probed`: inputs that the caller has just gathered. Whether they show an
+// abandoned timeline is recorded on a host without the timer, too.
 void refresh_rehearsal(const std::string& config_file,
                        const ops::Inputs* probed = nullptr) noexcept;
 

@@ -269,6 +269,7 @@ void fields(Fields& f, Node_Status& status) {
     r("config", status.config_file)("failed", status.failed_repair);
   });
   f("discarded", status.repairs.discarded)("archiveGap", status.repairs.archive_gap);
+  f("abandonedHistory", status.repairs.abandoned_history);
   f.reason("clientsBlocked", "clientsBlockedCause", status.clients_blocked);
   f("archiverFails", notes.faults.archiver_fails)("quotedSetting", notes.faults.quoted_setting);
   f("slotSyncLacksDbname", notes.faults.lacks_dbname)("rehearsal", status.rehearsal);

@@ -12,6 +12,7 @@ std::string counted(std::uint64_t count, const std::string& noun) {
 
 void record_fields(Fields& f, Repair_Record& record) {
   f("discarded", record.discarded)("archiveGap", record.archive_gap);
+  f("abandonedHistory", record.abandoned_history);
 }
 
 }  // namespace

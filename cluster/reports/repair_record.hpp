@@ -49,6 +49,9 @@ struct Archive_Gap {
 struct Repair_Record {
   std::vector<Discarded_Commits> discarded = {};  // the oldest first
   std::optional<Archive_Gap> archive_gap = {};
+  // The history file of an abandoned timeline, as a repair or --check-cluster has last found it.
+  // Empty: none. On a node with only the health check, no rehearsal looks for one.
+  std::string abandoned_history = {};
 };
 
 void fields(Fields& fields, Discarded_Commits& discarded);

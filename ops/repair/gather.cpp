@@ -7,6 +7,7 @@
 #include "ops/host/actions/replay_conflict.hpp"
 #include "ops/host/inspection/logins.hpp"
 #include "ops/host/inspection/saved_nodes.hpp"
+#include "ops/host/inspection/server_settings.hpp"
 #include "ops/host/system/plan_error.hpp"
 
 namespace primgr::ops {
@@ -149,6 +150,14 @@ std::vector<Node> find_new_addresses(const Evidence& evidence) {
   return nodes;
 }
 
+// Without --setup, a stopped standby knows only the address of its upstream, which has the others.
+std::vector<Node> ask_upstream_for_nodes(const Host& host) {
+  if (!host.postgres.has_standby_signal || !host.postgres.programs.contains("postgres")) return {};
+  const Node upstream = with_address({}, read_server_setting(host, "primary_conninfo"));
+  if (upstream.host.empty() && upstream.hostaddr.empty()) return {};
+  return ask_servers(host, {upstream}).front().rows;
+}
+
 // A server in recovery, or one that is stopped, shows the timeline of its WAL only in pg_wal.
 void read_own_files(const Host& host, Server_Evidence& self) {
   const std::optional<Control_Data>& control = host.postgres.data.control;
@@ -215,6 +224,7 @@ Evidence gather_evidence(const Host& host, const std::string& typed_name) {
   if (nodes.empty() && !typed_name.empty()) {
     nodes.push_back({.name = typed_name, .port = conninfo_host(host.repmgr.conf.conninfo).port});
   }
+  if (nodes.empty()) nodes = ask_upstream_for_nodes(host);
   std::erase_if(nodes, [&](const Node& node) { return names_equal(node.name, host.name()); });
   evidence.others = ask_servers(host, nodes);
   for (Server_Evidence& server : ask_servers(host, find_new_addresses(evidence))) {

@@ -128,6 +128,13 @@ void plan_promote(const Repair_Context& context, Plan& plan) {
 
 void plan_switchover(const Repair_Context& context, Plan& plan) {
   const Host& host = context.host;
+  // repmgr's dry run does not notice that its pg_ctl will not find Debian's configuration.
+  if (const Node_Status* primary = context.view.primary;
+      primary && primary->conf.unit.starts_with("postgresql@")) {
+    throw Plan_Error("repmgr could not start " + primary->row.name +
+                     " again, because it has no service_start_command there. primgr "
+                     "--check-cluster on that node gives the settings.");
+  }
   Strings arguments = {"standby", "switchover", "--siblings-follow"};
   const Environment environment = repmgr_environment(host);
   plan.stops_server = true;

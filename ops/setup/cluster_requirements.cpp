@@ -213,7 +213,9 @@ void compare_logical_slots(const Inputs& inputs, Plan& plan) {
       inputs.host.postgres.version >= 17
           ? "Enable the failover option of the slot. On each standby, turn sync_replication_slots "
             "and hot_standby_feedback on, and set use_replication_slots in repmgr.conf. Then run "
-            "repmgr standby follow there, which creates its physical slot, and primgr --setup."
+            "repmgr standby follow there, which creates its physical slot, and " +
+                std::string(inputs.lacks_setup ? "add a dbname to primary_conninfo."
+                                               : "primgr --setup.")
           : "Synchronize it with an extension such as pg_failover_slots, or plan to resynchronize "
             "the subscriber after a failover.";
   for (const auto& [slot, standbys] : missing_on) {

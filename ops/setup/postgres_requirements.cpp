@@ -240,7 +240,12 @@ void compare_server_start(const Inputs& inputs, Plan& plan) {
 
 void compare_timelines(const Inputs& inputs, Plan& plan) {
   const Probes& probes = inputs.probes;
-  if (is_suspended(inputs.database().setting("restore_command"))) {
+  const bool hides_history = is_suspended(inputs.database().setting("restore_command"));
+  if (hides_history && inputs.lacks_setup) {
+    plan.add(Task{"An interrupted repair still hides a history file from restore_command. In " +
+                  auto_conf_path(inputs.host.postgres.data_directory) +
+                  ", remove what precedes your own command, and reload PostgreSQL."});
+  } else if (hides_history) {
     plan.add(Action{"Let restore_command fetch all files again",
                     inputs.host.postgres.owner,
                     Resume_Restore_Command{},

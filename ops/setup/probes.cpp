@@ -257,7 +257,10 @@ void probe_timelines(const Host& host, Probes& probes) {
     if (probe.node.type != "witness" && probe.server && probe.server->timeline != 0)
       timelines.push_back(probe.server->timeline);
   }
-  if (timelines.size() != 1) return;
+  if (timelines.size() != 1) {
+    probes.knows_timeline = false;
+    return;
+  }
   // If the next number is free, a promotion takes it, and the standbys then find the one after it.
   for (const int timeline : {timelines.front() + 1, timelines.front() + 2}) {
     const std::string name = history_file_name(timeline);

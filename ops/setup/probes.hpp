@@ -89,6 +89,7 @@ struct Probes {
   // On a standby: the history file of a timeline after the primary's, in the archive or in pg_wal.
   std::string abandoned_history = {};
   std::string history_error = {};  // why it could not be looked for
+  bool knows_timeline = true;      // false: several servers accept writes, or none does
 
   Trial_Start start = {};
   // Those that a restart would apply. Empty if the configuration files have an error.

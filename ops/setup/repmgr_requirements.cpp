@@ -113,8 +113,12 @@ void compare_service_commands(const Inputs& inputs, Plan& plan) {
                               ? sudo_command(host, verb)
                               : "pg_ctlcluster --skip-systemctl-redirect " + cluster + " " + verb);
   }
+  const auto is_missing = [&](const auto& entry) { return is_to_be_set(inputs, entry.first); };
+  // --check-cluster does not show that row, and the commands would fail without it.
+  if (inputs.lacks_setup && std::ranges::any_of(settings, is_missing))
+    compare_sudo_rule(inputs, plan);
   set_missing_keys(inputs, plan, "Tell repmgr how to start and stop the server", settings);
-  if (host.has_systemd && !host.has_sudo &&
+  if (host.has_systemd && !host.has_sudo && !inputs.lacks_setup &&
       host.repmgr.conf.value("service_restart_command").empty()) {
     plan.note(
         "sudo is not installed, so a server that repmgr starts will run outside systemd. To change "
@@ -327,9 +331,9 @@ Requirements repmgr_requirements() {
       {"sudo-rule", "the server's owner may start and stop its unit",
        "repmgr could not restart a standby", Severity::none, compare_sudo_rule},
       {"service-commands", "repmgr knows how to start and stop the server",
-       "repmgr.conf lacks a service_*_command, so repmgr would bypass systemd or fail to start the "
-       "server",
-       Severity::warning, compare_service_commands, Needed_By::managed_node},
+       "repmgr.conf lacks a service_*_command, so in a switchover repmgr would bypass systemd, or "
+       "fail to start the server",
+       Severity::warning, compare_service_commands},
       {"failover-settings", "repmgr.conf has the settings for a failover",
        "repmgr.conf lacks failover, promote_command, follow_command or pg_bindir", Severity::none,
        compare_failover_settings},
@@ -351,14 +355,14 @@ Requirements repmgr_requirements() {
        Severity::none, compare_outage},
       {"synchronous-replication", "commits wait for enough standbys, with --max-loss 0",
        "a failover could lose acknowledged commits", Severity::problem,
-       compare_synchronous_replication, Needed_By::managed_node},
+       compare_synchronous_replication},
       {"validation-command", "repmgrd asks primgr before it promotes",
        "a restart of the primary, or a standby that has lost only its own connection, could cause "
        "a failover",
        Severity::warning, compare_validation_command, Needed_By::managed_node},
       {"max-loss", "repmgrd asks primgr before it promotes, with --max-loss",
        "a failover could lose more than requested, or would always be vetoed", Severity::problem,
-       compare_loss_veto, Needed_By::managed_node},
+       compare_loss_veto},
       {"time-limits", "the conninfo in repmgr.conf has timeouts",
        "repmgrd could wait 15 minutes for this host after it is lost", Severity::none,
        compare_time_limits},

@@ -363,6 +363,7 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
     told.primary_position = {"n2", 0x100, 1s, Commit_Wait{target}};
     told.conf.unit = "postgresql@15-main";
     told.repairs.archive_gap = {"000000010000000000000003", target};
+    told.repairs.abandoned_history = "00000003.history";
     told.rehearsal = Rehearsal{1s, {{"disk", "It is full.", false, target, target}}, {"the start"}};
     told.problems = {Problem("too few", Problem::Kind::too_few_votes, target)};
     told.repairs.discarded = {
@@ -371,9 +372,10 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
     Json written;
     Fields writer(written);
     fields(writer, told);
-    for (const char* key : {"repair", "replication", "repmgr", "discarded", "archiveGap", "history",
-                            "primaryPosition", "rehearsal", "problemDetails", "overtaken",
-                            "overtakenBy", "earlierCrashSeconds", "guesses", "startingSeconds"})
+    for (const char* key :
+         {"repair", "replication", "repmgr", "discarded", "archiveGap", "history",
+          "primaryPosition", "rehearsal", "problemDetails", "overtaken", "overtakenBy",
+          "earlierCrashSeconds", "guesses", "startingSeconds", "abandonedHistory"})
       after_failure[key] = written[key];
     reference.check("/node", after_failure);
   }

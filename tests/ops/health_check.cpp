@@ -36,8 +36,25 @@ TEST_CASE("--check-cluster gives the lines to add by hand, and mentions --setup 
   CHECK(count(text, "    /etc/chrony.conf:\n      maxslewrate 4000\n") == 1);
   CHECK(count(text, "      wal_keep_size = '1GB'\n") == 1);
   CHECK(count(text, "--force standby register") == 1);
-  for (const char* only_for_setup : {"for pg_rewind in", "role primgr", "cluster key", "service_"})
+  CHECK(count(text, "      postgres ALL = NOPASSWD: /usr/bin/systemctl start postgresql@15") == 1);
+  CHECK(count(text, "      service_start_command = 'sudo systemctl start postgresql@15") == 1);
+  for (const char* only_for_setup : {"for pg_rewind in", "role primgr", "cluster key"})
     CHECK_MESSAGE(count(text, only_for_setup) == 0, only_for_setup);
+}
+
+TEST_CASE("no finding sends a host with only the health check to --setup") {
+  Example_Host example(2);
+  install_health_check(example);
+  example.host.has_sudo = false;
+  example.host.postgres.version = 17;
+  example.probes.nodes.front().server->logical_slots = {"feed"};
+  example.database().settings["restore_command"] = {
+      "test %f != 00000002.history || exit 1; : suspended by primgr; fetch"};
+  const std::string text = checks::print_findings(checks::check_requirements(example.inputs), {});
+  INFO(text);
+  for (const char* finding : {"pg_ctlcluster", "slot feed", "remove what precedes"})
+    CHECK_MESSAGE(count(text, finding) > 0, finding);
+  CHECK(count(text, "--setup") == 1);
 }
 
 TEST_CASE("on a terminal, --check-cluster prints what needs attention last") {

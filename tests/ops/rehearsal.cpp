@@ -184,6 +184,16 @@ TEST_CASE_FIXTURE(Rehearsed_Nodes,
   CHECK_FALSE(next().starts_with("Move"));
 }
 
+TEST_CASE_FIXTURE(Rehearsed_Nodes, "without --setup, a recorded abandoned timeline is named") {
+  at(3)["abandonedHistory"] = "00000002.history";
+  CHECK(verdict() == healthy);  // the rehearsal has looked since
+  at(3).update({{"healthCheckOnly", true}, {"rehearsal", nullptr}});
+  CHECK(next().starts_with("Move 00000002.history"));
+  CHECK(next().find("primgr --check-cluster") != std::string::npos);
+  for (Json& document : documents) document["timeline"] = 3;
+  CHECK(verdict() == healthy);
+}
+
 TEST_CASE_FIXTURE(Rehearsed_Nodes, "the error of a rehearsal is shown before what it has caused") {
   for (Json& document : documents) document["nodes"][1]["active"] = false;
   REQUIRE(advice() == Repair::register_node);

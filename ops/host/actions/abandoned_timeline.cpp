@@ -7,6 +7,7 @@
 #include <filesystem>
 
 #include "ops/host/actions/auto_conf.hpp"
+#include "ops/host/actions/diverged_wal.hpp"
 #include "ops/host/actions/perform.hpp"
 #include "ops/host/inspection/server_environment.hpp"
 #include "ops/host/inspection/server_settings.hpp"
@@ -79,6 +80,13 @@ bool has_replayed_past_fork(const Host& host, const std::string& restore_command
   return false;
 }
 
+void record_abandoned_history(const Host& host, const std::string& name) noexcept try {
+  if (read_repair_record(host).abandoned_history == name) return;
+  change_repair_record(host, [&](Repair_Record& record) { record.abandoned_history = name; });
+} catch (const std::exception&) {
+  return;  // the caller's own output names the file
+}
+
 bool is_suspended(const std::string& restore_command) {
   return command_behind(own_mark, restore_command) ||
          command_behind(borrowed_mark, restore_command);
@@ -115,6 +123,7 @@ void perform(const Host& host, const Hide_Timeline& hide) {
     std::filesystem::remove(wal / history_file_name(hide.timeline));
   };
   do_as(postgres.owner, remove, tree_limit);
+  record_abandoned_history(host, history_file_name(hide.timeline));
 }
 
 void perform(const Host& host, const Resume_Restore_Command& /*resume*/) {

@@ -32,6 +32,10 @@ std::optional<std::vector<Timeline_End>> fetch_history(const Host& host,
 // that history lacks. PostgreSQL then refuses to start it.
 bool has_replayed_past_fork(const Host& host, const std::string& restore_command, int timeline);
 
+// Sets Repair_Record::abandoned_history, if this is root. A failure is ignored: it must not keep a
+// standby from starting.
+void record_abandoned_history(const Host& host, const std::string& name) noexcept;
+
 // Whether this value of restore_command is that of Hide_Timeline.
 bool is_suspended(const std::string& restore_command);
 

@@ -52,7 +52,7 @@ follow() {
     elif [[ $line == '      '* && -z $file ]]; then
       must "$1" postgres "psql -Xqc '${line:6}'"
     elif [[ $line == '      '* ]]; then
-      must "$1" root "mkdir -p ${file%/*} && echo '${line:6}' >>$file"
+      must "$1" root "mkdir -p ${file%/*} && echo $(printf %q "${line:6}") >>$file"
     fi
   done
 }
