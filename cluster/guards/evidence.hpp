@@ -36,6 +36,7 @@ struct Control_Data {
   Lsn checkpoint = 0;           // where the record of the last one begins
   Lsn redo = 0;                 // where recovery from it starts
   Lsn replayed = 0;             // on a standby: how far it has replayed, at the least
+  bool has_checksums = false;
 };
 
 struct Server_Evidence {

@@ -128,6 +128,7 @@ void fit_data_by_clone(const Standby_Goal& goal, Plan& plan) {
     plan.checks.emplace_back("there is room for the copy in place of the old data");
     plan.loss = Loss::all_data;
   }
+  warn_of_lost_checksums(host, upstream, plan);
   add_pause_if_replaceable(context, true, plan);
   add_stop_keeping_wal(context, plan);
   wal.add_actions(survey, keeps_old_data ? Old_Data::moved_aside : Old_Data::deleted, old_places,

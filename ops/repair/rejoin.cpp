@@ -8,6 +8,7 @@
 #include "cluster/guards/objections.hpp"
 #include "ops/host/actions/diverged_wal.hpp"
 #include "ops/host/inspection/logins.hpp"
+#include "ops/host/inspection/privileges.hpp"
 #include "ops/host/inspection/server_settings.hpp"
 #include "ops/repair/server_steps.hpp"
 #include "ops/repair/standby_goal.hpp"
@@ -82,8 +83,19 @@ void check_wal_for_recovery(const Standby_Goal& goal, const Wal_Keeping& own,
 void add_checkpoint_if_needed(const Host& host, const Upstream& upstream, Plan& plan) {
   const Rows rows = host.query({upstream.login, "SELECT timeline_id FROM pg_control_checkpoint()"});
   if (rows.at(0).at(0) == std::to_string(upstream.timeline)) return;
-  plan.add(Action{"Run CHECKPOINT on " + upstream.name, upstream.login.user,
-                  Run_Sql{{upstream.login, "CHECKPOINT"}, 1h}});
+  if (may_run_checkpoint(host, upstream.login, "")) {
+    plan.add(Action{"Run CHECKPOINT on " + upstream.name, upstream.login.user,
+                    Run_Sql{{upstream.login, "CHECKPOINT"}, 1h}});
+    return;
+  }
+  // The promotion has begun one.
+  const Query is_done{upstream.login,
+                      "SELECT timeline_id >= $1::int FROM pg_control_checkpoint()",
+                      {std::to_string(upstream.timeline)}};
+  plan.add(Action{"Wait for the first checkpoint on " + upstream.name + ", because " +
+                      user_of(upstream.login) + " may not run CHECKPOINT",
+                  upstream.login.user,
+                  Wait_For_Sql{is_done, 1h, upstream.name + " completes no checkpoint"}});
 }
 
 // pg_rewind needs a cleanly stopped server. It would run crash recovery itself, but finds no
@@ -93,10 +105,11 @@ void add_clean_shutdown(const Repair_Context& context, const Control_Data& contr
   const Postgres& postgres = host.postgres;
   const bool is_running = postgres.pid != 0;
   add_stop_keeping_wal(context, plan);
-  if (!is_running && control.shutdown == Control_Data::Shutdown::clean) return;
+  const bool is_clean = control.shutdown == Control_Data::Shutdown::clean;
+  if (is_clean && !may_run(host)) return;
   if (control.was_in_recovery) {
     // Crash recovery would write WAL of its own, possibly before the point of divergence.
-    if (is_running) return;
+    if (is_running || is_clean) return;
     add_start(host, plan);
     plan.add(Action{"Stop PostgreSQL", postgres.owner, Stop_Server{2min}});
     return;
@@ -147,7 +160,14 @@ void add_rewind(const Standby_Goal& goal, const Control_Data& control, Plan& pla
   }
   const Area_Survey survey = check_data_areas(host, upstream, areas, request, plan);
 
+  // pg_rewind copies the control file, which would demand checksums of the pages that stay. In the
+  // other direction, the server merely ignores the checksums that they have.
+  require_for_rewind(control.has_checksums || !upstream.has_checksums,
+                     upstream.name + " has data checksums, and " + host.name() + " has none");
   require_for_rewind(data.rewind_obstacle.empty(), data.rewind_obstacle);
+  const Strings denied = find_denied_functions(host, upstream.login, "", rewind_functions());
+  require_for_rewind(denied.empty(),
+                     user_of(upstream.login) + " lacks the privilege to execute " + joined(denied));
   const std::string unlisted = find_listing_error(host, upstream);
   require_for_rewind(unlisted.empty(),
                      "the files of " + upstream.name + " cannot be listed: " + unlisted);
@@ -156,6 +176,7 @@ void add_rewind(const Standby_Goal& goal, const Control_Data& control, Plan& pla
   require_for_rewind(survey.lack_beside.empty(), survey.lack_beside);
   plan.checks.emplace_back("pg_rewind can be used");
   plan.loss = Loss::last_commits;
+  warn_of_lost_checksums(host, upstream, plan);
   add_checkpoint_if_needed(host, upstream, plan);
   add_pause_if_replaceable(context, true, plan);
   add_clean_shutdown(context, control, plan);

@@ -20,6 +20,20 @@ bool is_controlled_by_unit(const Host& host) {
   return host.is_root && unit.exists && is_equivalent;
 }
 
+void add_stop_without_server(const Host& host, const Stop_Server& stop, Plan& plan) {
+  const Postgres& postgres = host.postgres;
+  if (may_run(host)) {
+    plan.add(Action{"Cancel systemd's pending start of PostgreSQL, or stop it if it has started",
+                    postgres.owner, stop});
+  }
+  if (postgres.data.has_stale_pid_file) {
+    plan.add(Action{"Remove postmaster.pid, which names an unrelated process", postgres.owner,
+                    Remove_Pid_File{postgres.data_directory + "/postmaster.pid"}});
+  }
+}
+
+constexpr Stop_Server immediate_stop{7s, true};
+
 }  // namespace
 
 void check_data_directory(const Host& host, Plan& plan) {
@@ -72,30 +86,33 @@ std::string read_archive_command(const Host& host) {
   return is_used ? command : "";
 }
 
+bool may_run(const Host& host) {
+  return host.postgres.pid != 0 || (host.is_root && host.postgres.unit.is_pending);
+}
+
 void add_stop(const Host& host, Plan& plan) {
   const Postgres& postgres = host.postgres;
-  if (postgres.pid != 0) {
-    // A server that does not answer would not finish a fast shutdown either.
-    const Time patience = host.try_query({local_login(host)}).logged_in ? 2min : Time(3s);
-    plan.stops_server = true;
-    plan.add(Action{"Stop PostgreSQL, by force if it does not shut down", postgres.owner,
-                    Stop_Server{patience}});
-  } else if (postgres.data.has_stale_pid_file) {
-    plan.add(Action{"Remove postmaster.pid, which names an unrelated process", postgres.owner,
-                    Remove_Pid_File{postgres.data_directory + "/postmaster.pid"}});
-  }
+  if (postgres.pid == 0) return add_stop_without_server(host, {2min}, plan);
+  // A server that does not answer would not finish a fast shutdown either.
+  const Time patience = host.try_query({local_login(host)}).logged_in ? 2min : Time(3s);
+  plan.stops_server = true;
+  plan.add(Action{"Stop PostgreSQL, by force if it does not shut down", postgres.owner,
+                  Stop_Server{patience}});
 }
 
 void add_immediate_stop(const Host& host, Plan& plan) {
   plan.stops_server = true;
   plan.add(Action{"Stop PostgreSQL immediately, without a checkpoint", host.postgres.owner,
-                  Stop_Server{7s, true}});
+                  immediate_stop});
 }
 
 void add_stop_keeping_wal(const Repair_Context& context, Plan& plan) {
   const Evidence& evidence = context.evidence;
+  const bool was_writer = evidence.control && !evidence.control->was_in_recovery;
+  if (was_writer && evidence.self.role == Server_Evidence::Role::stopped)
+    return add_stop_without_server(context.host, immediate_stop, plan);
   const bool is_writer = evidence.self.role == Server_Evidence::Role::silent
-                             ? evidence.control && !evidence.control->was_in_recovery
+                             ? was_writer
                              : evidence.self.role == Server_Evidence::Role::writer;
   (is_writer ? add_immediate_stop : add_stop)(context.host, plan);
 }

@@ -219,7 +219,7 @@ void ensure_no_stale_slots(const Standby_Goal& goal, Plan& plan) {
   const Query drop =
       slot_drop(login, "slot_name ~ '^repmgr_slot_[0-9]+$' AND slot_name <> ALL ($1::text[])");
   plan.add(Action{"Drop the slots of nodes that no longer follow this one", login.user,
-                  Copy_Value{in_use, drop}});
+                  Copy_Value{.from = in_use, .to = drop, .is_secret = false}});
 }
 
 // repmgrd ends if its server is down when it starts, and may still be watching the old primary.

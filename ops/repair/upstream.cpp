@@ -16,7 +16,8 @@ constexpr const char* upstream_facts =
     " current_setting('server_version_num')::int / 10000,"
     " left(pg_walfile_name(pg_current_wal_lsn()), 8),"
     " EXISTS (SELECT FROM repmgr.nodes WHERE node_id = $2::int AND node_name = $3),"
-    " (SELECT rolsuper OR rolreplication FROM pg_roles WHERE rolname = current_user)"
+    " (SELECT rolsuper OR rolreplication FROM pg_roles WHERE rolname = current_user),"
+    " current_setting('data_checksums')"
     " FROM repmgr.nodes WHERE node_name = $1 AND type = 'primary' AND active";
 
 // Where this host keeps a tablespace that has that location on the primary.
@@ -96,6 +97,7 @@ Upstream connect_upstream(const Repair_Context& context, Plan& plan) {
   upstream.timeline = whole_number(row.at(5), 16).value_or(0);
   upstream.lists_this_node = row.at(6) == "t";
   upstream.may_manage_slots = row.at(7) == "t";
+  upstream.has_checksums = row.at(8) == "on";
 
   const Query_Result replication = host.try_query({upstream.replication});
   if (!replication.logged_in) {
@@ -107,6 +109,13 @@ Upstream connect_upstream(const Repair_Context& context, Plan& plan) {
   plan.checks.push_back("login to " + name + " as " + user_of(upstream.login) +
                         ", and for replication as " + row.at(2));
   return upstream;
+}
+
+void warn_of_lost_checksums(const Host& host, const Upstream& upstream, Plan& plan) {
+  const std::optional<Control_Data>& control = host.postgres.data.control;
+  if (!control || !control->has_checksums || upstream.has_checksums) return;
+  plan.warnings.push_back("This turns data checksums off on " + host.name() + ", because " +
+                          upstream.name + " has none.");
 }
 
 Data_Areas find_data_areas(const Host& host, const Upstream& upstream) {

@@ -19,6 +19,7 @@ struct Upstream {
   int timeline = 0;
   bool lists_this_node = false;   // in repmgr.nodes, under its present name
   bool may_manage_slots = false;  // repmgr's role may do so with SQL
+  bool has_checksums = false;     // on its data pages
   int abandoned_timeline = 0;     // see find_abandoned_timeline()
 };
 
@@ -31,6 +32,9 @@ Login login_to(const Repair_Context& context, const Node_Status& node);
 // Logs in to the node that the repair names, as repmgr and for replication, and verifies that it is
 // the primary. Throws Plan_Error.
 Upstream connect_upstream(const Repair_Context& context, Plan& plan);
+
+// For a rewind or a clone, after which this server has the upstream's setting.
+void warn_of_lost_checksums(const Host& host, const Upstream& upstream, Plan& plan);
 
 // The directories on this host that take the upstream's data, without the sizes that they need.
 Data_Areas find_data_areas(const Host& host, const Upstream& upstream);

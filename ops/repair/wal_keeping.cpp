@@ -71,7 +71,7 @@ Keep_Request Wal_Keeping::request(Old_Data old_data) const {
 void Wal_Keeping::add_loss_record(const std::string& kept_in, bool is_moved, Plan& plan) const {
   const Host& host = context_.host;
   const std::string& other = context_.advice.other->row.name;
-  const bool is_running = host.postgres.pid != 0;
+  const bool is_running = may_run(host);
   plan.general_risk.clear();
   if (commits_.are_none()) {
     plan.checks.push_back("no commit exists only on " + host.name() +
@@ -141,7 +141,7 @@ void Wal_Keeping::add_actions(const Area_Survey& survey, Old_Data old_data,
   note_abandoned_timeline(context_, fork_->timeline, plan);
   add_archiving(unarchived, old_data == Old_Data::deleted, plan);
   if (old_data != Old_Data::deleted || survey.wal_places.empty()) return;
-  const bool discards_nothing = commits_.are_none() && host.postgres.pid == 0;
+  const bool discards_nothing = commits_.are_none() && !may_run(host);
   plan.add(Action{"Move the WAL that is kept out of pg_wal, and delete the rest",
                   host.postgres.owner,
                   Move_Kept_Wal{*fork_, discards_nothing ? "" : diverged, unarchived}});

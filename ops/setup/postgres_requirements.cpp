@@ -8,6 +8,7 @@
 #include "ops/host/system/shell_words.hpp"
 #include "ops/setup/automatic_updates.hpp"
 #include "ops/setup/database_needs.hpp"
+#include "ops/setup/repmgr_grants.hpp"
 #include "ops/setup/requirements.hpp"
 
 namespace primgr::ops {
@@ -64,6 +65,16 @@ void compare_rewindable(const Inputs& inputs, Plan& plan) {
         Task{"No old primary could be rewound from this node, because full_page_writes is off. "
              "Turn it on."});
   }
+  Strings with_checksums;
+  for (const Node_Probe& probe : inputs.probes.nodes) {
+    if (may_be_primary(probe.node) && probe.server && probe.server->has_checksums)
+      with_checksums.push_back(probe.node.name);
+  }
+  if (inputs.database().setting("data_checksums") == "off" && !with_checksums.empty()) {
+    plan.add(Task{consequence + "data checksums are off on this node, but not on " +
+                  joined(with_checksums) + ". Enable them with pg_checksums."});
+  }
+  require_rewind_privileges(inputs, plan);
 }
 
 void compare_kept_files(const Inputs& inputs, Plan& plan) {

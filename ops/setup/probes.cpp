@@ -44,7 +44,7 @@ SELECT EXISTS (SELECT FROM pg_stat_activity WHERE 'primgr' IN (usename::text, ap
   string_agg(slot_name, ' ') FILTER (WHERE to_jsonb(s)->>'synced' = 'true'),
   (SELECT string_agg(current_setting(name), ' ') FROM unnest(string_to_array($1, ' ')) AS name),
   CASE WHEN NOT pg_is_in_recovery() THEN left(pg_walfile_name(pg_current_wal_lsn()), 8) END,
-  current_setting('is_superuser')
+  current_setting('is_superuser'), current_setting('data_checksums')
 FROM pg_replication_slots AS s
 WHERE slot_type = 'logical' AND NOT temporary AND wal_status IS DISTINCT FROM 'lost')";
 
@@ -53,7 +53,7 @@ Query server_query(const Login& login) {
 }
 
 std::optional<Server_Probe> read_server(const Query_Result& result) {
-  if (result.rows.size() != 1 || result.rows[0].size() != 7) return std::nullopt;
+  if (result.rows.size() != 1 || result.rows[0].size() != 8) return std::nullopt;
   const Strings& row = result.rows[0];
   const auto read_names = [](const std::string& text) {
     const Strings names = text.empty() ? Strings() : split(text, ' ');
@@ -65,6 +65,7 @@ std::optional<Server_Probe> read_server(const Query_Result& result) {
     server.limits[standby_limits[i]] = whole_number(limits[i]).value_or(0);
   server.timeline = whole_number(row[5], 16).value_or(0);
   server.is_superuser = row[6] == "on";
+  server.has_checksums = row[7] == "on";
   return server;
 }
 

@@ -32,6 +32,7 @@ struct Server_Probe {
   std::map<std::string, int> limits = {};                        // as standby_limits
   int timeline = 0;                                              // 0: it is in recovery
   bool is_superuser = false;                                     // the role that has asked
+  bool has_checksums = false;
 };
 
 // The logins that repmgr makes from this host to another node. An empty error means success.

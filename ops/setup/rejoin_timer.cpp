@@ -24,8 +24,8 @@ WantedBy=timers.target
 // The service has no sandbox, because a repair uses sudo and rewrites the data directory. The paths
 // in it have passed is_safe_path(), in the row `unit`.
 //
-// It waits for a start of PostgreSQL that systemd has queued, as at boot. A rejoin would take that
-// server for stopped, and fail when it starts.
+// It waits for a start of PostgreSQL that systemd has queued, as at boot, so that a rejoin is
+// planned for the state in which that start leaves the server.
 std::string rejoin_service_text(const Host& host) {
   const Agent& agent = host.agent;
   const std::string& server = host.postgres.unit.name;

@@ -10,6 +10,7 @@
 #include "ops/host/system/shell_words.hpp"
 #include "ops/setup/conninfo_limits.hpp"
 #include "ops/setup/max_loss.hpp"
+#include "ops/setup/repmgr_grants.hpp"
 #include "ops/setup/repmgrd_log.hpp"
 #include "ops/setup/repmgrd_service.hpp"
 #include "ops/setup/requirements.hpp"
@@ -168,6 +169,7 @@ void compare_follow_fallback(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const std::string command = planned_value(plan, "follow_command");
   if (command.empty() || inputs.is_witness()) return plan.skip("it runs no follow_command");
+  require_follow_privileges(inputs, plan);
   if (command == with_follow_fallback(host, command)) return;
   const auto parts = split_commands(without_follow_fallback(command));
   const bool can_append = is_plain_follow(command) && parts && parts->size() == 1 &&

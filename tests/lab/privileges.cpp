@@ -116,4 +116,33 @@ TEST_CASE("no command and no service runs code of the role repmgr as a superuser
   CHECK(eventually(10, [&] { return !cluster.trapped("n1").empty(); }));
 }
 
+TEST_CASE("with the manual's grants, a role without SUPERUSER rejoins a node that is starting") {
+  if (!hosts_possible("a rejoin without SUPERUSER")) return;
+  const Repair_Lab cluster(hosts_with_quick_failover);
+  const Hosts& hosts = cluster.hosts;
+  cluster.lab.sql("n1", "ALTER ROLE repmgr NOSUPERUSER REPLICATION");
+  const auto list_needs = [&] { return hosts.run("n1", "root", "primgr --setup --dry-run"); };
+  const Ran before = list_needs();
+  for (const char* privilege : {"pg_ls_dir", "pg_switch_wal"})
+    CHECK_MESSAGE(mentions(before, privilege), before.output);
+  follow_manual(hosts, "doc/security.md", "### Grants for repmgr's role");
+  const Ran after = list_needs();
+  CHECK_MESSAGE(!mentions(after, "GRANT"), after.output);
+
+  hosts.must("n1", "root", "echo use_replication_slots=yes >>/etc/repmgr.conf");
+  cluster.await_health();
+  cluster.lab.run("kill n1");
+  cluster.suggested("n1", "rejoin n[23]");
+  // Unless it is cancelled, this start goes on in the middle of the rejoin.
+  hosts.must("n1", "root", R"(
+      cd /etc/systemd/system && mkdir -p postgresql@.service.d &&
+      printf '[Service]\nExecStartPre=sh -c "until test -e %s; do sleep 0.01; done"\n' \
+        "$(echo /var/lib/postgresql/*/main)/standby.signal" >postgresql@.service.d/slow.conf &&
+      systemctl daemon-reload && systemctl restart --no-block postgresql@$(ls /etc/postgresql)-main)");
+  const Ran ran = hosts.run("n1", "root", cluster.suggested("n1", "rejoin n[23]").text);
+  REQUIRE_MESSAGE(ran.status == 0, ran.output);
+  CHECK_MESSAGE(mentions(ran, "pending start"), ran.output);
+  CHECK_MESSAGE(!mentions(ran, "pg_basebackup"), ran.output);
+}
+
 TEST_SUITE_END();

@@ -17,6 +17,8 @@ struct Example_Database {
   std::string opted_out = {};
   primgr::ops::Rows streaming = {{"n2"}, {"n3"}};
   primgr::ops::Rows unencrypted = {}, publications = {};
+  primgr::ops::Rows denied_functions = {};  // to repmgr's role
+  bool denies_checkpoint = false;
 };
 
 // A plan as it is printed.

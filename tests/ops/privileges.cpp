@@ -52,6 +52,7 @@ std::string unit_value(const std::string& text, const std::string& key, const ch
 TEST_CASE("doc/security.md lists each unit and each call by repmgrd as --setup installs it") {
   Example_Host example(2);
   example.inputs.auto_rejoin = true;
+  example.files["/var/log/postgresql"].exists = true;
   const ops::Plan plan = example.plan();
   example.write_files(plan);
   std::multimap<std::string, Documented_Program> documented = documented_programs();
@@ -82,6 +83,12 @@ TEST_CASE("doc/security.md lists each unit and each call by repmgrd as --setup i
     std::string interval = unit_value(timer->second.text.value_or(""), "OnUnit\\w+Sec", "");
     interval.insert(interval.find_first_not_of("0123456789"), " ");
     CHECK(row.frequency.starts_with("every " + interval));
+  }
+  for (const auto& [path, file] : example.files) {
+    for (const std::string& user :
+         matches(file.text.value_or(""), "\nExecStartPre=.*runuser -u (\\w+)")) {
+      CHECK(take("ExecStartPre", "sh").user == user);
+    }
   }
   for (const auto& [key, value] : plan.repmgr_settings()) {
     for (const std::string& call : matches(value, "/(primgr(?: --[a-z-]+| follow)*)"))

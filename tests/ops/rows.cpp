@@ -347,6 +347,40 @@ Row_Cases postgres_cases() {
        on_primary,
        [](auto& e) { e.database().settings["full_page_writes"] = {"off"}; },
        {.task = "full_page_writes is off"}},
+      {"rewindable",
+       "only another node has checksums",
+       on_primary,
+       [](auto& e) {
+         e.database().settings["data_checksums"] = {"off"};
+         e.probes.nodes.back().server->has_checksums = true;
+       },
+       {.task = "data checksums are off on this node, but not on n3"}},
+      {"rewindable",
+       "repmgr's role may not read files",
+       on_standby,
+       [](auto& e) {
+         e.own_database.denied_functions = {{"a()"}, {"b()"}};
+       },
+       {.task = "postgres@n1$ psql -X -q -d repmgr -c 'GRANT EXECUTE ON FUNCTION pg_catalog.a(), "
+                "pg_catalog.b() TO \"postgres\"'"}},
+      {"rewindable",
+       "repmgr's role may not run CHECKPOINT",
+       on_primary,
+       [](auto& e) { e.own_database.denies_checkpoint = true; },
+       {.task = "GRANT pg_checkpoint TO"}},
+      {"rewindable",
+       "no grant allows CHECKPOINT",
+       on_primary,
+       [](auto& e) {
+         e.own_database.denies_checkpoint = true;
+         e.host.postgres.version = 14;
+       },
+       {}},
+      {"follow-fallback",
+       "repmgr's role may not switch the WAL",
+       on_standby,
+       [](auto& e) { e.own_database.denied_functions = {{"pg_switch_wal()"}}; },
+       {.task = "GRANT EXECUTE ON FUNCTION pg_catalog.pg_switch_wal()"}},
       {"wal-keep-size",
        "not set",
        on_primary,

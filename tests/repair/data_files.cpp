@@ -556,6 +556,7 @@ TEST_CASE("the control file tells whether a server can be rewound") {
   CHECK(crashed.shutdown == Control_Data::Shutdown::unclean);
   CHECK(crashed.timeline == 2);
   CHECK(crashed.can_be_rewound);
+  CHECK(crashed.has_checksums);
   CHECK_FALSE(crashed.was_in_recovery);
 
   const Control_Data standby =

@@ -151,7 +151,7 @@ struct Repair_Scene {
   // By a part of the statement.
   std::map<std::string, ops::Rows> answers = {
       {"SELECT pg_is_in_recovery()", {{"f"}}},
-      {"repluser", {{"2", conninfo_of("n2"), "repmgr", "7", "15", "00000002", "t", "t"}}},
+      {"repluser", {{"2", conninfo_of("n2"), "repmgr", "7", "15", "00000002", "t", "t", "off"}}},
       {"current_setting($1)", {{"100"}}},
       {"pg_ls_waldir", {{"on", "000000020000000000000000", "16777216"}}},
       {"pg_control_checkpoint", {{"2"}}}};
@@ -225,6 +225,21 @@ auto unregister_with(const char* type, const char* archive_mode) {
   };
 }
 
+auto with_checksums(bool here, bool on_primary) {
+  return [=](Repair_Scene& scene) {
+    scene.postgres.data.control->has_checksums = here;
+    scene.answers["repluser"][0][8] = on_primary ? "on" : "off";
+  };
+}
+
+auto with_queued_start(Control_Data::Shutdown shutdown) {
+  return [=](Repair_Scene& scene) {
+    scene.stop_server();
+    scene.postgres.unit.is_pending = true;
+    scene.postgres.data.control->shutdown = shutdown;
+  };
+}
+
 void fill_disk(Repair_Scene& scene) {
   scene.survey.lack_beside = "it is full";
 }
@@ -289,6 +304,9 @@ std::vector<Plan_Case> server_cases() {
       {Repair::switchover, 3, "", unchanged, "standby switchover --siblings-follow\n"},
       {Repair::switchover, 3, "", [](S& s) { s.program.error = "exit status 1"; },
        "refused: repmgr's prerequisites"},
+      {Repair::switchover, 3, "",
+       [](S& s) { s.nodes.at(2)["repmgr"]["unit"] = "postgresql@15-main"; },
+       "refused: repmgr could not start n2 again"},
   };
 }
 
@@ -328,6 +346,30 @@ std::vector<Plan_Case> standby_cases() {
       {Repair::rejoin, 1, "n2", unchanged, "pg_rewind --no-ensure-shutdown", "CHECKPOINT"},
       {Repair::rejoin, 1, "n2", answering("pg_control_checkpoint", {{"1"}}),
        "Run CHECKPOINT on n2"},
+      {Repair::rejoin, 1, "n2",
+       [](S& s) {
+         s.answers["pg_control_checkpoint"] = {{"1"}};
+         s.answers["'pg_checkpoint'"] = {{"repmgr"}};
+       },
+       "Wait for the first checkpoint on n2", "Run CHECKPOINT"},
+      {Repair::rejoin, 1, "n2",
+       answering("has_function_privilege", {{"pg_read_binary_file(text)"}}),
+       "clone: pg_rewind cannot be used, because repmgr lacks the privilege to execute pg_read_b"},
+      {Repair::rejoin, 1, "n2", with_checksums(false, true),
+       "clone: pg_rewind cannot be used, because n2 has data checksums, and n1 has none"},
+      {Repair::rejoin, 3, "n2", with_checksums(false, true), "clone: pg_rewind cannot be used"},
+      {Repair::rejoin, 1, "n2", with_checksums(true, true), "Rewind the data", "checksums"},
+      {Repair::rejoin, 1, "n2", with_checksums(true, false), "turns data checksums off on n1"},
+      {Repair::clone, 1, "n2", with_checksums(true, false), "turns data checksums off on n1"},
+      {Repair::clone, 1, "n2", with_checksums(false, true), "Copy the data", "checksums"},
+      {Repair::rejoin, 1, "n2", with_queued_start(Control_Data::Shutdown::clean),
+       "or stop it if it has started.\n1. Run crash recovery"},
+      {Repair::rejoin, 3, "n2", with_queued_start(Control_Data::Shutdown::clean),
+       "or stop it if it has started.\n1. Keep the WAL"},
+      {Repair::rejoin, 3, "n2", with_queued_start(Control_Data::Shutdown::unclean),
+       "or stop it if it has started.\n1. Start PostgreSQL"},
+      {Repair::clone, 1, "n2", with_queued_start(Control_Data::Shutdown::unclean),
+       "Cancel systemd's pending start"},
       {Repair::rejoin, 1, "n2",
        [](S& s) { s.postgres.data.control->shutdown = Control_Data::Shutdown::clean; }, "Rewind",
        "--single"},
@@ -634,6 +676,26 @@ TEST_CASE("the primary's history is known although repmgr's role may not read it
     return results;
   };
   CHECK(find_fork(ops::gather_evidence(scene.host, "n2"), "n2") == Timeline_End{1, 0x5000});
+}
+
+TEST_CASE("a stopped standby without saved addresses learns them from its upstream") {
+  Repair_Scene scene(3);
+  scene.stop_server();
+  scene.example.files.erase("/var/lib/primgr-nodes");
+  scene.settings["primary_conninfo"] = "host=upstream";
+  scene.answers = {{"SELECT pg_is_in_recovery(), system", {{"f", "7", "1", "0/9000", "f", "", ""}}},
+                   {"SELECT node_id", {{"2", "n2", "primary", "a", "host=upstream", "t"}}}};
+  scene.host.queries = [&](const std::vector<ops::Query>& queries, Time /*limit*/) {
+    std::vector<ops::Query_Result> results;
+    for (const ops::Query& query : queries) {
+      CHECK(query.login.conninfo.at("host") == "upstream");
+      results.push_back(scene.answer(query));
+    }
+    return results;
+  };
+  const Evidence evidence = ops::gather_evidence(scene.host, "");
+  const Server_Evidence* writer = find_only_writer(evidence);
+  CHECK((writer && writer->node.name == "n2"));
 }
 
 TEST_CASE("a plan says what it destroys") {

@@ -89,10 +89,10 @@ struct Run_Sql {
   std::string script = {};
 };
 
-// Runs `to` with the one value that `from` returns as its parameter. The value may be a secret: it
-// is not shown, and the server does not log it.
+// Runs `to` with the one value that `from` returns as its parameter. The value is not shown.
 struct Copy_Value {
   Query from, to;
+  bool is_secret = true;  // the server must not log it, which takes a superuser's login
 };
 
 struct Alter_System {
@@ -133,7 +133,7 @@ struct Wait_For_Repmgrd {};
 
 // ---- operations on this host's server, as its owner
 
-// Escalates to an immediate shutdown, and then to SIGKILL.
+// Escalates to an immediate shutdown, and then to SIGKILL. Root also cancels a pending start.
 struct Stop_Server {
   Time patience;              // with the first shutdown
   bool is_immediate = false;  // the server must not write any more WAL

@@ -73,17 +73,25 @@ void perform(const User& user, const Unshare_Kept_Wal& unshare) {
       user, [&] { unshare_kept_wal(unshare.directory); }, tree_limit);
 }
 
-void perform(const User& /*of the login*/, const Run_Sql& run) {
-  Query query = run.query;
+// An earlier action of the plan may have started this host's server.
+Query with_present_login(const Host& host, Query query) {
+  if (query.login.is_provisional) query.login = local_login(host);
+  return query;
+}
+
+void perform(const Host& host, const Run_Sql& run) {
+  Query query = with_present_login(host, run.query);
   query.only_defines = !run.script.empty();
   run_query(query, run.limit);
 }
 
-void perform(const User& /*of the logins*/, const Copy_Value& copy) {
-  Query to = copy.to;
-  to.parameters = {run_query(copy.from, statement_limit).at(0).at(0)};
-  to.login.conninfo["options"] +=
-      " -c log_parameter_max_length=0 -c log_parameter_max_length_on_error=0";
+void perform(const Host& host, const Copy_Value& copy) {
+  Query to = with_present_login(host, copy.to);
+  to.parameters = {run_query(with_present_login(host, copy.from), statement_limit).at(0).at(0)};
+  if (copy.is_secret) {
+    to.login.conninfo["options"] +=
+        " -c log_parameter_max_length=0 -c log_parameter_max_length_on_error=0";
+  }
   run_query(to, statement_limit);
 }
 

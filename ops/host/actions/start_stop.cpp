@@ -36,6 +36,20 @@ void mark_stop(const Host& host) {
   call_all({{host.postgres.owner, mark}}, 3s);
 }
 
+// Its own timeout may be infinite, so this does not wait for it.
+void begin_stop_of_unit(const Host& host) {
+  run_program({}, {"systemctl", "stop", "--no-block", host.postgres.unit.name + ".service"});
+}
+
+// A stop replaces the job that would start the unit. The server may have started all the same.
+void cancel_pending_start(const Host& host) {
+  const auto is_pending = [&] { return inspect_unit(host.postgres.unit.name).is_pending; };
+  if (!host.is_root || !host.postgres.unit.exists || !is_pending()) return;
+  begin_stop_of_unit(host);
+  if (holds_within(2min, [&] { return !is_pending() || find_postmaster(host) != 0; })) return;
+  throw Plan_Error("systemd does not cancel the start of " + host.postgres.unit.name + ".");
+}
+
 bool accepts_connections(const Host& host) {
   const std::string status = read_pid_file(host).status;
   return status == "ready" || status == "standby";
@@ -59,16 +73,14 @@ std::string find_full_directory(const Host& host) {
 }  // namespace
 
 void perform(const Host& host, const Stop_Server& stop) {
+  if (find_postmaster(host) == 0) cancel_pending_start(host);
   const int pid = find_postmaster(host);
   if (pid == 0) return;
   // This signal comes first, because stopping the unit would begin a fast shutdown.
   if (stop.is_immediate) signal_server(host, pid, SIGQUIT);
   mark_stop(host);
-  // The unit is stopped first, so that systemd does not restart the server. Its own timeout may be
-  // infinite, so this does not wait for it.
-  if (host.is_root && host.postgres.unit.exists) {
-    run_program({}, {"systemctl", "stop", "--no-block", host.postgres.unit.name + ".service"});
-  }
+  // The unit is stopped first, so that systemd does not restart the server.
+  if (host.is_root && host.postgres.unit.exists) begin_stop_of_unit(host);
   for (const auto& [signal, limit] :
        {std::pair<int, Time>(SIGINT, stop.patience), std::pair<int, Time>(SIGQUIT, 7s),
         std::pair<int, Time>(SIGKILL, 30s)}) {

@@ -58,7 +58,9 @@ Login local_login(const Host& host) {
     Login as_owner = socket_logins(host, socket).front();
     if (host.try_query({as_owner}).logged_in) return as_owner;
   }
-  return login_by(host, host.repmgr.conf.conninfo);
+  Login as_repmgr = login_by(host, host.repmgr.conf.conninfo);
+  as_repmgr.is_provisional = true;
+  return as_repmgr;
 }
 
 Login login_by(const Host& host, const std::string& conninfo) {

@@ -98,8 +98,8 @@ std::optional<Control_Data> parse_control_data(const std::string& output) {
   control.redo = parse_lsn(fields["Latest checkpoint's REDO location"]).value_or(0);
   control.replayed = std::max(control.checkpoint,
                               parse_lsn(fields["Minimum recovery ending location"]).value_or(0));
-  control.can_be_rewound = fields["wal_log_hints setting"] == "on" ||
-                           whole_number(fields["Data page checksum version"]).value_or(0) != 0;
+  control.has_checksums = whole_number(fields["Data page checksum version"]).value_or(0) != 0;
+  control.can_be_rewound = fields["wal_log_hints setting"] == "on" || control.has_checksums;
   return control;
 }
 

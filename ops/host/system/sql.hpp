@@ -22,6 +22,8 @@ struct Login {
   // The logins of that role to the same server, in the order in which to try them. It is called as
   // `user`, and only if a statement must not run with this login.
   std::function<std::vector<Login>()> substitutes = {};
+  // local_login() has found no superuser's login, perhaps only because the server is stopped.
+  bool is_provisional = false;
 };
 
 // The values of a row are text. NULL is empty, and a boolean is "t" or "f".

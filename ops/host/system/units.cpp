@@ -59,10 +59,10 @@ std::string full_unit_name(const std::string& name) {
 Unit inspect_unit(const std::string& name) {
   if (!is_safe_unit_name(name)) return {};
   if (!has_systemd()) return {name};
-  const Program_Result shown =
-      ask_system({"systemctl", "show",
-                  "--property=LoadState,ActiveState,UnitFileState,MainPID,User,ExecStart,Restart",
-                  full_unit_name(name)});
+  const Program_Result shown = ask_system(
+      {"systemctl", "show",
+       "--property=LoadState,ActiveState,UnitFileState,MainPID,User,ExecStart,Restart,Job",
+       full_unit_name(name)});
   if (!shown.succeeded()) {
     if (geteuid() != 0) return {.name = name, .is_unknown = true};
     throw std::runtime_error("systemctl cannot show the unit " + name + ": " + shown.error + ": " +
@@ -85,7 +85,9 @@ Unit inspect_unit(const std::string& name) {
           .command = properties["ExecStart"],
           .restarts = properties["Restart"] == "always" || properties["Restart"] == "on-failure",
           .is_failing =
-              properties["ActiveState"] == "failed" || properties["ActiveState"] == "activating"};
+              properties["ActiveState"] == "failed" || properties["ActiveState"] == "activating",
+          .is_pending = whole_number(properties["Job"]).value_or(0) != 0 ||
+                        properties["ActiveState"] == "activating"};
 }
 
 Unit unit_of_process(int pid) {

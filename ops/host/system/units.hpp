@@ -17,6 +17,8 @@ struct Unit {
   // This user cannot ask systemd. All but root need D-Bus for that, which a minimal host lacks.
   bool is_unknown = false;
   bool is_failing = false;  // it has failed, or waits for its next start; nobody has stopped it
+  // systemd has a job for it, as at boot, or is about to restart it. So it may start at any moment.
+  bool is_pending = false;
 };
 
 // Whether systemd runs this host.
