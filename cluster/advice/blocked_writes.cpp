@@ -129,8 +129,8 @@ Advices admit_clients(const Node_Status& node) {
   }
   if (node.clients_blocked.cause() == Cause::not_listening) {
     return {Advice(Repair::by_hand, node,
-                   "Check listen_addresses and port on {node}, and restart PostgreSQL there once "
-                   "that address is up: {value}.")
+                   "Check listen_addresses and port on {node}: {value}. Once that address is up, "
+                   "restart PostgreSQL there while repmgrd is paused.")
                 .with_value(node.clients_blocked)};
   }
   return {

@@ -65,10 +65,25 @@ std::string find_sign_of_use(const Election_Evidence& evidence, const Repmgrd_Ti
   return {};
 }
 
+// After its start, a server or a daemon needs up to this long to regain its quorum.
+constexpr Time time_for_votes = 5s;
+
+// Only the two daemons can show that the primary is still in use. So when one of them is away, as
+// in an upgrade of primgr, a veto that has stood lasts for as long as a restart of the server may
+// take.
+bool awaits_daemon(const Election_Evidence& evidence, Time patience) {
+  const auto is_away = [&](const std::string& name) {
+    const Node_Status* report = find_status(evidence.reports, name);
+    if (report && report->answered) return report->uptime < time_for_votes;
+    return !is_host_silent(evidence.reports, name);
+  };
+  return evidence.since_in_use.value_or(patience) < patience &&
+         (is_away(evidence.self.name) || is_away(evidence.self.primary));
+}
+
 // Whether the node's server has just come up again, and is still collecting its votes. Its history
 // has the new state only when the voters have answered.
 bool is_regaining_quorum(const Node_Status& node) {
-  constexpr Time time_for_votes = 5s;
   if (!node.writes() || node.is_primary() || node.history.empty()) return false;
   const State_Change& last = node.history.back();
   const bool was_down = last.to == State::down || last.from == State::down;
@@ -164,6 +179,7 @@ Validation Election_Judge::judge(const Election_Evidence& evidence, Time now) {
     return {Validation::Result::vetoed, successor + " has been promoted already", Veto_Cause::other,
             true};
   }
+  if (awaits_daemon(evidence, times_.restart_patience())) return {Validation::Result::pending};
   if (awaits_restart(evidence, now)) {
     has_awaited_restart_ = true;
     return {Validation::Result::pending};

@@ -29,6 +29,8 @@ struct Election_Evidence {
   // How long ago new WAL last arrived at the winner. None: it has no WAL receiver, or may not see
   // it.
   std::optional<Time> since_new_wal = {};
+  // How long ago this host last vetoed because the primary was in use. None: not recently.
+  std::optional<Time> since_in_use = {};
 
   bool has_promoted_sibling() const {
     return std::ranges::any_of(siblings, &Repmgrd_State::writes);

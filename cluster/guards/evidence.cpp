@@ -60,6 +60,21 @@ std::string why_not_stop(const Evidence& evidence, const Server_Evidence* other)
          " as the primary, and no other server accepts writes";
 }
 
+// `other`: for a primary that answers, the standby that is said to be cut off from it.
+std::string why_not_restart(const Server_Evidence& self, const Server_Evidence* other) {
+  if (self.role == Role::silent || self.is_promoting == true) return {};
+  if (self.role == Role::writer && other) {
+    if (other->role == Role::standby && !other->is_streaming) return {};
+    if (other->role == Role::silent) {
+      return "PostgreSQL on " + other->node.name +
+             " does not answer here, so its repmgrd cannot be paused. Run SELECT "
+             "repmgr.repmgrd_pause(true) on each standby, restart PostgreSQL by hand, and then run "
+             "primgr --status";
+    }
+  }
+  return "PostgreSQL on " + self.node.name + " neither hangs nor is being promoted";
+}
+
 std::string why_not_replace_data(const Evidence& evidence, const Server_Evidence* other) {
   if (!other || other->role != Role::writer) return "the source does not accept writes";
   if (!is_named_by_majority(evidence, evidence.self) || is_named_by_majority(evidence, *other)) {
@@ -101,12 +116,7 @@ std::string find_contradiction(const Evidence& evidence, Repair repair, const st
   if (repair == Repair::rejoin || repair == Repair::clone) {
     return why_not_replace_data(evidence, named);
   }
-  const bool is_cut_off =
-      self.role == Role::writer && named && named->role == Role::standby && !named->is_streaming;
-  if (repair == Repair::restart && self.role != Role::silent && self.is_promoting != true &&
-      !is_cut_off) {
-    return "PostgreSQL on " + self.node.name + " neither hangs nor is being promoted";
-  }
+  if (repair == Repair::restart) return why_not_restart(self, named);
   if (repair == Repair::unregister_node && named && named->role != Role::silent) {
     return "PostgreSQL on " + other + " answers";
   }

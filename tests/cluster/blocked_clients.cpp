@@ -59,6 +59,8 @@ TEST_CASE("a primary that answers is restarted only if a standby confirms that i
   CHECK(find_contradiction(evidence, Repair::restart, "n2") == "");
   evidence.others.front().is_streaming = true;
   CHECK(find_contradiction(evidence, Repair::restart, "n2") != "");
+  evidence.others.front().role = Server_Evidence::Role::silent;
+  CHECK(count(find_contradiction(evidence, Repair::restart, "n2"), "cannot be paused") == 1);
 }
 
 TEST_CASE("the transactions that were last read are still reported while they cannot be read") {

@@ -232,6 +232,38 @@ TEST_CASE("a restart gets its time after a veto has stood, counted from the shut
   CHECK(after(12) == "approved");
 }
 
+TEST_CASE("a daemon that restarts does not end a standing veto") {
+  Won_Election election;
+  for (Json& node : election.nodes.documents) node["uptimeSeconds"] = 9000;
+  SUBCASE("the winner's") {
+    election.has_daemon = false;
+  }
+  SUBCASE("the primary's") {
+    election.nodes.gone(1, Cause::refused);
+  }
+  SUBCASE("the primary's, which has no votes yet") {
+    election.nodes.writes(1, "Unknown", 1);
+    election.nodes.at(1)["uptimeSeconds"] = 1;
+  }
+  election.evidence.since_in_use = 11s;
+  CHECK(election.at(10min) == "pending");
+  election.evidence.since_in_use = 13s;
+  CHECK(election.at(10min + 2s) == "approved");
+}
+
+TEST_CASE("a crash and a lost host get no time after a veto has stood") {
+  Won_Election election;
+  for (Json& node : election.nodes.documents) node["uptimeSeconds"] = 9000;
+  SUBCASE("a crash") {
+    election.primary_is("stopped");
+  }
+  SUBCASE("a lost host") {
+    election.nodes.gone(1);
+  }
+  election.evidence.since_in_use = 1s;
+  CHECK(election.at(10min) == "approved");
+}
+
 TEST_CASE("a server that has just started gets a moment to regain its quorum") {
   Won_Election election;
   election.nodes.writes(1, "Unknown", 1);

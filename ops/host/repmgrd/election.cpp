@@ -4,6 +4,7 @@
 #include <stdexcept>
 
 #include "base/text.hpp"
+#include "cluster/reports/veto_record.hpp"
 #include "config/repmgrd_times.hpp"
 #include "ops/host/inspection/logins.hpp"
 #include "ops/host/repmgrd/repmgrd_memory.hpp"
@@ -145,6 +146,8 @@ Election_Evidence gather_election(const Host& host, std::vector<Node_Status> rep
       report && report->is_primary()) {
     evidence.since_new_wal = read_time_since_new_wal(host, own);
   }
+  const auto veto = read_veto(veto_path(host.name(), host.agent.config.listen.port));
+  if (veto && veto->cause == Veto_Cause::primary_in_use) evidence.since_in_use = veto->ago;
   evidence.reports = std::move(reports);
   return evidence;
 }
