@@ -1,7 +1,7 @@
 # What only developers need: the tests, the linters and the benchmarks. These targets install the packages that they
 # need, through sudo if necessary.
 
-.PHONY: need-root lab-deps test-deps check check-long check-alone $(CROSS:%=check-%) check-build check-httplib check-deploy check-ansible \
+.PHONY: need-root lab-deps test-deps check check-long check-manual check-alone $(CROSS:%=check-%) check-build check-httplib check-deploy check-ansible \
         check-postgresql check-major-upgrade check-updates check-rehearsal check-health-check check-haproxy simulate prove faults robot repairs second-events lifetime forecasts harm fuzz sanitize sanitize-lab demo bench outage developer-programs \
         lint check-style tidy docs pictures format
 
@@ -81,6 +81,12 @@ check: need-root primgr $(B)/tests test-deps $(PROMTOOL) ## run the tests: units
 check-long: need-root primgr $(B)/tests test-deps ## run the cluster tests that `make check` leaves out because of their length
 	LAB_REQUIRED=1 tools/run-tests $(B)/tests long
 
+# The major upgrade needs the newer version.
+NEWER_POSTGRESQL = /var/tmp/primgr-postgresql/17/bin/repmgrd
+PLAYERS =
+check-manual: need-root primgr test-deps $(if $(PLAYERS),,$(B)/tests $(NEWER_POSTGRESQL)) ## play every recipe of the manual: PLAYERS="haproxy nodes"
+	LAB_REQUIRED=1 tools/run-tests $(B)/tests manual $(PLAYERS)
+
 SEEDS = 100000
 simulate: $(B)/tests ## simulate many clusters in virtual time: SEEDS=100000
 	SIM_SEEDS=$(SEEDS) $(B)/tests --test-suite=simulation
@@ -137,17 +143,14 @@ POSTGRESQL_VERSIONS = 14 16 17 18
 check-postgresql: need-root primgr lab-deps ## run a failover on other major versions of PostgreSQL, from conda-forge: POSTGRESQL_VERSIONS="14 18"
 	@tools/check-postgresql $(POSTGRESQL_VERSIONS)
 
-check-major-upgrade: need-root primgr lab-deps /var/tmp/primgr-postgresql/17/bin/repmgrd ## follow the manual through pg_upgrade to PostgreSQL 17, and then fail over
-	tests/manual/major_upgrade.sh health-check
-	tests/manual/major_upgrade.sh managed
+check-major-upgrade: $(NEWER_POSTGRESQL) ## a part of check-manual: follow the manual through pg_upgrade to PostgreSQL 17, and then fail over
+	@$(MAKE) check-manual PLAYERS=major_upgrade
 
 check-updates: need-root primgr lab-deps ## try --setup with Debian's needrestart and unattended-upgrades, on a host of the lab
 	@tests/lab/automatic_updates.sh
 
-check-health-check: need-root primgr lab-deps ## install only the health check as README.md does, and live with it until --setup
-	tests/lab/health_check.sh debian
-	tests/lab/health_check.sh redhat witness
-	tests/lab/health_check.sh debian witness own-role
+check-health-check: ## a part of check-manual: install only the health check as README.md does, and live with it until --setup
+	@$(MAKE) check-manual PLAYERS=health_check
 
 # The lab's hosts must be able to see these.
 HAPROXY_SUITES = bookworm trixie
@@ -181,10 +184,10 @@ $(CROSS:%=check-%): check-%:
 	@$(MAKE) ARCH=$* all check-alone
 
 sanitize: $(B)/tests-asan $(B)/tests-tsan ## run the tests that need no cluster under the sanitizers
-	printf '%s\n' $(B)/tests-asan $(B)/tests-tsan | SIM_SEEDS=10 CURE_FAULTS=2 LOSS_EVENTS=5 xargs -I {} -P 2 env {} --test-suite-exclude=lab,lab-long,prove --test-case-exclude='each rule*'
+	printf '%s\n' $(B)/tests-asan $(B)/tests-tsan | SIM_SEEDS=10 CURE_FAULTS=2 LOSS_EVENTS=5 xargs -I {} -P 2 env {} --test-suite-exclude='lab*,prove' --test-case-exclude='each rule*'
 
 sanitize-lab: $(B)/tests $(B)/primgr-asan $(B)/primgr-tsan test-deps ## run the cluster tests against a sanitized primgr
-	for s in asan tsan; do PRIMGR=$(B)/primgr-$$s $(B)/tests --test-suite=lab,lab-long || exit; done
+	for s in asan tsan; do PRIMGR=$(B)/primgr-$$s $(B)/tests --test-suite='lab*' || exit; done
 
 demo: primgr lab-deps ## show a failover on a real cluster; KEEP=1 leaves it up
 	@KEEP='$(KEEP)' lab/demo
@@ -200,8 +203,8 @@ $(TOP)/promtool/promtool: | $(B)/packages.stamp
 check-deploy: primgr $(PROMTOOL) ## check the unit, its sandbox, the man page, the completion, the alerts, the list of libraries, install and uninstall
 	@tools/check-deploy primgr $(PROMTOOL)
 
-check-ansible: need-root primgr test-deps ## apply the Ansible role to both kinds of lab host: in check mode, for real, and again
-	for kind in debian redhat; do tests/lab/ansible_role.sh $$kind || exit; done
+check-ansible: ## a part of check-manual: apply the Ansible role to both kinds of lab host, in check mode, for real, and again
+	@$(MAKE) check-manual PLAYERS=ansible_role
 
 # tools/check-httplib puts each version of the header into a directory $(B)/httplib-NAME.
 check-httplib: need-root primgr $(B)/tests $(addprefix $(B)/,bare hold) lab-deps ## run the HTTP tests and benchmarks with the oldest and newest cpp-httplib

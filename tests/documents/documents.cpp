@@ -110,6 +110,12 @@ TEST_CASE("each page and heading that the program or a shipped file refers to ex
   }
 }
 
+TEST_CASE("a test plays each section of the manual that has commands, and each example file") {
+  const Ran checked = shell("tools/check-recipes 2>&1");
+  INFO(checked.output);
+  CHECK(checked.status == 0);
+}
+
 TEST_CASE("the diagrams are those that tools/draw-diagrams draws") {
   const Ran compared = shell(
       "exec 2>&1; drawn=$(mktemp -d); trap 'rm -r $drawn' EXIT;"

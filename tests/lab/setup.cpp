@@ -410,7 +410,7 @@ TEST_CASE("--setup works on all hosts at once, with --keep, a package and a seco
 }
 
 TEST_CASE("every command of doc/setup.md works as it stands, in order, on hosts without primgr" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-manual")) {
   if (!hosts_possible("doc/setup.md")) return;
   std::vector<Command> commands = commands_of(primgr::read_file("doc/setup.md"));
   // The page links to this one before its check of the cluster.
