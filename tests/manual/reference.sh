@@ -28,7 +28,7 @@ exempt_from_log() {
   recipe doc/monitoring.md "PostgreSQL's log"
   take 'ALTER ROLE primgr'
   follow <<<"${taken/ROLE primgr/ROLE $role}"
-  [[ $(on "$primary" "$role" "psql -XAt -d repmgr -c \"SELECT source FROM pg_settings WHERE name = 'log_statement'\"") == 'database user' ]] ||
+  [[ $(on "$primary" "$role" "psql -XAt -d repmgr -c \"SELECT source FROM pg_settings WHERE name = 'log_statement'\"" 2>/dev/null) == 'database user' ]] ||
     fail "the role $role is exempt"
 }
 
@@ -37,7 +37,7 @@ check_for_nagios() {
   recipe doc/monitoring.md 'Nagios, Icinga and other systems'
   take --nagios
   follow <<<"$taken; test \$? -le 1"
-  [[ $said == 'PRIMGR '*"the primary is $primary | problems=0;"* ]] || fail "the plugin prints its line: $said"
+  [[ $said == 'PRIMGR '*' - no problems, '*' | problems=0;'* ]] || fail "the plugin prints its line: $said"
 }
 
 keep_files() {
