@@ -42,7 +42,7 @@ class Metrics {
   const char* name_ = "";
 };
 
-// doc/http.md describes each metric. `history`: the node's changes of state.
+// doc/monitoring.md describes each metric. `history`: the node's changes of state.
 void write_node_metrics(Metrics& metrics, const Report& report, const Process& process,
                         const History& history);
 void write_verdict_metrics(Metrics& metrics, const Cluster_Verdict& verdict);

@@ -204,7 +204,7 @@ inline bool has_lost_wal(const Wal_Sample& received, Lsn stored, Time read_at) {
   return stored < received.lsn && read_at >= received.at;
 }
 
-// The state of the node `self_name`, from what is known at `now` (README, section "States").
+// The state of the node `self_name`, from what is known at `now` (doc/concepts.md#node-states).
 // `lists`: the lists of voters of which it needs a majority each. REQUIRES: there is one, if the
 // database lists nodes.
 Decision decide(const Facts& facts, const std::string& self_name, const Votes& votes,
