@@ -63,7 +63,7 @@ std::vector<Typed_Command> follow_manual(const std::string& advice,
   if (std::regex_search(advice, found, std::regex(R"(^On (\w+), the repair stop failed.* disk )")))
     return {{"root", found[1], "primgr --repair stop"}};
   // The campaign has corrected the setting already.
-  if (std::regex_search(advice, found, std::regex(R"(^Check listen_addresses and port on (\w+),)")))
+  if (std::regex_search(advice, found, std::regex(R"(^Check listen_addresses and port on (\w+):)")))
     return {{"root", found[1], "systemctl restart 'postgresql@*'"}};
   if (!std::regex_search(advice, found, std::regex(R"(^Move ([0-9A-F]{8})\.history)"))) return {};
   const std::string timeline = found[1];
