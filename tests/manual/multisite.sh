@@ -11,7 +11,7 @@
 make_past() {
   local node settings
   find_primary
-  mapfile -t settings < <(block doc/multisite.md 'Two data centres' west | grep -v '^#')
+  mapfile -t settings < <(block doc/multisite.md 'Two data centres' "location = 'west'" | grep -v '^#')
   for node in w1 w2; do
     set_in_repmgr_conf "$node" "${settings[@]}"
     must "$node" postgres 'repmgr standby register --force'
