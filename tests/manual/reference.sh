@@ -41,14 +41,15 @@ check_for_nagios() {
 }
 
 keep_files() {
-  local rule='local repmgr primgr peer' files="/etc/postgresql/*/main/pg_hba.conf $conf" before
-  must n2 root "sed -i '/^$rule/d' $files"
-  before=$(on n2 root "cksum $files")
+  local rule='local repmgr primgr peer' hba='/etc/postgresql/*/main/pg_hba.conf' before
+  # The package's last rule for the socket would admit the role too.
+  must n2 root "sed -i '/^$rule/d; /^local *all *all/d' $hba && systemctl reload $unit"
+  before=$(on n2 root "cksum $hba $conf")
   recipe doc/automation.md 'Keep files under your own control'
   play
   [[ $said == *"pg_hba.conf:"$'\n'"      $rule"* ]] || fail "--setup prints the rule: $said"
-  [[ $(on n2 root "cksum $files") == "$before" ]] || fail 'the files are unchanged'
-  must n2 root "sed -i '1i $rule' ${files% *} && systemctl reload $unit"
+  [[ $(on n2 root "cksum $hba $conf") == "$before" ]] || fail 'the files are unchanged'
+  must n2 root "sed -i '1i $rule' $hba && systemctl reload $unit"
 }
 
 choose_downtime() {
