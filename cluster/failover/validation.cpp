@@ -42,17 +42,33 @@ bool primary_sends_wal(const Election_Evidence& evidence, Time window) {
          *evidence.since_new_wal < window;
 }
 
-// Whether the primary has a quorum, and a promotion would discard one of its transactions. Clients
-// can commit although no new one is admitted at the registered address: sessions stay open, and a
-// pooler or a second network may reach the server. A winner that is cut off hears no WAL of them.
+// Whether a promotion would discard a transaction of the primary, as far as the daemons can tell.
 //
 // WAL positions would not do, because a server that has only restarted writes WAL too. Neither
 // would a quiet interval, because clients that pause have still committed since the link broke.
-bool primary_has_unsent_transactions(const Election_Evidence& evidence) {
+bool winner_lacks_transaction(const Election_Evidence& evidence) {
   const Node_Status* primary = find_status(evidence.reports, evidence.self.primary);
   const Node_Status* winner = find_status(evidence.reports, evidence.self.name);
-  return primary && primary->is_primary() && primary->transactions && winner &&
-         winner->transactions && primary->transactions->has_more_than(*winner->transactions);
+  return primary && primary->transactions && winner && winner->transactions &&
+         primary->transactions->has_more_than(*winner->transactions);
+}
+
+// Clients can commit although no new one is admitted at the registered address: sessions stay open,
+// and a pooler or a second network may reach the server. A winner that is cut off hears no WAL of
+// them.
+bool primary_has_unsent_transactions(const Election_Evidence& evidence) {
+  const Node_Status* report = find_status(evidence.reports, evidence.self.primary);
+  return report && report->is_primary() && winner_lacks_transaction(evidence);
+}
+
+// A shutdown waits until the standbys have confirmed its last WAL. For those that are cut off, it
+// waits until wal_sender_timeout, so this restart needs that much more time than any other.
+bool is_restarting_with_unsent_transactions(const Election_Evidence& evidence, Time patience) {
+  constexpr Time default_wal_sender_timeout = 1min;
+  const Node_Status* report = find_status(evidence.reports, evidence.self.primary);
+  return report && report->is(State::down) && report->notes.end.was_shut_down &&
+         report->time_in_state < default_wal_sender_timeout + patience &&
+         winner_lacks_transaction(evidence);
 }
 
 // What shows that a primary with a quorum is in use, as a predicate; empty: nothing does.
@@ -183,6 +199,11 @@ Validation Election_Judge::judge(const Election_Evidence& evidence, Time now) {
   if (awaits_restart(evidence, now)) {
     has_awaited_restart_ = true;
     return {Validation::Result::pending};
+  }
+  // The other standbys would not wait that long for the result, so the election is repeated.
+  if (is_restarting_with_unsent_transactions(evidence, times_.restart_patience())) {
+    return veto_because(primary + " may be restarting, and has transactions that " +
+                        evidence.self.name + " lacks");
   }
   // Without a wait, the election has just compared the same positions.
   const std::string ahead = now > began ? find_sibling_ahead(evidence) : "";

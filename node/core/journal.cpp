@@ -426,7 +426,7 @@ Report Journal::report(const Core& core, Now at) const {
   if (auto& seen = report.notes.upstream_seen) *seen += in_seconds(now - facts.notes.read_at);
   if (is_up) report.clients_blocked = why_clients_are_blocked(facts);
   report.last_position = last_position_;
-  if (is_up) report.transactions = transactions_;
+  report.transactions = transactions_;
   report.primary_position = primary_position_;
   if (primary_position_) report.primary_position->age = now - primary_read_at_;
   if (replay_ && is_up) report.replay_idle = now - replay_->at;

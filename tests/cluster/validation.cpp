@@ -232,6 +232,27 @@ TEST_CASE("a restart gets its time after a veto has stood, counted from the shut
   CHECK(after(12) == "approved");
 }
 
+TEST_CASE("a shutdown that waits for standbys which are cut off does not end the veto") {
+  Won_Election election;
+  election.has_transactions(1, 705, 705);
+  election.has_transactions(2, 700, 700);
+  const auto after = [&](int seconds, const char* server) {
+    election.primary_is(server, true);
+    election.nodes.at(1)["stateSeconds"] = seconds;
+    return election.at(10min + seconds * 1s);
+  };
+  const std::string veto = "n1 may be restarting, and has transactions that n2 lacks";
+  CHECK(after(50, "stopping") == veto);
+  CHECK(after(65, "stopped") == veto);
+  SUBCASE("it does not return") {
+    CHECK(after(73, "stopped") == "approved");
+  }
+  SUBCASE("the winner has caught up") {
+    election.has_transactions(2, 705, 705);
+    CHECK(after(66, "stopped") == "approved");
+  }
+}
+
 TEST_CASE("a daemon that restarts does not end a standing veto") {
   Won_Election election;
   for (Json& node : election.nodes.documents) node["uptimeSeconds"] = 9000;
