@@ -1,6 +1,6 @@
 #!/bin/bash
 # multisite.sh health-check|managed: the first of two data centres is lost, and comes back.
-# play: health-check
+# play in CI: health-check
 # play: managed
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"
