@@ -105,7 +105,8 @@ call_primary_n1
 move_standby "$moved"
 
 recipe doc/nodes.md 'Move all hosts'
-play 'disable --now repmgrd'
+play 'stop repmgrd'
+for node in "${nodes[@]}"; do must "$node" root '! systemctl -q is-active repmgrd'; done
 change_address del "$primary" "$(address_of "$primary")"
 change_address del "$moved" "$(address_of "$moved")"
 must n2 root "sed -i '/^conninfo/s/host=[^ ]*/host=$(address_of n2)/' $conf"
