@@ -20,7 +20,18 @@ call_primary_n1() {
 }
 
 is_healthy() { on "$primary" root 'primgr --status' | awk '{ print } NR == 1 && /^HEALTHY/ { found = 1 } END { exit !found }'; }
-await_healthy() { await 'the cluster is HEALTHY' is_healthy; }
+
+# Only a managed node withdraws a stale notice by itself.
+is_healthy_without_notice() {
+  local node
+  is_healthy && return
+  is_managed && return 1
+  node=$(on "$primary" root 'primgr --status' | sed -n 's/^Next step: .* has left a notice on \([a-z0-9]*\)\.$/\1/p')
+  [[ -z $node ]] || on "$node" root 'primgr --repair restart-repmgrd'
+  false
+}
+
+await_healthy() { await 'the cluster is HEALTHY' is_healthy_without_notice; }
 
 # switch_over NODE
 switch_over() {
