@@ -2,7 +2,8 @@
 // clock and does no I/O.
 //
 // Only positive evidence delays or vetoes a promotion, so a judge that knows nothing approves. A
-// server that is down is awaited until the loss of its host would have led to a promotion.
+// server that is down is awaited until the loss of its host would have led to a promotion, and for
+// a minute more if it was shut down with transactions that the winner lacks.
 
 #pragma once
 

@@ -152,7 +152,7 @@ struct Report {
   Reason clients_blocked;  // why a new client cannot work, although the server is up
   // The same when the server took writes the last time; none: not since this process started.
   std::optional<Lsn> last_position;
-  // As last read, so that one query that fails does not lift a veto. None: its server is down.
+  // As last read, so that neither a query that fails nor a restart of the server lifts a veto.
   std::optional<Transactions> transactions;
   std::optional<Primary_Position> primary_position;  // of the one that it names, or named last
   std::optional<Time> streamed;  // how long ago a standby streamed; none: not since it started

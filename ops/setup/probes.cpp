@@ -11,6 +11,7 @@
 #include "node/database/server_socket.hpp"
 #include "ops/host/actions/abandoned_timeline.hpp"
 #include "ops/host/inspection/logins.hpp"
+#include "ops/host/system/plan_error.hpp"
 #include "ops/setup/database_access.hpp"
 
 namespace primgr::ops {

@@ -1,7 +1,6 @@
 // What must hold on a node, as one table. --setup applies its rows, --check-cluster reports them,
 // and doc/requirements.md lists them. A new requirement is one row, with its function, in one of
-// the files
-// *_requirements.cpp.
+// the files *_requirements.cpp.
 
 #pragma once
 
