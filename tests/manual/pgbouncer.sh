@@ -13,7 +13,7 @@ replace_check() {
   CHECKED=$1 NEW=$2 edit_haproxy 's/^ +option httpchk OPTIONS \Q$ENV{CHECKED}\E\S*\n +http-check expect .*/$ENV{NEW} =~ s,^,    ,mgr/me'
 }
 
-routes_no_writes() { says "$primary" "primgr --status | grep postgres_write | grep -cw $primary" 0; }
+routes_no_writes() { says "$primary" 'primgr --status' 'no load balancer sends writes to it'; }
 
 cluster_with_past "$1"
 recipe $page "$behind"
@@ -33,6 +33,6 @@ await_healthy
 
 step 'PgBouncer stops on the primary'
 must "$primary" root 'systemctl kill --signal=KILL pgbouncer && systemctl stop pgbouncer'
-await 'HAProxy notices that' routes_no_writes
+await 'HAProxy and the verdict notice that' routes_no_writes
 must "$primary" root 'systemctl start pgbouncer'
 fail_over_and_count
