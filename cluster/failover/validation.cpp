@@ -49,8 +49,11 @@ bool primary_sends_wal(const Election_Evidence& evidence, Time window) {
 bool winner_lacks_transaction(const Election_Evidence& evidence) {
   const Node_Status* primary = find_status(evidence.reports, evidence.self.primary);
   const Node_Status* winner = find_status(evidence.reports, evidence.self.name);
-  return primary && primary->transactions && winner && winner->transactions &&
-         primary->transactions->has_more_than(*winner->transactions);
+  if (!primary || !primary->transactions || !winner || !winner->transactions) return false;
+  // The winner's snapshot lacks what it has received but not replayed, which a promotion keeps.
+  const bool has_all_wal =
+      primary->last_position && evidence.self.received >= *primary->last_position;
+  return !has_all_wal && primary->transactions->has_more_than(*winner->transactions);
 }
 
 // Clients can commit although no new one is admitted at the registered address: sessions stay open,

@@ -203,6 +203,9 @@ TEST_CASE("transactions delay no promotion if the winner has them, or without a 
     election.has_transactions(2, 705, 705);
     election.nodes.at(1)["position"] = "0/9000000";
   }
+  SUBCASE("the winner has received them, but a query blocks its replay") {
+    election.nodes.at(1)["lastPosition"] = print_lsn(election.evidence.self.received);
+  }
   SUBCASE("no quorum") {
     election.nodes.writes(1, "Unknown", 1);
   }
