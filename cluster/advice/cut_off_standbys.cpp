@@ -83,15 +83,13 @@ constexpr std::string_view loses_unsent_commits =
 std::string_view describe_failover_after_stop(const Node_Status& standby, bool is_vetoed) {
   if (is_vetoed) {
     return "Stop PostgreSQL on {node} in immediate mode. primgr then vetoes the failover too, "
-           "because {value}. "
-           "Clients cannot write until you promote a standby with the command that primgr --status "
-           "then shows.";
+           "because {value}. Clients cannot write until you promote a standby with the command "
+           "that primgr --status then shows.";
   }
   if (!standby.conf.max_loss)
     return "Stop PostgreSQL on {node} in immediate mode. repmgrd can then promote a standby.";
   return "Stop PostgreSQL on {node} in immediate mode. repmgrd can then promote a standby, unless "
-         "that has come to "
-         "lose more than --max-loss allows.";
+         "that has come to lose more than --max-loss allows.";
 }
 
 bool renews_vote_unreached(const Node_Status& primary, const Node_Status& voter) {
