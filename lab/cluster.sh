@@ -311,7 +311,7 @@ add_to_cache() {
 ##     --nodes N, --names a,b,c          so many; called so, with --nodes the witnesses after them
 ##     --site NAME:COUNT                 again for each site
 ##     --witness [SITE]                  again for each witness
-##     --hosts debian|redhat [--bare]    each a host with a systemd, made as repmgr's quickstart has it, and primgr as README.md
+##     --hosts debian|redhat [--bare]    each a host with a systemd, made as repmgr's quickstart has it, and primgr as the manual
 ##                                       has it. debian: by Debian's packages; redhat: all of a server in its data directory.
 ##                                       --bare: without primgr
 ##     --no-setup                        with --hosts: only the health check, beside the operator's own repmgrd and haproxy.cfg

@@ -1,12 +1,12 @@
 # shellcheck shell=bash disable=SC2153
-# Part of lab/lab: puts primgr on the hosts, at either level of README.md, by the commands that are printed there.
+# Part of lab/lab: puts primgr on the hosts, at either level, by the commands that the manual prints.
 
-# readme_commands HEADING
-readme_commands() { "$HERE/commands" "$HERE/../README.md" "$1"; }
+# printed_commands PAGE HEADING
+printed_commands() { "$HERE/commands" "$HERE/../$1" "$2"; }
 
-# follow_readme [eventually]: runs and prints the lines of readme_commands on its standard input; with `eventually`, each until it
+# follow_commands [eventually]: runs and prints the lines of printed_commands on its standard input; with `eventually`, each until it
 # succeeds. The nodes may have other names here.
-follow_readme() {
+follow_commands() {
   local prompt command host
   while read -r prompt command; do
     command=${command//n1:/${NODES[0]}:}
@@ -45,15 +45,15 @@ with_own_servers() {
 
 ### Installing primgr on hosts that were brought up with --bare
 
-## install [quickly]    makes them managed nodes, by the commands of README.md, which it prints. quickly: without
-##                      --check-cluster, and without --outage, so that repmgr keeps the times of --repmgr-set
+## install [quickly]    makes them managed nodes, by the commands of doc/managed-node.md, which it prints. quickly:
+##                      without --check-cluster, and without --outage, so that repmgr keeps the times of --repmgr-set
 verb_install() {
   local host omissions=''
   need_hosts install
   for host in "${NODES[@]}"; do must_on "$host" root 'cp /run/lab/primgr .'; done
   [[ ${1:-} != quickly ]] || omissions='/--check-cluster$/d; s/ --outage .*//'
   # --check-cluster is content when HAProxy has checked the nodes.
-  follow_readme eventually < <(readme_commands 'The managed node' | sed "$omissions")
+  follow_commands eventually < <(printed_commands doc/managed-node.md 'The managed node' | sed "$omissions")
 }
 
 enable_own_repmgrd() {
@@ -106,5 +106,5 @@ verb_install_health_check() {
   cp "$HERE/../deploy/primgr.service" "$DIR"
   for host in "${NODES[@]}"; do must_on "$host" root 'cp /run/lab/primgr /run/lab/primgr.service .'; done
   replace_write_section
-  follow_readme < <(readme_commands 'The health check')
+  follow_commands < <(printed_commands README.md 'The health check')
 }

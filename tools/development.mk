@@ -245,7 +245,7 @@ tidy: $(HEADERS) $(EMBEDDED) $(TOP)/clang.stamp ## run only clang-tidy and the l
 
 docs: $(B)/tests ## write the keys of the man page and the manual from primgr.conf.example, and the fields of doc/http.md from the answers
 	WRITE_DOCUMENTS=yes $(B)/tests --test-case='documents:*'
-pictures: need-root primgr test-deps ## make the sample output in README.md and the pictures in doc/images
+pictures: need-root primgr test-deps ## make the sample output in doc/runbook.md and the pictures in doc/images
 	@tools/draw-diagrams doc/images
 	@lab/pictures
 format: ## reformat the sources

@@ -133,11 +133,13 @@ TEST_CASE("doc/architecture.md lists the modules in the order that tools/check-r
   CHECK(matches(table, R"(\n\| `([a-z_/]+?)(?:/|\.cpp)`)") == enforced);
 }
 
-TEST_CASE("each page of doc/ is linked from README.md") {
-  const std::string readme = read_file("README.md");
+TEST_CASE("each page of doc/ is linked from doc/README.md") {
+  const std::string index = read_file("doc/README.md");
   for (const Page& page : pages()) {
+    if (page.path == "doc/README.md") continue;
     CAPTURE(page.path);
-    CHECK((page.path == "README.md" || readme.find("](" + page.path) != readme.npos));
+    const std::string link = std::filesystem::path(page.path).lexically_relative("doc").string();
+    CHECK(index.find("](" + link) != index.npos);
   }
 }
 

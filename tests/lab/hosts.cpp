@@ -81,12 +81,12 @@ std::vector<Command> commands_of(const std::string& page) {
   return commands;
 }
 
-std::vector<Command> readme_commands() {
-  return commands_of(text_below(primgr::read_file("README.md"), "### The managed node"));
+std::vector<Command> managed_node_commands() {
+  return commands_of(primgr::read_file("doc/managed-node.md"));
 }
 
 Command haproxy_installation() {
-  const std::vector<Command> commands = readme_commands();
+  const std::vector<Command> commands = managed_node_commands();
   const auto found = std::ranges::find(commands, std::vector<std::string>{"lb"}, &Command::hosts);
   REQUIRE(found != commands.end());
   return *found;

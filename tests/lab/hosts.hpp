@@ -25,8 +25,8 @@ std::string text_below(const std::string& page, const std::string& heading);
 // is one command without a prompt.
 std::vector<Command> commands_of(const std::string& page);
 
-// The commands with which README.md installs a managed node.
-std::vector<Command> readme_commands();
+// The commands of doc/managed-node.md.
+std::vector<Command> managed_node_commands();
 
 // Of those, the one that installs haproxy.cfg. The guides link to it.
 Command haproxy_installation();

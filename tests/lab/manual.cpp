@@ -1,4 +1,4 @@
-// The commands of README.md, and what that page says about their effects.
+// The commands of README.md and doc/managed-node.md, and what those pages say about their effects.
 
 #include <doctest/doctest.h>
 
@@ -10,8 +10,8 @@
 
 TEST_SUITE_BEGIN("lab");
 
-TEST_CASE("README's installation backs up haproxy.cfg and installs no invalid one") {
-  if (!hosts_possible("README's haproxy.cfg")) return;
+TEST_CASE("the installation of haproxy.cfg backs up the old file and installs no invalid one") {
+  if (!hosts_possible("the generated haproxy.cfg")) return;
   const Lab lab("--hosts debian --no-repmgrd");
   const Hosts hosts(lab);
   const Command install = haproxy_installation();

@@ -33,7 +33,7 @@
 //                        of --status comes true. NODE must be the estimated and the real successor
 //   ready                waits until --status says that the loss of a node is tolerated
 //   votes                waits until the primary has all votes
-//   haproxy-file         installs haproxy.cfg again, as README.md does
+//   haproxy-file         installs haproxy.cfg again, as doc/managed-node.md does
 //   blackout             all hosts lose power at once
 //   write-off NODE       the audits no longer expect its kept WAL, or a count of its last commits
 //   then ACTION          is left out if the last failover was vetoed, or `ready` has waited in vain

@@ -123,13 +123,13 @@ class Bare_Hosts {
   const Hosts hosts;
 };
 
-// After repmgr's quickstart and README's commands: a switchover, a crash, and the way back.
-void live_by_readme(const std::string& kind) {
+// After repmgr's quickstart and the manual's commands: a switchover, a crash, and the way back.
+void live_by_manual(const std::string& kind) {
   CAPTURE(kind);
   const Bare_Hosts bare(kind);
   const Lab& lab = bare.lab;
   const Hosts& hosts = bare.hosts;
-  for (const Command& command : readme_commands()) hosts.follow(command);
+  for (const Command& command : managed_node_commands()) hosts.follow(command);
   for (const std::string& node : lab.nodes()) {
     CHECK(lab.ask(node).status == (node == "n1" ? 200 : 202));
     CHECK(bare.set_up(node) == "Nothing is missing on " + node + ".");
@@ -156,12 +156,13 @@ void live_by_readme(const std::string& kind) {
 
 }  // namespace
 
-TEST_CASE("README's commands prepare Debian's hosts for a switchover, a crash and the way back") {
-  if (hosts_possible("README's commands on Debian")) live_by_readme("debian");
+TEST_CASE(
+    "the manual's commands prepare Debian's hosts for a switchover, a crash and the way back") {
+  if (hosts_possible("the manual's commands on Debian")) live_by_manual("debian");
 }
-TEST_CASE("README's commands do so where all of a server is in its data directory" *
+TEST_CASE("the manual's commands do so where all of a server is in its data directory" *
           doctest::test_suite("lab-long")) {
-  if (hosts_possible("README's commands on Red Hat's layout")) live_by_readme("redhat");
+  if (hosts_possible("the manual's commands on Red Hat's layout")) live_by_manual("redhat");
 }
 
 TEST_CASE("--setup shows what it does, misses each right, and --remove leads back" *
@@ -186,7 +187,7 @@ TEST_CASE("--setup shows what it does, misses each right, and --remove leads bac
     CHECK(odd.find(part) != odd.npos);
   }
   hosts.must("n2", "root", "cp -a repmgr.conf /etc/ && mv system /run/systemd/");
-  for (const Command& command : readme_commands()) hosts.follow(command);
+  for (const Command& command : managed_node_commands()) hosts.follow(command);
   CHECK(hosts.run("n2", "postgres", "/usr/local/bin/primgr --setup").status != 0);  // not root
   const std::string question = " -U app -d postgres -XAtc 'SELECT pg_is_in_recovery()'";
   CHECK(hosts.run("n2", "postgres", "psql -h lb -p 5000" + question).output == "f");

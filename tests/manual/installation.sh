@@ -70,7 +70,7 @@ fail_over_and_count
 rejoin "$old_primary"
 call_primary_n1
 
-recipe README.md 'The managed node'
+recipe doc/managed-node.md 'The managed node'
 play haproxy.cfg
 await_healthy
 play

@@ -50,7 +50,7 @@ put() { on "$1" root "mkdir -p \"\$(dirname $2)\" && echo $(base64 -w 0) | base6
 # copy FROM TO PATH…: between two hosts, with owners and modes. The paths are absolute.
 copy() { must "$2" root "echo $(on "$1" root "tar -czP ${*:3} | base64 -w 0") | base64 -d | tar -xzP"; }
 
-# copy_examples HOST,… FILE…: as "Example files" in README.md says.
+# copy_examples HOST,… FILE…: as "Example files" in doc/README.md says.
 copy_examples() {
   local host file
   for host in ${1//,/ }; do
