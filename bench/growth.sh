@@ -75,8 +75,6 @@ part_growth() {
   growth_line sessions sessions 0
   growth_line databases databases 0
   growth_line files files 0
-  growth_line 'daemon: CPU, % of one core' cpu 2
-  growth_line 'daemon: RSS, MB' rss 1
   growth_line '--status, s' status 3
   growth_line '--rehearse, s' rehearsal 3
   growth_line 'plan of a rejoin, s' plan 3

@@ -1,12 +1,13 @@
 # shellcheck shell=bash disable=SC2153
-# Part of bench/bench: the events of patroni.sh and a restart while pgbench runs at a steady rate, with the data on
-# a disk. Both systems bring the old primary back by themselves.
+# Part of bench/bench: a switchover, a restart, a crash and a lost host while pgbench runs at a steady rate, with the data on
+# a disk. The systems are those of patroni.sh. Both systems bring the old primary back by themselves.
 
 readonly LOAD_SCALE=100 LOAD_RATE=500 LOAD_CLIENTS=8 LOAD_SECONDS=15 MAX_LOAD_ROUNDS=5
 readonly LOAD_SETTINGS=(shared_buffers=2GB max_wal_size=4GB wal_keep_size=1GB fsync=on ssl=off wal_log_hints=on archive_mode=on archive_command=/bin/true)
 # A limit against regressions: check_delay is about half of the downtime of a switchover or a crash, and crash recovery and
 # pg_rewind set the time of a rejoin.
 readonly MAX_LOAD_RATIO=1.5
+readonly MAX_LOST_HOST_RATIO=0.42
 
 # The names differ from those in patroni.sh, because both parts collect their figures in the same directory.
 # shellcheck disable=SC2016  # Markdown
@@ -133,8 +134,11 @@ load_round() {
   wait_for 120 'commits after the switchover' has_commits_since "$began" "$old"
   longest_gap "$began" >>"$TMP/$name.switchover"
 
-  run_load "$name" "$2"
-  time_restart "$name" "${system}_restart"
+  if [[ $system == primgr ]]; then
+    switchover_phases "$began" "$old" >>"$TMP/primgr.phases"
+    run_load "$name" "$2"
+    time_restart "$name" primgr_restart
+  fi
 
   run_load "$name" "$2"
   note_estimate "$name" crash promotionSeconds
@@ -153,7 +157,7 @@ load_round() {
   sleep "$LOAD_SECONDS"
   lab heal "$old"
   time_until_streaming "$name.boot" on "$old" root "systemctl start --no-block $units"
-  echo "  $name: switchover, restart, crash, lost host, boot: $(tail -qn 1 "$TMP/$name".{switchover,restart,crash,lost,boot} | xargs)"
+  echo "  $name: switchover, crash, lost host, boot: $(tail -qn 1 "$TMP/$name".{switchover,crash,lost,boot} | xargs)"
 }
 
 # measure_under_load NAME ROUNDS: the rounds are to meet every phase of the loop that watches the primary.
@@ -176,13 +180,14 @@ estimate_error() {
 
 load_results() {
   local name label mode
-  table 'write downtime in s: median (longest)' switchover restart crash 'lost host' 'boot to streaming' 'commits lost' 'transactions/s'
+  table 'write downtime in s: median (longest)' switchover crash 'lost host' 'boot to streaming' 'commits lost' 'transactions/s'
   while read -r name label; do
-    line "$label" "$(median_and_longest "$name.switchover")" "$(median_and_longest "$name.restart")" \
-      "$(median_and_longest "$name.crash")" "$(median_and_longest "$name.lost")" "$(median_and_longest "$name.boot")" \
+    line "$label" "$(median_and_longest "$name.switchover")" "$(median_and_longest "$name.crash")" \
+      "$(median_and_longest "$name.lost")" "$(median_and_longest "$name.boot")" \
       "$(sed 's/ / of /' "$TMP/$name.commits")" "$(fixed 0 "$(column "$name.rate" 1)")"
   done <<<"${LOAD_CONTENDERS#?}"
 
+  switchover_results
   table 'primgr / Patroni, medians' measured target ''
   for mode in async:asynchronous 'sync:no loss'; do
     label=${mode#*:} mode=${mode%:*}

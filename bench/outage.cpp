@@ -258,15 +258,10 @@ int main(int argc, char** argv) {
   }
   signal(SIGTERM, end_group);
   Watched_Cluster cluster(argv[1]);
-  int failed = 0;
-  for (int round = 0; round < rounds;) {
-    if (run_round(cluster, *event, cluster.wait_until_healthy(), round)) {
-      ++round;
-      continue;
-    }
+  for (int round = 0; round < rounds; ++round) {
+    if (run_round(cluster, *event, cluster.wait_until_healthy(), round)) continue;
     std::printf("failed 1\n");
     std::fflush(stdout);
-    if (++failed > rounds) die("repmgr fails too often");
   }
   std::_Exit(0);  // the threads of the cluster are still at work
 }

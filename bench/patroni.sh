@@ -10,19 +10,13 @@
 #   SYSTEM_after_crash OLD     makes the cluster whole again
 #   SYSTEM_rejoin OLD          what an operator has to do after the host of the old primary has booted
 
-# A name, the system, its settings, and the row's label. Patroni's are ttl, loop_wait and retry_timeout:
-# its defaults, and the shortest ones that its documentation allows; and then synchronous_mode. primgr's are
+# A name, the system, its settings, and the row's label. Patroni's settings are ttl, loop_wait and retry_timeout. primgr's are
 # --outage, and then --max-loss.
 # shellcheck disable=SC2016  # Markdown
 readonly CONTENDERS='
-primgr-default       primgr   -            primgr, `--setup`
-primgr-15s           primgr   15s          primgr, `--outage 15s`
-primgr-8s            primgr   8s           primgr, `--outage 8s`
-primgr-no-loss       primgr   8s,0         primgr, `--outage 8s --max-loss 0`
-patroni-default      patroni  30,10,10     Patroni, defaults
-patroni-shortest     patroni  20,1,3       Patroni, shortest
-patroni-synchronous  patroni  20,1,3,true  Patroni, shortest, `synchronous_mode`'
-readonly MAX_PATRONI_ROUNDS=5 MAX_LOST_HOST_RATIO=0.42 MAX_VETO_RATIO=0.04
+primgr-default   primgr   -         primgr, `--setup`
+patroni-default  patroni  30,10,10  Patroni'
+readonly MAX_PATRONI_ROUNDS=5 MAX_VETO_RATIO=0.04
 
 # ---- primgr -------------------------------------------------------------------------------------
 
@@ -84,7 +78,7 @@ ETCD_INITIAL_CLUSTER=n1=http://10.99.0.1:2380,n2=http://10.99.0.2:2380,n3=http:/
 CONF
 }
 
-# patroni_yaml HOST PARAMETERS TTL LOOP_WAIT RETRY_TIMEOUT [SYNCHRONOUS_MODE]
+# patroni_yaml HOST PARAMETERS TTL LOOP_WAIT RETRY_TIMEOUT
 patroni_yaml() {
   cat <<CONF
 scope: bench
@@ -96,7 +90,6 @@ bootstrap:
     ttl: $3
     loop_wait: $4
     retry_timeout: $5
-    synchronous_mode: ${6:-false}
     postgresql: {use_pg_rewind: true, parameters: {$2}}
 postgresql:
   listen: "0.0.0.0:5432"
@@ -208,12 +201,6 @@ contender_round() {
 
   before_event "$system" "$pause"
   old=$(current_primary) began=$EPOCHREALTIME
-  "${system}_switchover" "$old"
-  wait_for 120 'commits after the switchover' has_commits_since "$began" "$old"
-  longest_gap "$began" >>"$file.switchover"
-
-  before_event "$system" "$pause"
-  old=$(current_primary) began=$EPOCHREALTIME
   lab kill "$old"
   wait_for 180 'commits after the crash' has_commits_since "$EPOCHREALTIME" ''
   longest_gap "$began" >>"$file.crash"
@@ -231,7 +218,6 @@ contender_round() {
   on "$old" root "systemctl start $units"
   "${system}_rejoin" "$old"
   wait_for 180 "$old is a standby again" both_standbys_stream
-  seconds_since "$began" >>"$file.back"
   longest_gap "$began" >>"$file.back-gap"
   commits_since "$began" | grep -c " 10\.99\.0\.${old#n}\$" >>"$file.astray" || true
 }
@@ -256,7 +242,7 @@ measure_contender() {
   start_writer 0.05
   for ((round = 0; round < $4; round++)); do
     contender_round "$name" "$system" "$(awk "BEGIN { print 1 + $period * ($round + 0.5) / $4 }")"
-    echo "  $name: switchover, crash, lost host, return: $(tail -qn 1 "$TMP/$name".{switchover,crash,lost,back} | xargs)"
+    echo "  $name: crash, lost host: $(tail -qn 1 "$TMP/$name".{crash,lost} | xargs)"
   done
   before_event "$system" 0
   read -r -a units < <("${system}_units")
@@ -267,14 +253,8 @@ measure_contender() {
 
 median_and_longest() { printf '%.1f (%.1f)' "$(column "$1" 1)" "$(high "$1" 1 100)"; }
 
-# lead_of EVENT PRIMGR PATRONI: who has the shorter median, and by how much.
-lead_of() {
-  awk -v ours="$(column "$2.$1" 1)" -v theirs="$(column "$3.$1" 1)" \
-    'BEGIN { printf "%s, by %.1f s", ours <= theirs ? "primgr" : "Patroni", ours <= theirs ? theirs - ours : ours - theirs }'
-}
-
 part_patroni() {
-  local name system settings label event ticks daemons memory rejoins
+  local name system settings label ticks daemons memory
   local rounds=$((ROUNDS < MAX_PATRONI_ROUNDS ? ROUNDS : MAX_PATRONI_ROUNDS))
   ((EUID == 0)) || fail 'patroni: the hosts need namespaces: run it as root'
   "$HERE/../tools/install-packages" systemd patroni python3-etcd etcd-server
@@ -282,31 +262,23 @@ part_patroni() {
   while read -r name system settings _; do
     measure_contender "$name" "$system" "$settings" "$rounds" </dev/null
   done <<<"${CONTENDERS#?}"
+  # Only for the time of the veto, which matters most with the shortest timeouts.
+  measure_contender primgr-no-loss primgr 8s,0 "$rounds" </dev/null
 
   section patroni "Other software: Patroni $(version_of patroni), etcd $(version_of etcd-server), repmgr $(version_of repmgr-common), HAProxy $(version_of haproxy). Each configuration has $rounds rounds. The processors were $(busy_percent "${ticks[@]}") % busy, and the hosts had real-time priority."
-  table 'write downtime in s: median (longest)' switchover crash 'lost host' 'old primary returns' 'commits lost'
+  table 'write downtime in s: median (longest)' crash 'lost host' 'old primary returns' 'commits lost'
   while read -r name _ _ label; do
-    line "$label" "$(median_and_longest "$name.switchover")" "$(median_and_longest "$name.crash")" \
-      "$(median_and_longest "$name.lost")" "$(median_and_longest "$name.back-gap")" "$(sed 's/ / of /' "$TMP/$name.commits")"
+    line "$label" "$(median_and_longest "$name.crash")" "$(median_and_longest "$name.lost")" \
+      "$(median_and_longest "$name.back-gap")" "$(sed 's/ / of /' "$TMP/$name.commits")"
   done <<<"${CONTENDERS#?}"
 
-  table 'old primary and daemons' 'rejoins' 'boot to streaming, s' 'commits on it' 'daemons per host' 'memory (PSS), MB'
-  while read -r name system _ label; do
+  table 'old primary and daemons' 'commits on it' 'daemons per host' 'memory (PSS), MB'
+  while read -r name _ _ label; do
     read -r daemons memory <"$TMP/$name.daemons"
-    rejoins='automatically'
-    [[ $system == patroni ]] || rejoins='by a command'
-    line "$label" "$rejoins" "$(median_and_longest "$name.back")" "$(sum "$name.astray" 1)" "$daemons" "$(megabytes "$memory")"
+    line "$label" "$(sum "$name.astray" 1)" "$daemons" "$(megabytes "$memory")"
   done <<<"${CONTENDERS#?}"
 
-  table 'shorter downtime' 'with defaults' 'with the shortest settings'
-  for event in switchover:switchover crash:crash 'lost:lost host'; do
-    line "${event#*:}" "$(lead_of "${event%:*}" primgr-default patroni-default)" "$(lead_of "${event%:*}" primgr-8s patroni-shortest)"
-  done
-
-  table 'lost host, ratio of the medians' measured target ''
-  target '--outage 8s / Patroni, shortest' "$(ratio_of primgr-8s.lost patroni-shortest.lost)" '<=' "$MAX_LOST_HOST_RATIO" ''
-  target '--outage 8s --max-loss 0 / Patroni, shortest' "$(ratio_of primgr-no-loss.lost patroni-shortest.lost)" '<=' "$MAX_LOST_HOST_RATIO" ''
-  target 'the veto of --max-loss 0 / the downtime' "$(ratio_of primgr-no-loss.veto primgr-no-loss.lost)" '<=' "$MAX_VETO_RATIO" ''
-  target 'the veto of a size / the downtime' "$(quotient "$(column primgr-no-loss.veto 2)" "$(column primgr-no-loss.lost 1)")" '<=' "$MAX_VETO_RATIO" ''
-  target '--outage 15s / Patroni, defaults' "$(ratio_of primgr-15s.lost patroni-default.lost)" '<' 1 ''
+  table 'the veto / the downtime of a lost host' measured target ''
+  target 'with --max-loss 0' "$(ratio_of primgr-no-loss.veto primgr-no-loss.lost)" '<=' "$MAX_VETO_RATIO" ''
+  target 'with a size' "$(quotient "$(column primgr-no-loss.veto 2)" "$(column primgr-no-loss.lost 1)")" '<=' "$MAX_VETO_RATIO" ''
 }

@@ -46,15 +46,18 @@ part == "peers" && NF == 11 && cell(2) ~ /^[0-9]+, / {
 part == "hold" && NF == 12 && cell(3) ~ /^[0-9]/ {
   add("hold", cell(2) (cell(4) + 0 ? " (" cell(4) " of " cell(3) " failed)" : ""), cell(6), cell(11) != "met" ? "bad" : "ours")
 }
-part == "outage" && NF == 8 && cell(3) ~ /^[0-9]/ { add("outage", cell(2), cell(3), "ours") }
+part == "load" && NF == 9 && cell(5) ~ /^[0-9.]+ \(/ {
+  gsub(/`/, "", $2)
+  add("load", cell(2), cell(5), cell(2) ~ /^primgr/ ? "ours" : "other")
+}
 END {
-  print "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"860\" height=\"" 22 * (size["http"] + size["peers"] + size["hold"] + size["outage"]) + 220 "\" font-family=\"sans-serif\" font-size=\"12\">"
+  print "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"860\" height=\"" 22 * (size["http"] + size["peers"] + size["hold"] + size["load"]) + 220 "\" font-family=\"sans-serif\" font-size=\"12\">"
   print "<style>.title{font-size:14px;font-weight:bold}.ours{fill:#336791}.other{fill:#a9b8c6}.bad{fill:#b3402e}line{stroke:#b3402e;stroke-dasharray:4 3}.limit{fill:#b3402e}</style>"
   print "<rect width=\"100%\" height=\"100%\" fill=\"#fff\"/>"
   y = -4
   panel("http", "GET /state, requests per second", 0, 0)
   panel("peers", "Time from start to a decision in ms, while dead peers drop all packets", 0, 1000, "peer_timeout")
   panel("hold", "p99 of a health check in ms (log scale), under load from another address", 0.1, 0)
-  panel("outage", "Median write downtime in seconds (log scale)", 0.05, 0)
+  panel("load", "Median write downtime in seconds, when the primary's host is lost", 0, 0)
   print "</svg>"
 }
