@@ -12,7 +12,7 @@ readonly MAX_LOST_HOST_RATIO=0.42
 # The names differ from those in patroni.sh, because both parts collect their figures in the same directory.
 # shellcheck disable=SC2016  # Markdown
 readonly LOAD_CONTENDERS='
-primgr-readme  primgr, `--outage 15s`
+primgr-usual   primgr, `--outage 15s`
 primgr-async   primgr, `--outage 8s`
 patroni-async  Patroni, shortest
 primgr-sync    primgr, `--outage 8s --max-loss 0`
@@ -173,7 +173,7 @@ measure_under_load() {
 # The greatest error of an estimate, as a share of its tolerance: a third of the measured time and one second.
 estimate_error() {
   local name event
-  for name in primgr-readme primgr-async primgr-sync; do
+  for name in primgr-usual primgr-async primgr-sync; do
     for event in crash lost; do paste "$TMP/$name.$event" "$TMP/$name.$event-estimate"; done
   done | awk '{ error = ($1 > $2 ? $1 - $2 : $2 - $1) / ($1 / 3 + 1); if (error > most) most = error } END { print most + 0 }'
 }
@@ -198,7 +198,7 @@ load_results() {
   done
   table primgr measured target ''
   target 'commits lost with --max-loss 0' "$(cut -d ' ' -f 1 "$TMP/primgr-sync.commits")" '==' 0 ''
-  target 'failovers after a restart' "$(count_failovers primgr-{readme,async,sync})" '==' 0 ''
+  target 'failovers after a restart' "$(count_failovers primgr-{usual,async,sync})" '==' 0 ''
   target 'error of the estimate / its tolerance' "$(estimate_error)" '<=' 1 ''
 }
 
@@ -210,7 +210,7 @@ part_load() {
 
   loaded_primgr_hosts 15s
   primgr_setup --auto-rejoin
-  measure_under_load primgr-readme "$rounds"
+  measure_under_load primgr-usual "$rounds"
   primgr_setup '--outage 8s'
   measure_under_load primgr-async "$rounds"
   primgr_setup '--max-loss 0'

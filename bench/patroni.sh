@@ -257,12 +257,12 @@ part_patroni() {
   local name system settings label ticks daemons memory
   local rounds=$((ROUNDS < MAX_PATRONI_ROUNDS ? ROUNDS : MAX_PATRONI_ROUNDS))
   ((EUID == 0)) || fail 'patroni: the hosts need namespaces: run it as root'
-  "$HERE/../tools/install-packages" systemd patroni python3-etcd etcd-server
+  "$HERE/../tools/install-packages" systemd patroni python3-etcd etcd-server jq
   read -r -a ticks < <(processor_ticks)
   while read -r name system settings _; do
     measure_contender "$name" "$system" "$settings" "$rounds" </dev/null
   done <<<"${CONTENDERS#?}"
-  # Only for the time of the veto, which matters most with the shortest timeouts.
+  # For the time of the veto, which matters most with the shortest timeouts.
   measure_contender primgr-no-loss primgr 8s,0 "$rounds" </dev/null
 
   section patroni "Other software: Patroni $(version_of patroni), etcd $(version_of etcd-server), repmgr $(version_of repmgr-common), HAProxy $(version_of haproxy). Each configuration has $rounds rounds. The processors were $(busy_percent "${ticks[@]}") % busy, and the hosts had real-time priority."
@@ -278,7 +278,10 @@ part_patroni() {
     line "$label" "$(sum "$name.astray" 1)" "$daemons" "$(megabytes "$memory")"
   done <<<"${CONTENDERS#?}"
 
-  table 'the veto / the downtime of a lost host' measured target ''
-  target 'with --max-loss 0' "$(ratio_of primgr-no-loss.veto primgr-no-loss.lost)" '<=' "$MAX_VETO_RATIO" ''
-  target 'with a size' "$(quotient "$(column primgr-no-loss.veto 2)" "$(column primgr-no-loss.lost 1)")" '<=' "$MAX_VETO_RATIO" ''
+  table 'with --outage 8s --max-loss 0' measured target ''
+  line 'the veto, for 0 and for a size' "$(fixed 2 "$(column primgr-no-loss.veto 1)") s, $(fixed 2 "$(column primgr-no-loss.veto 2)") s" '' ''
+  target 'the veto for 0 / the downtime' "$(ratio_of primgr-no-loss.veto primgr-no-loss.lost)" '<=' "$MAX_VETO_RATIO" ''
+  target 'the veto for a size / the downtime' "$(quotient "$(column primgr-no-loss.veto 2)" "$(column primgr-no-loss.lost 1)")" '<=' "$MAX_VETO_RATIO" ''
+  target 'commits lost' "$(sum primgr-no-loss.commits 1)" '==' 0 ''
+  target 'commits on the old primary' "$(sum primgr-no-loss.astray 1)" '==' 0 ''
 }
