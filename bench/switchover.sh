@@ -15,7 +15,7 @@ first_time_after() { date -f - +%s.%N | awk -v since="$1" '$1 > since && !found+
 
 # logged_at HOST TEXT TIME: when that server has first logged the text after that time.
 logged_at() {
-  lab on "$1" root "grep -hF '$2' /var/log/postgresql/*.log" | cut -d ' ' -f 1-3 | first_time_after "$3" ||
+  lab on "$1" postgres "grep -hF '$2' /var/log/postgresql/*.log" | cut -d ' ' -f 1-3 | first_time_after "$3" ||
     fail "the log of $1 lacks \"$2\""
 }
 
