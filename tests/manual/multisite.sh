@@ -32,6 +32,13 @@ make_past() {
 has_received() { [[ $(sql w1 "SELECT pg_last_wal_receive_lsn() >= '$1'") == t ]]; }
 is_refused() { ! lab/lab write 'SELECT 1'; }
 
+# The failback comes so soon that repmgrd in west still waits for an election, or exits. --status must print the repair of both.
+is_healthy_after_failback() {
+  local advice
+  if ! is_managed && advice=$(advice_for 'w[12]') && [[ $advice == *' restart-repmgrd' ]]; then (follow <<<"$advice") || true; fi
+  is_healthy_without_notice
+}
+
 LAB_CACHE='' cluster_with_past "$1" --site east:2 --site west:2 --witness east --names e2,e1,w1,w2,e3
 instead=()
 start_client
@@ -64,5 +71,5 @@ count_commits
 step 'the failback'
 must e1 postgres 'repmgr standby switchover --siblings-follow'
 find_primary w1
-await_healthy
+await 'the cluster is HEALTHY' is_healthy_after_failback
 fail_over_and_count
