@@ -24,7 +24,7 @@ measure_size() {
   megabytes "$(of_process "$pid" VmRSS)" >"$TMP/$1.rss"
   sql_on "$old" "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'" >"$TMP/$1.sessions"
   sql_on "$old" 'SELECT count(*) FROM pg_database' >"$TMP/$1.databases"
-  lab on "$old" root "find $data -type f | wc -l" >"$TMP/$1.files"
+  lab on "$old" postgres "find $data -type f | wc -l" >"$TMP/$1.files"
   time_runs "$old" 'primgr --status' >"$TMP/$1.status"
   time_runs "$old" 'primgr --rehearse' >"$TMP/$1.rehearsal"
 

@@ -11,12 +11,12 @@ readonly INTERRUPTIONS=10 INTERRUPTION_SECONDS=2
 # repmgrd_logged TEXT: how often both standbys have logged it, together.
 repmgrd_logged() {
   local host
-  for host in n2 n3; do lab on "$host" root 'cat /var/log/postgresql/repmgrd.log'; done | grep -c "$1" || true
+  for host in n2 n3; do lab on "$host" postgres 'cat /var/log/postgresql/repmgrd.log'; done | grep -c "$1" || true
 }
 
 wal_receiver_starts() {
   local host
-  for host in n2 n3; do lab on "$host" root 'cat /var/log/postgresql/postgresql-*.log'; done | grep -c 'started streaming WAL' || true
+  for host in n2 n3; do lab on "$host" postgres 'cat /var/log/postgresql/postgresql-*.log'; done | grep -c 'started streaming WAL' || true
 }
 
 # Failed probes, elections, promotions, and starts of a WAL receiver, so far.

@@ -31,7 +31,7 @@ repair_round() {
   lab stop "$standby"
   wait_for 30 "$standby is down" is_down "$standby"
   time_until_streaming "clone.$1" "clone_by_$1" "$standby"
-  on "$standby" root 'rm -rf /var/lib/postgresql/*/main.primgr-old-*'
+  on "$standby" postgres 'rm -rf /var/lib/postgresql/*/main.primgr-old-*'
 
   wait_for 300 'the standbys have caught up' have_replayed_all
   primgr_settle
