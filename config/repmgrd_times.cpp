@@ -260,6 +260,10 @@ std::string without_follow_fallback(std::string command) {
   return command.ends_with(follow_fallback) ? command.substr(0, command.rfind(" || ")) : command;
 }
 
+bool has_follow_fallback(const std::string& command) {
+  return command.find(follow_preparation) != command.npos && command.ends_with(follow_fallback);
+}
+
 bool is_plain_follow(const std::string& command) {
   return runs_only(without_follow_fallback(command), "repmgr", {"standby", "follow"});
 }

@@ -100,6 +100,7 @@ std::optional<Child_Node_Limits> read_child_node_limits(const Repmgr_Settings& s
 // and its options, quoted for a shell.
 std::string with_follow_fallback(const std::string& command, const std::string& primgr);
 std::string without_follow_fallback(std::string command);
+bool has_follow_fallback(const std::string& command);
 // Whether the command runs only `repmgr standby follow`, apart from those additions.
 bool is_plain_follow(const std::string& command);
 // The shell command that repmgrd runs in order to follow that node.

@@ -77,6 +77,17 @@ const Node_Status* find_status(const std::vector<Node_Status>& nodes, const std:
   return found == nodes.end() ? nullptr : &*found;
 }
 
+bool have_same_voters(bool votes_for_cluster, const Node& one, const Node& other) {
+  return votes_for_cluster || one.site == other.site;
+}
+
+bool have_same_voters(const std::vector<Node_Status>& nodes, const Node_Status& one,
+                      const Node_Status& other) {
+  return std::ranges::any_of(nodes, [&](const Node_Status& node) {
+    return have_same_voters(node.votes_for_cluster(), one.row, other.row);
+  });
+}
+
 const Node_Status* find_last_primary(const std::vector<Node_Status>& nodes) {
   const Node_Status* found = nullptr;
   const auto is_later = [&](const Node_Status& node) {

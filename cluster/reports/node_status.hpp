@@ -33,6 +33,7 @@ struct Conf_Notes {
   bool lacks_pg_ctl = false;               // repmgr needs it to follow, and does not find it
   std::string stale_pid_file;              // as Repmgr_Conf::stale_pid_file()
   Loss_Limit max_loss;
+  bool lacks_follow_fallback = false;  // its follow_command runs only `repmgr standby follow`
 };
 
 // The last `primgr --repair` on its host, if that has failed recently.
@@ -162,6 +163,13 @@ constexpr Lsn negligible_wal = 16 << 20;
 
 // The node of that name; null: there is none.
 const Node_Status* find_status(const std::vector<Node_Status>& nodes, const std::string& name);
+
+// Whether two nodes belong to one electorate. `votes_for_cluster`: consensus = cluster.
+bool have_same_voters(bool votes_for_cluster, const Node& one, const Node& other);
+// The same by what `nodes` report. The setting of any node counts, because these two may not
+// answer.
+bool have_same_voters(const std::vector<Node_Status>& nodes, const Node_Status& one,
+                      const Node_Status& other);
 
 // The one Primary. If there is none, the node that was Primary last: that which the database on the
 // newest timeline names, or, while no server is up, the one that remembers it. Null: neither is

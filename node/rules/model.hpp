@@ -233,7 +233,11 @@ struct Server_Notes {
   bool has_restore_command = false;
   // Another repmgrd has told this one to follow a node, or to repeat the election.
   bool repmgrd_has_notice = false;
-  Server_End end = {};  // the only note of a server that is down
+  // recovery_target_timeline of a standby, which keeps it from following a promotion. Empty: it is
+  // `latest`.
+  std::string fixed_timeline = {};
+  bool replay_awaits_wal = false;  // a standby has replayed every complete record that it has
+  Server_End end = {};             // the only note of a server that is down
 };
 
 constexpr const char* standby_limits[] = {"max_connections", "max_worker_processes",
