@@ -43,9 +43,15 @@ with_own_servers() {
   done
 }
 
+managed_node_commands() {
+  printed_commands doc/setup.md 'Install the managed node'
+  printed_commands doc/loadbalancer.md 'The generated file'
+  printed_commands doc/setup.md 'Check the cluster'
+}
+
 ### Installing primgr on hosts that were brought up with --bare
 
-## install [quickly]    makes them managed nodes, by the commands of doc/managed-node.md, which it prints. quickly:
+## install [quickly]    makes them managed nodes, by the commands of doc/setup.md, which it prints. quickly:
 ##                      without --check-cluster, and without --outage, so that repmgr keeps the times of --repmgr-set
 verb_install() {
   local host omissions=''
@@ -53,7 +59,7 @@ verb_install() {
   for host in "${NODES[@]}"; do must_on "$host" root 'cp /run/lab/primgr .'; done
   [[ ${1:-} != quickly ]] || omissions='/--check-cluster$/d; s/ --outage .*//'
   # --check-cluster is content when HAProxy has checked the nodes.
-  follow_commands eventually < <(printed_commands doc/managed-node.md 'The managed node' | sed "$omissions")
+  follow_commands eventually < <(managed_node_commands | sed "$omissions")
 }
 
 enable_own_repmgrd() {

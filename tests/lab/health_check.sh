@@ -1,6 +1,6 @@
 #!/bin/bash
 # health_check.sh debian|redhat [witness] [own-role] [short]: installs only the health check on a lab of its own, by the commands of
-# README.md and doc/health-check.md, and follows what --status and --check-cluster print. HAProxy already has a write section, web
+# README.md and the manual, and follows what --status and --check-cluster print. HAProxy already has a write section, web
 # servers and a conf.d. The cluster then goes through a failover, a reboot of all hosts, an upgrade, and --setup. As root, in a built
 # checkout.
 #   witness    the third node is a witness
@@ -128,11 +128,11 @@ add_time_limits() {
 }
 
 add_key() {
-  commands_of doc/health-check.md 'Authenticate the nodes' | head -n 1 | follow
+  commands_of doc/security.md 'Keep the key in a file' | head -n 1 | follow
   local key node
   key=$(on n1 root 'tar -C /etc -c primgr | base64 -w 0')
   for node in n2 n3; do on "$node" root "echo $key | base64 -d | tar -C /etc -x"; done
-  commands_of doc/health-check.md 'Authenticate the nodes' | tail -n +2 | follow
+  commands_of doc/security.md 'Keep the key in a file' | tail -n +2 | follow
   await 'the key is enforced' says n1 'primgr --status' 'is enforced'
 }
 
@@ -204,7 +204,7 @@ on_each_in_turn() {
 upgrade() {
   local node
   for node in "${nodes[@]}"; do on "$node" root 'echo a later version >>primgr'; done
-  commands_of doc/health-check.md 'Upgrade' | on_each_in_turn "${others[@]}" "$primary"
+  commands_of doc/upgrade.md 'Upgrade the health check' | on_each_in_turn "${others[@]}" "$primary"
   for node in "${nodes[@]}"; do
     # shellcheck disable=SC2016  # for the shell there
     on "$node" root 'cmp primgr /proc/$(systemctl show -P MainPID primgr)/exe' || fail "$node runs the new program"

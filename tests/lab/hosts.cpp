@@ -2,7 +2,6 @@
 
 #include <doctest/doctest.h>
 
-#include <algorithm>
 #include <regex>
 #include <sstream>
 
@@ -81,15 +80,17 @@ std::vector<Command> commands_of(const std::string& page) {
   return commands;
 }
 
+std::vector<Command> commands_below(const std::string& path, const std::string& heading) {
+  return commands_of(text_below(primgr::read_file(path), heading));
+}
+
 std::vector<Command> managed_node_commands() {
-  return commands_of(primgr::read_file("doc/managed-node.md"));
+  return {commands_below("doc/setup.md", "## Install the managed node").at(0),
+          haproxy_installation(), commands_below("doc/setup.md", "## Check the cluster").at(0)};
 }
 
 Command haproxy_installation() {
-  const std::vector<Command> commands = managed_node_commands();
-  const auto found = std::ranges::find(commands, std::vector<std::string>{"lb"}, &Command::hosts);
-  REQUIRE(found != commands.end());
-  return *found;
+  return commands_below("doc/loadbalancer.md", "### The generated file").at(0);
 }
 
 // ---- the hosts ----------------------------------------------------------------------------------

@@ -25,7 +25,10 @@ std::string text_below(const std::string& page, const std::string& heading);
 // is one command without a prompt.
 std::vector<Command> commands_of(const std::string& page);
 
-// The commands of doc/managed-node.md.
+// The commands below a heading of the page at that path.
+std::vector<Command> commands_below(const std::string& path, const std::string& heading);
+
+// The commands that install managed nodes and HAProxy, and check the cluster.
 std::vector<Command> managed_node_commands();
 
 // Of those, the one that installs haproxy.cfg. The guides link to it.

@@ -1,4 +1,4 @@
-// The commands of README.md and doc/managed-node.md, and what those pages say about their effects.
+// The commands of README.md and doc/loadbalancer.md, and what those pages say about their effects.
 
 #include <doctest/doctest.h>
 

@@ -410,19 +410,35 @@ TEST_CASE("--setup works on all hosts at once, with --keep, a package and a seco
   report_logical_slot(bare);
 }
 
-TEST_CASE("every command of doc/setup.md works as it stands, in order, on hosts without primgr" *
+TEST_CASE("the manual's commands install the package, fail over and remove primgr as they stand" *
           doctest::test_suite("lab-manual")) {
   if (!hosts_possible("doc/setup.md")) return;
-  std::vector<Command> commands = commands_of(primgr::read_file("doc/setup.md"));
-  // The page links to this one before its check of the cluster.
-  commands.insert(std::ranges::find(commands, "primgr --check-cluster", &Command::text),
-                  haproxy_installation());
   const Lab lab("--hosts debian --bare --nodes 2 --names n1,n2,w --witness");
   make_package(lab_folder());
   const Hosts hosts(lab);
   for (const std::string& host : {"n1", "n2", "w", "lb"})
     hosts.must(host, "root", "cp /run/lab/*.deb .");
-  for (const Command& command : commands) hosts.follow(command);
+  // The witness is the third node of the pages.
+  const auto follow = [&](const std::string& path, const std::string& heading) {
+    for (const Command& command : commands_below(path, heading)) {
+      for (const std::string& host : command.hosts)
+        hosts.follow(command, host == "n3" ? "w" : host);
+    }
+  };
+  follow("doc/setup.md", "### From a package");
+  hosts.follow(haproxy_installation());
+  CHECK(eventually(120,
+                   [&] { return hosts.run("n1", "root", "primgr --check-cluster").status == 0; }));
+  follow("doc/health-check.md", "## Log in with a password or a certificate");
+  CHECK(eventually(120, [&] { return hosts.run("n1", "root", "primgr --status").status == 0; }));
+
+  hosts.must("n1", "postgres", "repmgr node service --action=stop");
+  REQUIRE(lab.answers("n2", 200, "/state", 120));
+  hosts.must("n1", "root", "primgr --repair rejoin n2");
+  CHECK(lab.answers("n1", 202));
+  follow("doc/setup.md", "## Test the routing");
+  follow("doc/repair.md", "## Automatic rejoin");
+  follow("doc/setup.md", "## Remove");
 }
 
 TEST_SUITE_END();

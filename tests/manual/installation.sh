@@ -1,11 +1,9 @@
 #!/bin/bash
 # installation.sh: removes the health check from a cluster with a past, installs it again as README.md says, and follows
-# doc/health-check.md up to the managed node. Each level ends with a failover.
+# the manual up to the managed node. Each level ends with a failover.
 # play in CI:
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"
-
-readonly page=doc/health-check.md
 
 has_all_votes() { says "$primary" 'primgr --status' '| 3 of 3 |'; }
 
@@ -21,7 +19,7 @@ play_in_turn() {
 
 play_removal() {
   local node
-  recipe $page 'Remove'
+  recipe doc/setup.md 'Remove the health check'
   sed '/^listen old_write/,$ { /^ *server /d }' lab/templates/quickstart/haproxy.cfg | put lb /etc/haproxy/haproxy.cfg
   must lb root "echo '    server $primary $primary:5432' >>/etc/haproxy/haproxy.cfg"
   apply_change
@@ -37,7 +35,7 @@ play_removal() {
 
 play_key() {
   local node
-  recipe $page 'Authenticate the nodes'
+  recipe doc/security.md 'Keep the key in a file'
   play 'openssl rand'
   for node in "${standbys[@]}"; do copy "$primary" "$node" /etc/primgr; done
   play
@@ -46,7 +44,7 @@ play_key() {
 
 play_role() {
   local node
-  recipe $page 'Log in without superuser privileges'
+  recipe doc/health-check.md 'Log in without superuser privileges'
   put "$primary" primgr.sql <deploy/primgr.sql
   play chgrp
   play_in_turn 'systemctl restart primgr'
@@ -64,14 +62,17 @@ lab/lab install-health-check >/dev/null
 await_healthy
 play_key
 play_role
-recipe $page 'Upgrade'
+recipe doc/upgrade.md 'Upgrade the health check'
 play_in_turn 'systemctl restart primgr'
 fail_over_and_count
 rejoin "$old_primary"
 call_primary_n1
 
-recipe doc/managed-node.md 'The managed node'
-play haproxy.cfg
+recipe doc/setup.md 'Install the managed node'
+play
+recipe doc/loadbalancer.md 'The generated file'
+play
 await_healthy
+recipe doc/setup.md 'Check the cluster'
 play
 fail_over_and_count

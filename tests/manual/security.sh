@@ -37,14 +37,14 @@ rotate_key_in_database() {
 }
 
 use_key_file() {
-  recipe doc/health-check.md 'Authenticate the nodes'
+  recipe doc/security.md 'Keep the key in a file'
   play openssl
   copy_key_file
   take cluster_key_file
   on_all_nodes "$taken"
   await_new_key
 
-  recipe doc/security.md 'Keep the key in a file'
+  recipe doc/security.md 'Rotate a key file'
   play openssl
   copy_key_file
   on_all_nodes '# systemctl reload primgr'

@@ -85,7 +85,7 @@ remove() {
     follow <<<"root@n1,n2,n3,w# ${taken#*# }"
     play
   else
-    commands_of doc/health-check.md 'Remove' | sed 's/^root@[a-z0-9,]*#/root@n1,n2,n3,w#/' | follow
+    commands_of doc/setup.md 'Remove the health check' | sed 's/^root@[a-z0-9,]*#/root@n1,n2,n3,w#/' | follow
   fi
   await_commits
   expect_no_errors
@@ -123,7 +123,7 @@ if is_managed; then
   upgrade_by_package
 else
   install_on_each old "$rollback_by_copy"
-  install_on_each new "$(commands_of doc/health-check.md 'Upgrade')"
+  install_on_each new "$(commands_of doc/upgrade.md 'Upgrade the health check')"
 fi
 await_healthy
 fail_over_and_count

@@ -131,7 +131,7 @@ start_pgbouncer() {
 change_servers() {
   local servers
   if is_managed; then
-    lab/commands doc/managed-node.md 'The managed node' | grep '^root@lb#' | sed "s|//n1:|//$primary:|" | follow
+    lab/commands doc/loadbalancer.md 'The generated file' | sed "s|//n1:|//$primary:|" | follow
     return
   fi
   servers=$(sql "$primary" "SELECT string_agg(node_name || ' ' || substring(conninfo FROM 'host=(\\S+)'), ' ' ORDER BY node_id)
