@@ -103,8 +103,10 @@ std::string reference_page() {
   for (const Entry& key : entries()) {
     if (!key.heading.empty()) text += "## " + key.heading + "\n\n";
     text += "### `" + key.name + "`\n\n" + paragraph(markdown(key.help, key.name));
-    text += "- Type: " + key.type + "\n- Default: " + markdown(key.value, key.name) +
-            "\n- A change needs a " + key.effect + "\n- Example: `" + key.line + "`\n\n";
+    text += "- Type: " + key.type + "\n- Default: " + markdown(key.value, key.name) + "\n";
+    if (key.effect == "reload") text += "- A reload applies a change\n";
+    if (key.line != key.name + " = " + key.value) text += "- Example: `" + key.line + "`\n";
+    text += "\n";
   }
   return text;
 }
