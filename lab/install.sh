@@ -7,17 +7,18 @@ printed_commands() { "$HERE/commands" "$HERE/../$1" "$2"; }
 # follow_commands [eventually]: runs and prints the lines of printed_commands on its standard input; with `eventually`, each until it
 # succeeds. The nodes may have other names here.
 follow_commands() {
-  local prompt command host
+  local prompt command user sign host
   while read -r prompt command; do
     command=${command//n1:/${NODES[0]}:}
+    user=${prompt%@*} sign=${prompt: -1}
     case $prompt in
       root@lb#) prompt=lb ;;
       root@n1#) prompt=${NODES[0]} ;;
       *) prompt=${NODES[*]} ;;
     esac
     for host in $prompt; do
-      say "root@$host# $command"
-      "$@" on_host "$host" root "$command" >>"$DIR/lab.log" 2>&1 ||
+      say "$user@$host$sign $command"
+      "$@" on_host "$host" "$user" "$command" >>"$DIR/lab.log" 2>&1 ||
         fail "$host: this failed: $command"$'\n'"$(tail -n 50 "$DIR/lab.log")"
     done
   done
@@ -104,6 +105,18 @@ replace_write_section() {
   cat "$DIR/edited.cfg" >"$file"
 }
 
+# add_follow_fallback HOST: edits repmgr.conf as README.md says, unless that is done. The host's own command takes the place of the
+# example's.
+add_follow_fallback() {
+  local file line
+  file=/proc/$(first_pid "$1")/root$(conf_on_hosts)
+  # A test may have moved the file, to see what primgr says without it.
+  [[ -e $file ]] && ! grep -q -e --prepare-follow "$file" || return 0
+  line=$(sed -n 's/^    \(follow_command=.*; \)repmgr standby follow .* ||/\1\\1 ||/p' "$HERE/../README.md")
+  [[ $line ]] || fail 'README.md has no line for follow_command'
+  must_on "$1" root "sed -i \"s#^follow_command *= *'\(.*\)'#$line#\" $(conf_on_hosts)"
+}
+
 ## install-health-check after run-own-services: only the health check, by the commands of README.md, which it prints. HAProxy
 ##                      also gets the manual's section for reads
 verb_install_health_check() {
@@ -112,5 +125,6 @@ verb_install_health_check() {
   cp "$HERE/../deploy/primgr.service" "$DIR"
   for host in "${NODES[@]}"; do must_on "$host" root 'cp /run/lab/primgr /run/lab/primgr.service .'; done
   replace_write_section
+  for host in "${NODES[@]}"; do add_follow_fallback "$host"; done
   follow_commands < <(printed_commands README.md 'The health check')
 }

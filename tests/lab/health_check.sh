@@ -25,12 +25,12 @@ write() {
 }
 writes_go_to() { [[ $(write 2>/dev/null) == "$1" ]]; }
 
-# All that the health check must leave alone.
+# All that the health check must leave alone, which is all but follow_command.
 fingerprint() {
   local node
   for node in "${nodes[@]}"; do
     on "$node" root "find /etc/postgresql* /etc/repmgr* /etc/default/repmgrd /etc/sudoers* /var/lib/p*sql/*/* -maxdepth 3 -type f \
-      \\( -path '/etc/*' -o -name '*.conf' \\) 2>/dev/null | sort | xargs cksum"
+      \\( -path '/etc/*' -o -name '*.conf' \\) 2>/dev/null | sort | xargs grep -v ^follow_command | cksum"
     on "$node" postgres "$pgbin/pg_dumpall --schema-only 2>/dev/null | grep -v 'restrict ' | cksum"
   done
 }
@@ -65,6 +65,11 @@ refuses_second_listener() {
   on lb root "sed -i '/^listen forgotten/,\$d' $file"
 }
 
+# repmgrd connects again when a reload has changed a setting.
+has_reloaded() {
+  [[ $(sql "$1" "SELECT max(backend_start) > (pg_stat_file('$conf')).modification FROM pg_stat_activity WHERE application_name = 'repmgr'") == t ]]
+}
+
 install_health_check() {
   local before
   before=$(fingerprint)
@@ -79,6 +84,8 @@ install_health_check() {
   check_web
   await 'all nodes vote' has_all_votes
   [[ $(fingerprint) == "$before" ]] || fail 'PostgreSQL, repmgr and sudo are unchanged'
+  says n2 "grep ^follow_command $conf" 'primgr --prepare-follow' || fail 'follow_command has the fallback'
+  await 'repmgrd has read the fallback' has_reloaded n2
   ! says lb 'haproxy -c -f /etc/haproxy/haproxy.cfg' WARNING || fail 'HAProxy has no warning'
   await 'HAProxy sends writes to n1' writes_go_to n1
 }

@@ -51,7 +51,7 @@ TEST_CASE("the installation of haproxy.cfg backs up the old file and installs no
 }
 
 // make check-health-check runs the whole script.
-TEST_CASE("README's health check routes a failover, and changes nothing in the cluster") {
+TEST_CASE("README's health check routes a failover, and changes only follow_command") {
   if (!hosts_possible("README's health check")) return;
   const Ran ran = shell(lab_variables() + " tests/lab/health_check.sh debian short 2>&1");
   CHECK_MESSAGE(ran.status == 0, ran.output);
