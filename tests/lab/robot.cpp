@@ -30,6 +30,10 @@ constexpr const char* own_scenes = "tests/lab/scenes";
 // before the fault.
 constexpr auto reaction_time = 6s;
 
+std::string title(const Scene& scene) {
+  return scene.name + " (" + level_name(scene.level) + ")";
+}
+
 // A row of the table of results.
 struct Scene_Result {
   std::string scene;
@@ -40,7 +44,7 @@ struct Scene_Result {
 };
 
 Scene_Result judge(const Scene& scene, const Outcome& outcome) {
-  Scene_Result row{scene.name, scene.ends.empty() ? "healed" : "left to the operator",
+  Scene_Result row{title(scene), scene.ends.empty() ? "healed" : "left to the operator",
                    outcome.commands.size(), outcome.lost_rows};
   if (!outcome.failure.empty()) row.result = outcome.failure + ". " + outcome.last_advice;
   row.is_as_expected = outcome.failure.empty() && outcome.lost_rows.has_value();
@@ -60,8 +64,9 @@ Scene_Result judge(const Scene& scene, const Outcome& outcome) {
 struct Log_Keeper {
   ~Log_Keeper() {
     if (!is_needed) return;
-    const std::string directory =
-        "build/logs-" + primgr::joined(primgr::split(scene.name, ' '), "-");
+    const std::string directory = "build/logs-" +
+                                  primgr::joined(primgr::split(scene.name, ' '), "-") +
+                                  (scene.level == Level::health_check ? "-health-check" : "");
     cluster.save_logs(directory);
     std::cout << "  the logs are in " << directory << '\n';
   }
@@ -82,24 +87,25 @@ bool exports_verdict(const Scene_Cluster& cluster) {
 
 // `options`: for `lab/lab up`.
 Scene_Result play(const Scene& scene, const std::string& options) try {
-  std::cout << scene.name << ": " << scene.description << '\n' << std::flush;
+  std::cout << scene.name << ": (" << level_name(scene.level) << ") " << scene.description << '\n'
+            << std::flush;
   Scene_Cluster cluster(scene, options);
   Log_Keeper logs{cluster, scene};
   cluster.apply_fault();
   std::this_thread::sleep_for(reaction_time);
   const auto is_broken = [&] { return !cluster.find_illness().empty() || has_advice(cluster); };
   if (!scene.is_round_of_campaign && !eventually(30, is_broken))
-    return {scene.name, "not played: the fault has no effect"};
+    return {title(scene), "not played: the fault has no effect"};
   if (!scene.is_round_of_campaign && !eventually(20, [&] { return exports_verdict(cluster); }))
-    return {scene.name, "the metrics lack the verdict"};
+    return {title(scene), "the metrics lack the verdict"};
   Scene_Result result = judge(scene, follow_advice(cluster, scene));
   logs.is_needed = !result.is_as_expected;
   return result;
 } catch (const std::runtime_error& error) {
-  return {scene.name, "not played: " + primgr::one_line(error.what())};
+  return {title(scene), "not played: " + primgr::one_line(error.what())};
 } catch (const doctest::detail::TestFailureException&) {
   // The other scenes are still worth their time.
-  return {scene.name, "not played: the lab failed"};
+  return {title(scene), "not played: the lab failed"};
 }
 
 // An application ends its prepared transactions sooner or later.
@@ -171,7 +177,7 @@ void play_all(const std::vector<Scene>& scenes, const std::string& options) {
   std::vector<Scene_Result> rows;
   for (const Scene& scene : scenes) {
     rows.push_back(play(scene, options));
-    std::cout << "  " << scene.name << ": " << rows.back().result << '\n' << std::flush;
+    std::cout << "  " << title(scene) << ": " << rows.back().result << '\n' << std::flush;
   }
   print_results(rows);
   for (const Scene_Result& row : rows) {
@@ -179,9 +185,17 @@ void play_all(const std::vector<Scene>& scenes, const std::string& options) {
   }
 }
 
+void play_own_scene(const std::string& name, Level level, const std::string& options = "") {
+  play_all(read_scenes(own_scenes, name, level), "--hosts debian " + options);
+}
+
 std::string variable_or(const char* name, const char* otherwise) {
   const char* const value = std::getenv(name);
   return value != nullptr && *value != '\0' ? value : otherwise;
+}
+
+std::optional<Level> selected_level() {
+  return parse_level(variable_or("LEVEL", ""));
 }
 
 // For `make robot`: each kind of cluster is made once, and then copied. Small WAL segments make
@@ -199,101 +213,102 @@ void play_on_copies(const std::vector<Scene>& scenes) {
 TEST_SUITE_BEGIN("lab");
 
 TEST_CASE("who types what --status prints has a healthy cluster, after a crash") {
-  play_all(read_scenes(own_scenes, "primary-killed"), "--hosts debian");
+  play_own_scene("primary-killed", Level::managed);
 }
 
 TEST_CASE("who types what --status prints has a healthy cluster, after a manual promotion" *
           doctest::test_suite("lab-long")) {
-  play_all(read_scenes(own_scenes, "promoted-without-repmgr"), "--hosts debian");
+  play_own_scene("promoted-without-repmgr", Level::managed);
 }
 
 TEST_CASE("who types what --status prints has a healthy cluster, after a veto" *
           doctest::test_suite("lab-long")) {
-  play_all(read_scenes(own_scenes, "failover-vetoed"), "--hosts debian");
+  play_own_scene("failover-vetoed", Level::managed);
 }
 
 TEST_CASE("--status names the error of a failed rehearsal, and advises to correct it") {
-  play_all(read_scenes(own_scenes, "rehearsal-fails"), "--hosts debian");
+  play_own_scene("rehearsal-fails", Level::managed);
 }
 
 TEST_CASE("who types what --status prints has a healthy cluster, after two promotions at once" *
           doctest::test_suite("lab-long")) {
-  play_all(read_scenes(own_scenes, "both-standbys-promoted"), "--hosts debian");
+  play_own_scene("both-standbys-promoted", Level::managed);
 }
 
 TEST_CASE("who types what --status prints has a healthy cluster, after the primary has lost WAL" *
           doctest::test_suite("lab-long")) {
-  play_all(read_scenes(own_scenes, "primary-lost-wal"), "--hosts debian");
+  play_own_scene("primary-lost-wal", Level::managed);
 }
 
 TEST_CASE("who types what --status prints has a healthy cluster, after a failover and a full stop" *
           doctest::test_suite("lab-long")) {
-  play_all(read_scenes(own_scenes, "all-stopped-after-failover"), "--hosts debian");
+  play_own_scene("all-stopped-after-failover", Level::managed);
 }
 
 TEST_CASE("a failover works although the primary has failed in the middle of a WAL record") {
-  play_all(read_scenes(own_scenes, "failure-within-record"), "--hosts debian");
+  play_own_scene("failure-within-record", Level::managed);
 }
 
 TEST_CASE("a failover works although the standbys have a WAL record up to the end of a segment" *
           doctest::test_suite("lab-long")) {
-  play_all(read_scenes(own_scenes, "failure-at-end-of-segment"), "--hosts debian");
+  play_own_scene("failure-at-end-of-segment", Level::managed);
 }
 
 TEST_CASE("a failover works although the archive ends in the middle of a WAL record" *
           doctest::test_suite("lab-long")) {
-  play_all(read_scenes(own_scenes, "archive-ends-within-record"), "--hosts debian");
+  play_own_scene("archive-ends-within-record", Level::managed);
 }
 
 TEST_CASE("a failover works although the last WAL reaches the archive late" *
           doctest::test_suite("lab-long")) {
-  play_all(read_scenes(own_scenes, "archive-gets-last-wal-late"), "--hosts debian");
+  play_own_scene("archive-gets-last-wal-late", Level::managed);
 }
 
 TEST_CASE("a witness follows the failover after a switchover" * doctest::test_suite("lab-long")) {
-  play_all(read_scenes(own_scenes, "witness-has-old-notice"), "--hosts debian --ssh");
+  play_own_scene("witness-has-old-notice", Level::managed, "--ssh");
 }
 
 TEST_CASE("a standby that notices the crash late follows past its partial record" *
           doctest::test_suite("lab-long")) {
-  play_all(read_scenes(own_scenes, "standby-elects-late"), "--hosts debian");
+  play_own_scene("standby-elects-late", Level::managed);
 }
 
 TEST_CASE("--repair follow attaches a standby that waits for the rest of a long WAL record" *
           doctest::test_suite("lab-long")) {
-  play_all(read_scenes(own_scenes, "archive-ends-within-long-record"), "--hosts debian");
+  play_own_scene("archive-ends-within-long-record", Level::managed);
 }
 
 TEST_CASE("a primary that does not listen at its address is replaced" *
           doctest::test_suite("lab-long")) {
-  play_all(read_scenes(own_scenes, "primary-does-not-listen"), "--hosts debian");
+  play_own_scene("primary-does-not-listen", Level::managed);
 }
 
 TEST_CASE("a primary whose postmaster hangs is not replaced while its sessions commit" *
           doctest::test_suite("lab-long")) {
-  play_all(read_scenes(own_scenes, "postmaster-hangs-under-load"), "--hosts debian");
+  play_own_scene("postmaster-hangs-under-load", Level::managed);
 }
 
 TEST_CASE("a primary that the standbys cannot reach is not replaced while clients commit on it" *
           doctest::test_suite("lab-long")) {
-  play_all(read_scenes(own_scenes, "primary-in-use-behind-firewall"), "--hosts debian");
+  play_own_scene("primary-in-use-behind-firewall", Level::managed);
 }
 
 TEST_CASE("the veto of --max-loss outlasts a reboot of the witness" *
           doctest::test_suite("lab-long")) {
-  play_all(read_scenes(own_scenes, "witness-reboots-during-veto"), "--hosts debian");
+  play_own_scene("witness-reboots-during-veto", Level::managed);
 }
 
 TEST_CASE("robot: the scenes of a directory" * doctest::skip(std::getenv("ROBOT") == nullptr)) {
   const std::string words = variable_or("ROBOT", "all");
-  play_on_copies(read_scenes(variable_or("SCENES", own_scenes), words == "all" ? "" : words));
+  play_on_copies(read_scenes(variable_or("SCENES", own_scenes), words == "all" ? "" : words,
+                             selected_level()));
 }
 
 TEST_CASE("repairs: a round of the campaign" * doctest::skip(std::getenv("ROUND") == nullptr)) {
   // conda-forge's servers cannot notify systemd, as Red Hat's unit expects.
   const bool is_debian_only = std::getenv("LAB_PGBIN") != nullptr;
-  play_all({draw_repair_scene(static_cast<unsigned>(from_environment("ROUND", 0)), is_debian_only)},
-           "--ssh");
+  const auto seed = static_cast<unsigned>(from_environment("ROUND", 0));
+  play_all({draw_repair_scene(seed, is_debian_only, selected_level())}, "--ssh");
 }
 
 TEST_CASE("lifetime: one cluster" * doctest::skip(std::getenv("LIFETIME") == nullptr)) {
@@ -315,6 +330,7 @@ TEST_CASE("robot: what the model draws" * doctest::skip(std::getenv("SEED") == n
   scene.name = "seed " + std::to_string(seed);
   scene.description = drawn.what;
   scene.up = seed % 2 == 1 ? "--no-repmgrd --nodes 2 --witness --names n1,n2,n3" : "--no-repmgrd";
+  scene.level = selected_level().value_or(Level::managed);
   scene.fault = drawn.lines;
   scene.begins = std::regex_replace(drawn.first, std::regex(R"([^\w -])"), R"(\$&)");
   play_on_copies({scene});

@@ -230,11 +230,22 @@ std::vector<std::string> write_unsent_wal(int megabytes) {
           "sleep 3"};
 }
 
+// Any commit would complete the record, so the clients of the workload have to wait for locks.
+std::vector<std::string> end_workload_within_record() {
+  return {
+      ("postgres@@1$ for table in ledger bulk pgbench_accounts; do setsid psql -Xc \"LOCK $table "
+       "IN SHARE MODE; SELECT pg_sleep(300)\" &>/dev/null & done"),
+      "partial-record @1"};
+}
+
 std::vector<Ingredient> primary_faults(const Layout& layout) {
   using Lines = std::vector<std::string>;
   std::vector<Ingredient> faults = {
       {"a crash", "", {"failover kill"}},
       {"a lost host that returns", "", {"failover poweroff", "boot @1"}},
+      {"a crash within a WAL record", "", end_workload_within_record() + Lines{"failover kill"}},
+      {"a host that is lost within a WAL record, and returns", "",
+       end_workload_within_record() + Lines{"failover poweroff", "boot @1"}},
       {"sessions that stall, and then a lost host",
        "",
        {("postgres@@1$ kill -STOP $(psql -XAtc \"SELECT pid FROM pg_stat_activity WHERE usename "
@@ -392,14 +403,18 @@ class Scene_Builder {
 
 }  // namespace
 
-Scene draw_repair_scene(unsigned seed, bool is_debian_only) {
+Scene draw_repair_scene(unsigned seed, bool is_debian_only, std::optional<Level> only_level) {
   std::mt19937 random(seed);
   const auto one_in = [&](unsigned count) { return random() % count == 0; };
   const auto one_of = [&](const auto& choices) { return choices[random() % choices.size()]; };
+  const Level level = only_level.value_or(one_in(2) ? Level::health_check : Level::managed);
+  const bool is_managed = level == Level::managed;
   const Layout layout = one_of(layouts());
   Scene_Builder builder(one_of(std::vector{"n", "n", "pg-", "db.a"}), layout);
   builder.add(seed % 2 == 0 || is_debian_only ? Ingredient{"Debian", "--hosts debian"}
                                               : Ingredient{"Red Hat's layout", "--hosts redhat"});
+  if (one_in(2) && !is_managed)
+    builder.add({"the changes of --check-cluster", "", {"follow-check-cluster"}});
   builder.add(invariants());
   builder.add(one_of(std::vector{busy_database("8 MB of WAL are kept", "8MB"),
                                  busy_database("24 MB of WAL are kept", "24MB")}));
@@ -408,8 +423,8 @@ Scene draw_repair_scene(unsigned seed, bool is_debian_only) {
     if (one_in(4)) builder.add(trait);
   }
   const auto limit = random() % 6;
-  if (limit < 3 && layout.allows_zero_loss) builder.add(loss_limit("--max-loss 0"));
-  if (limit == 3) builder.add(loss_limit("--max-loss 8MB"));
+  if (limit < 3 && is_managed && layout.allows_zero_loss) builder.add(loss_limit("--max-loss 0"));
+  if (limit == 3 && is_managed) builder.add(loss_limit("--max-loss 8MB"));
   if (limit == 4 && layout.allows_zero_loss) builder.add(own_synchronous_replication());
   const bool archive_fails = one_in(3), restores = one_in(3);
   builder.add(archive_fails
@@ -441,6 +456,7 @@ Scene draw_repair_scene(unsigned seed, bool is_debian_only) {
   if (archive_fails) builder.add({"", "", {"root@@1# rm /etc/archive-is-down"}});
   Scene scene = builder.scene;
   scene.name = "seed " + std::to_string(seed);
+  scene.level = level;
   scene.is_round_of_campaign = true;
   return scene;
 }

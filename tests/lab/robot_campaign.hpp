@@ -4,11 +4,14 @@
 
 #pragma once
 
+#include <optional>
+
 #include "tests/lab/robot_scene.hpp"
 
 namespace robot {
 
 // The same seed gives the same scene.
-Scene draw_repair_scene(unsigned seed, bool is_debian_only);
+// `only_level`: none to draw the level too.
+Scene draw_repair_scene(unsigned seed, bool is_debian_only, std::optional<Level> only_level);
 
 }  // namespace robot

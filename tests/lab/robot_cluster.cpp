@@ -12,6 +12,7 @@
 #include <stdexcept>
 
 #include "base/text.hpp"
+#include "tests/lab/failover_watch.hpp"
 #include "tests/lab/overdue_wait.hpp"
 
 namespace robot {
@@ -30,6 +31,18 @@ std::string repmgr_options(const Scene& scene) {
          "--repmgr-set monitor_interval_secs=1";
 }
 
+// The health check gets what --status asks for after repmgr's quickstart, and the wal_keep_size of
+// --check-cluster. The log is only for the tests to read.
+std::string level_options(Level level) {
+  if (level == Level::managed) return "";
+  return std::string("--no-setup --postgres-set 'wal_keep_size = 1GB'") +
+         " --repmgr-set \"pg_bindir = '%b'\""
+         " --repmgr-set \"conninfo = 'host=%n user=repmgr dbname=repmgr connect_timeout=2"
+         " keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=3000'\""
+         " --repmgr-set \"log_file = '" +
+         Failover_Watch::repmgrd_log + "'\"";
+}
+
 // Gives both kinds of host the same single rule for local logins, which scenes can edit.
 constexpr const char* unify_local_logins = R"sh(
   file=$(echo /etc/postgresql/*/main/pg_hba.conf)
@@ -46,6 +59,22 @@ constexpr const char* await_commit_of_session = R"sh(
   touch /tmp/session; before=$(grep -c '^INSERT' /tmp/session)
   for i in $(seq 100); do (($(grep -c '^INSERT' /tmp/session) > before)) && exit; sleep 0.1; done
   tail -n 3 /tmp/session; exit 1)sh";
+
+// The WAL writer flushes only whole pages of an open transaction. It is then stopped, because it
+// would flush the rest together with the next record of a background process.
+constexpr const char* leave_partial_record = R"sh(
+  ends_within_record() {
+    psql -XAtc "SELECT bool_and((flush_lsn - '0/0') % 8192 = 0 AND flush_lsn > replay_lsn AND
+      flush_lsn = pg_current_wal_lsn()) FROM pg_stat_replication" | grep -qx t
+  }
+  for attempt in $(seq 15); do
+    setsid psql -Xc 'INSERT INTO robot SELECT 0 FROM generate_series(1, 1000); SELECT pg_sleep(300)' &>/dev/null &
+    sleep 1
+    pkill -STOP -f ': [w]alwriter'
+    for i in $(seq 10); do ends_within_record && exit; sleep 0.1; done
+    pkill -CONT -f ': [w]alwriter'
+  done
+  exit 1)sh";
 
 // A commit may wait for a synchronous standby for ever.
 Ran call_lab_briefly(const std::string& verb) {
@@ -68,7 +97,8 @@ primgr::Site_Failover failover_in(const primgr::Cluster_Status& cluster) {
 
 Scene_Cluster::Scene_Cluster(const Scene& scene, const std::string& options)
     : scene_(scene),
-      lab_(options + " " + repmgr_options(scene) + " " + scene.up),
+      lab_(options + " " + level_options(scene.level) + " " + repmgr_options(scene) + " " +
+           scene.up),
       hosts_(lab_),
       haproxy_(lab_folder() + "/haproxy.admin", "postgres_write"),
       remaining_(lab_.nodes()) {
@@ -125,6 +155,10 @@ Ran Scene_Cluster::act(const std::string& action) {
   if (std::string node, pattern; verb == "says") {
     std::getline(words >> node >> std::ws, pattern);
     return await_text(node, pattern);
+  }
+  if (std::string node; verb == "partial-record") {
+    words >> node;
+    return hosts_.run(node, "postgres", leave_partial_record);
   }
   if (verb == "votes") {
     const auto has_all = [](const primgr::Cluster_Node* node) {

@@ -19,6 +19,8 @@ namespace {
 
 using primgr::Input_Error;
 
+constexpr Level levels[] = {Level::health_check, Level::managed};
+
 std::vector<std::string> split_words(const std::string& text) {
   std::istringstream words(text);
   return {std::istream_iterator<std::string>(words), {}};
@@ -32,10 +34,19 @@ std::string checked_regex(const std::string& text) try {
 }
 
 bool is_scene_key(const std::string& key) {
-  static const std::set<std::string> keys = {"up",     "lost",  "rows",   "allow", "alias",
-                                             "begins", "ends",  "broken", "fault", "also",
-                                             "right",  "first", "said",   "answer"};
+  static const std::set<std::string> keys = {"up",   "lost",   "rows",  "allow", "alias", "begins",
+                                             "ends", "broken", "fault", "also",  "right", "first",
+                                             "said", "answer", "needs", "lacks"};
   return keys.contains(key);
+}
+
+// The value without its mark of a level. Empty: it is marked for the other level.
+std::string value_at(Level level, const std::string& value) {
+  for (const Level marked : levels) {
+    const std::string mark = "[" + level_name(marked) + "] ";
+    if (value.starts_with(mark)) return marked == level ? value.substr(mark.size()) : "";
+  }
+  return value;
 }
 
 // `key`: empty for the description.
@@ -78,10 +89,24 @@ std::optional<Typed_Command> parse_typed_command(const std::string& line) {
   return Typed_Command{found[1], found[2], found.suffix()};
 }
 
-Scene parse_scene(const std::string& path, const std::string& text) {
+std::string level_name(Level level) {
+  return level == Level::managed ? "managed" : "health-check";
+}
+
+std::optional<Level> parse_level(const std::string& name) {
+  if (name.empty()) return std::nullopt;
+  for (const Level level : levels) {
+    if (name == level_name(level)) return level;
+  }
+  throw Input_Error("the level is health-check or managed, and not \"" + name + "\"");
+}
+
+std::optional<Scene> parse_scene(const std::string& path, const std::string& text, Level level) {
   static const std::regex key_and_colon("^([a-z]+):");
   Scene scene;
   scene.name = std::filesystem::path(path).filename();
+  scene.level = level;
+  std::set<std::string> given_keys;
   std::string key;
   int number = 0;
   for (std::string line : primgr::split(text, '\n')) {
@@ -92,17 +117,23 @@ Scene parse_scene(const std::string& path, const std::string& text) {
         if (!is_scene_key(key)) throw Input_Error("unknown key \"" + key + "\"");
         line.erase(0, key.size() + 1);
       }
-      const std::string value(primgr::trimmed(line));
-      if (!value.empty() && !value.starts_with('#')) add_value(scene, key, value);
+      const std::string value = value_at(level, std::string(primgr::trimmed(line)));
+      if (value.empty() || value.starts_with('#')) continue;
+      add_value(scene, key, value);
+      given_keys.insert(key);
     } catch (const Input_Error& error) {
       throw Input_Error(path + ":" + std::to_string(number) + ": " + error.what());
     }
   }
+  if (given_keys.contains("needs") && given_keys.contains("lacks"))
+    throw Input_Error(path + ": needs and lacks leave no level to play");
+  if (given_keys.contains(level == Level::managed ? "lacks" : "needs")) return std::nullopt;
   if (scene.fault.empty()) throw Input_Error(path + ": there is no fault");
   return scene;
 }
 
-std::vector<Scene> read_scenes(const std::string& directory, const std::string& words) {
+std::vector<Scene> read_scenes(const std::string& directory, const std::string& words,
+                               std::optional<Level> only_level) {
   const std::vector<std::string> wanted = split_words(words);
   std::set<std::string> paths;
   std::error_code error;
@@ -114,20 +145,25 @@ std::vector<Scene> read_scenes(const std::string& directory, const std::string& 
     if (wanted.empty() || std::ranges::any_of(wanted, is_in_name)) paths.insert(entry.path());
   }
   if (error) throw Input_Error(directory + ": " + error.message());
-  if (paths.empty()) {
-    throw Input_Error(directory + " has no scene" + (wanted.empty() ? "" : " named " + words));
-  }
   std::vector<Scene> scenes;
-  scenes.reserve(paths.size());
-  for (const std::string& path : paths)
-    scenes.push_back(parse_scene(path, primgr::read_file(path)));
+  for (const std::string& path : paths) {
+    for (const Level level : levels) {
+      if (only_level && level != only_level) continue;
+      if (const auto scene = parse_scene(path, primgr::read_file(path), level))
+        scenes.push_back(*scene);
+    }
+  }
+  if (scenes.empty()) {
+    throw Input_Error(directory + " has no scene" + (wanted.empty() ? "" : " named " + words) +
+                      (only_level ? " for the level " + level_name(*only_level) : ""));
+  }
   return scenes;
 }
 
 TEST_SUITE_BEGIN("scenes");
 
 TEST_CASE("a scene has a description, values and actions") {
-  const Scene scene = parse_scene("scenes/example", R"(Two hosts
+  const std::string text = R"(Two hosts
 are gone.
 lost: n1 n2
 rows: 5
@@ -141,7 +177,8 @@ answer:
   root@n3# true
 also:
   postgres@n3$ psql -c 'SELECT 1'
-)");
+)";
+  const Scene scene = parse_scene("scenes/example", text, Level::managed).value();
   CHECK(scene.name == "example");
   CHECK(scene.description == "Two hosts are gone.");
   CHECK(scene.lost == std::set<std::string>{"n1", "n2"});
@@ -154,23 +191,62 @@ also:
   CHECK(scene.also[0].text == "psql -c 'SELECT 1'");
 }
 
+TEST_CASE("a scene is played at both levels, unless it names what it needs or lacks of --setup") {
+  const auto is_played = [](const std::string& line, Level level) {
+    return parse_scene("x", "A scene.\nfault: kill n1\n" + line, level).has_value();
+  };
+  for (const Level level : levels) {
+    CHECK(is_played("", level));
+    CHECK(is_played("needs:", level));
+    CHECK(is_played("needs: the veto", level) == (level == Level::managed));
+    CHECK(is_played("lacks: the fallback", level) == (level == Level::health_check));
+  }
+}
+
+TEST_CASE("a line of a scene can be marked for one level") {
+  const std::string text = R"(A scene.
+ends: [managed] rehearsal
+fault:
+  [health-check] stop n2
+  kill n1
+)";
+  const Scene managed = parse_scene("x", text, Level::managed).value();
+  CHECK(managed.ends == "rehearsal");
+  CHECK(managed.fault == std::vector<std::string>{"kill n1"});
+  const Scene health_check = parse_scene("x", text, Level::health_check).value();
+  CHECK(health_check.ends.empty());
+  CHECK(health_check.fault == std::vector<std::string>{"stop n2", "kill n1"});
+}
+
 TEST_CASE("a mistake in a scene is reported with its file and line") {
   const auto error_in = [](const std::string& text) {
-    return error_of([&] { parse_scene("x", "A scene.\n" + text); });
+    return error_of([&] { parse_scene("x", "A scene.\n" + text, Level::managed); });
   };
   CHECK(error_in("faults:\n  kill n1") == "x:2: unknown key \"faults\"");
   CHECK(error_in("rows: many") == "x:2: \"many\" is not a number of rows");
   CHECK(error_in("allow: (") == "x:2: \"(\" is not a regular expression");
   CHECK(error_in("alias: db3") == "x:2: \"db3\" is not NAME=NODE");
   CHECK(error_in("also:\n  true") == "x:3: \"true\" is not USER@NODE$ COMMAND");
+  CHECK(error_in("needs: a\nlacks: b") == "x: needs and lacks leave no level to play");
   CHECK(error_in("up: --witness") == "x: there is no fault");
 }
 
 TEST_CASE("the scenes of make robot can be read, and are selected by words of their names") {
   CHECK(read_scenes("tests/lab/scenes").size() > 20);
-  CHECK(read_scenes("tests/lab/scenes", "primary-killed primary-host-lost").size() == 2);
+  CHECK(read_scenes("tests/lab/scenes", "primary-killed primary-host-lost").size() == 4);
   CHECK(error_of([] { read_scenes("tests/lab/scenes", "nothing"); }) ==
         "tests/lab/scenes has no scene named nothing");
+}
+
+TEST_CASE("the scenes of one level can be selected") {
+  const std::vector<Scene> scenes = read_scenes(
+      "tests/lab/scenes", "primary-killed failover-vetoed", parse_level("health-check"));
+  REQUIRE(scenes.size() == 1);
+  CHECK(scenes[0].level == Level::health_check);
+  CHECK(error_of([] { read_scenes("tests/lab/scenes", "failover-vetoed", Level::health_check); }) ==
+        "tests/lab/scenes has no scene named failover-vetoed for the level health-check");
+  CHECK(error_of([] { parse_level("both"); }) ==
+        "the level is health-check or managed, and not \"both\"");
 }
 
 TEST_SUITE_END();

@@ -3,6 +3,8 @@
 // A scene is a text file. It begins with a description, which is followed by these keys. All are
 // optional except `fault`.
 //
+//   needs: TEXT      what it needs of --setup. It is then played only on managed nodes
+//   lacks: TEXT      what of --setup must be missing. It is then played only with the health check
 //   up: OPTIONS      for `lab/lab up`
 //   lost: NODES      hosts that are gone for good, and need not come back
 //   rows: COUNT      how many acknowledged rows may be lost; default 0
@@ -14,6 +16,8 @@
 //   broken: NODES    with `ends`: nodes that need not serve any
 //   fault:           what breaks the cluster, one indented line for each action
 //   also:            commands that must succeed in the end, one indented line for each
+//
+// A value or an action that begins with `[health-check]` or `[managed]` applies only at that level.
 //
 // The keys `right`, `first`, `said` and `answer` are notes for the reader, and are ignored. So are
 // lines that begin with #. An action is one of these:
@@ -29,11 +33,13 @@
 //   says NODE REGEX      waits until --status on that node, read as one line, contains this
 //   session              opens a session through HAProxy that commits until it is closed
 //   session-commits      fails unless that session commits another row
+//   partial-record NODE  leaves a transaction open on that primary, so that the WAL of its standbys
+//                        ends within a record. The primary must fail next
 //   failover VERB [NODE] applies that verb of lab/lab to the primary, and fails unless the estimate
 //                        of --status comes true. NODE must be the estimated and the real successor
 //   ready                waits until --status says that the loss of a node is tolerated
 //   votes                waits until the primary has all votes
-//   haproxy-file         installs haproxy.cfg again, as doc/managed-node.md does
+//   haproxy-file         installs haproxy.cfg again, as doc/loadbalancer.md does
 //   blackout             all hosts lose power at once
 //   write-off NODE       the audits no longer expect its kept WAL, or a count of its last commits
 //   then ACTION          is left out if the last failover was vetoed, or `ready` has waited in vain
@@ -60,9 +66,17 @@ struct Typed_Command {
 // None: the line has no prompt.
 std::optional<Typed_Command> parse_typed_command(const std::string& line);
 
+// How primgr is installed: as in README.md, or with --setup.
+enum class Level { health_check, managed };
+
+std::string level_name(Level level);
+// None: the name is empty. Throws Input_Error if it is unknown.
+std::optional<Level> parse_level(const std::string& name);
+
 struct Scene {
   std::string name;
   std::string description;
+  Level level = Level::managed;
   std::string up;
   std::set<std::string> lost;
   std::size_t rows = 0;
@@ -79,11 +93,14 @@ struct Scene {
   bool ends_when_healthy = false;
 };
 
-// Throws Input_Error, which names the file and the line.
-Scene parse_scene(const std::string& path, const std::string& text);
+// None: the scene is not played at that level. Throws Input_Error, which names the file and the
+// line.
+std::optional<Scene> parse_scene(const std::string& path, const std::string& text, Level level);
 
 // The scenes of a directory, in the order of their names. `words`: only those whose name contains
-// one of these words; empty: all. Throws Input_Error, also if there is none.
-std::vector<Scene> read_scenes(const std::string& directory, const std::string& words = "");
+// one of these words; empty: all. `only_level`: none for each level of a scene. Throws Input_Error,
+// also if there is none.
+std::vector<Scene> read_scenes(const std::string& directory, const std::string& words = "",
+                               std::optional<Level> only_level = std::nullopt);
 
 }  // namespace robot

@@ -33,15 +33,6 @@ struct Layout {
   bool allows_zero_loss;
 };
 
-// The edits that the manual asks of an operator who does not run --setup.
-std::string settings_by_hand() {
-  return std::string(" --no-setup --postgres-set 'wal_keep_size = 1GB'") +
-         " --repmgr-set \"conninfo = 'host=%n user=repmgr dbname=repmgr connect_timeout=2"
-         " keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=3000'\""
-         " --repmgr-set \"log_file = '" +
-         Failover_Watch::repmgrd_log + "'\"";
-}
-
 std::string draw_setup(Dice& dice, const Layout& layout) {
   if (dice.one_in(4)) return "";
   std::string options = "--outage 15s";
@@ -436,7 +427,8 @@ Round draw_round(unsigned seed) {
       layout.name + (has_setup ? ", --setup " + round.setup : ", without --setup");
   // Small segments and buffers make a host cheap to copy and to start.
   round.scene.up = "--hosts debian --wal-segsize 1 --postgres-set 'shared_buffers = 16MB' " +
-                   (layout.up + (has_setup ? "" : settings_by_hand()));
+                   std::string(layout.up);
+  round.scene.level = has_setup ? robot::Level::managed : robot::Level::health_check;
   round.scene.ends_when_healthy = true;
   return round;
 }
