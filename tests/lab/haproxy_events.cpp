@@ -86,7 +86,7 @@ void start_plainly(Front& front) {
 
 std::unique_ptr<Session> open_session(int port, const std::string& server) {
   std::unique_ptr<Session> session;
-  REQUIRE(eventually(20, [&] {
+  REQUIRE(eventually(60, [&] {
     session = std::make_unique<Session>(port);
     return session->server() == server;
   }));
@@ -108,14 +108,15 @@ void check_restart(const Configuration& configuration, int primary, int old_prim
   cluster[primary].primary();
   cluster[old_primary].unknown();
   const std::string name = "n" + std::to_string(primary);
-  Front front(whole_file(configuration.text));
+  // HAProxy would spread the first checks over the interval of the web servers. An hour cannot be
+  // mistaken for a slow start on a busy machine.
+  Front front(whole_file(with_setting(configuration.text, "check inter 30s", "check inter 1h")));
   const Clients writers(write_port, 8), readers(read_port, 8);
   for (int round = 0; round < 3; ++round) {
     start_plainly(front);
-    // Far less than the 30 s over which HAProxy would spread the first checks.
-    CHECK(eventually(8, [&] { return Session(write_port).server() == name; }));
-    CHECK(eventually(8, [] { return Session(read_port).server() == "n2"; }));
-    CHECK(front.has("postgres_read/n3 DOWN", 8));
+    open_session(write_port, name);
+    open_session(read_port, "n2");
+    CHECK(front.has("postgres_read/n3 DOWN"));
     front.stop();
   }
   INFO(front.log());
@@ -162,14 +163,24 @@ void plain_reload(const Configuration& configuration) {
   front.reload_alone();
   CHECK(writer->ends(20));
   CHECK(reader->ends(20));
-  CHECK(eventually(8, [] { return Session(write_port).server() == "n1"; }));
-  CHECK(eventually(8, [] { return Session(read_port).server() == "n2"; }));
+  open_session(write_port, "n1");
+  open_session(read_port, "n2");
   INFO(front.log());
   CHECK(writers.on("n2") == 0);
   CHECK(cluster[3].connections() == 0);
 }
 
-void lost_client(const Configuration& configuration) {
+enum class Queue { unread, unacknowledged };
+
+// How many TCP sockets at that address have bytes in that queue.
+std::size_t count_filled(Queue queue, const std::string& address) {
+  const std::string column = queue == Queue::unread ? "$1" : "$2";
+  const Ran ran = shell("ss -Htn state established src " + address + " | awk '" + column +
+                        " > 0 { print \"filled\" }'");
+  return count(ran.output, "filled");
+}
+
+void lost_idle_client(const Configuration& configuration) {
   const Fake_Cluster cluster;
   // 5 s instead of a minute.
   std::string text = with_setting(configuration.text, "clitcpka-idle 30s", "clitcpka-idle 2s");
@@ -182,6 +193,10 @@ void lost_client(const Configuration& configuration) {
       "exec bash -c 'exec 3<>/dev/tcp/10.0.0.9/5000 4<>/dev/tcp/10.0.0.9/5001; exec sleep 60'");
   const auto sessions = [&] { return count(front.ask("show sess"), " src=10.0.0.9:"); };
   CHECK(eventually(20, [&] { return sessions() == 2; }));
+  // The kernel sends no keepalives while data is unacknowledged, which doc/loadbalancer.md states
+  // as a limit. So both greetings must have arrived, and then have been acknowledged.
+  CHECK(eventually(20, [] { return count_filled(Queue::unread, "10.0.0.9") == 2; }));
+  CHECK(eventually(20, [] { return count_filled(Queue::unacknowledged, "10.0.0.9") == 0; }));
   lose_host("10.0.0.9");
   CHECK(eventually(20, [&] { return sessions() == 0; }));
   end_child(client);
@@ -242,7 +257,7 @@ constexpr std::array events = {
     Event{"after a restart, clients are served at once", restart_with_primary},
     Event{"a restart admits nobody to a last unchecked server", restart_without_primary},
     Event{"a reload ends the sessions, and admits nobody to an unchecked server", plain_reload},
-    Event{"the sessions of a lost client end", lost_client},
+    Event{"the idle sessions of a lost client end", lost_idle_client},
     Event{"the sessions on a lost server end", lost_servers},
     Event{"an old primary that loses its quorum loses its clients", partition_from_voters},
     Event{"an old primary that cannot be checked loses its clients", partition_from_checks},

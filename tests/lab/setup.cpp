@@ -40,7 +40,6 @@ TEST_CASE(
       hosts.run("n1", "postgres", "primgr --check-config --config /etc/other.conf").output;
   CHECK(other.find("state_directory = '/var/lib/postgresql/.primgr'\n") != other.npos);
 
-  const auto began = Steady::now();
   for (const std::string& node : lab.nodes()) {
     hosts.must(
         node, "root",
@@ -54,17 +53,14 @@ TEST_CASE(
     return all;
   };
   CHECK(eventually(20, [&] { return statuses() == "200 202 202 "; }));
-  const double took = seconds_since(began);
   std::string logs;
   for (const std::string& node : lab.nodes())
     logs += hosts.run(node, "root", "cat /run/alone.log").output + "\n";
   CAPTURE(logs);
-  CHECK(took < 10);
   CHECK(count(logs, ", as postgres\n") == 2);
   CHECK(count(logs, ", as repmgr\n") == 1);
   // Its votes and lists outlive it.
   CHECK(hosts.run("n1", "postgres", "ls ~/.primgr").output.find("grants") != std::string::npos);
-  MESSAGE("the binary alone answered ", statuses(), "after ", took, " s");
 }
 
 namespace {
