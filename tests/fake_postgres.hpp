@@ -14,6 +14,7 @@
 #include <functional>
 #include <initializer_list>
 #include <list>
+#include <map>
 #include <optional>
 #include <stdexcept>
 #include <string>
@@ -69,7 +70,8 @@ inline std::string pg_table(std::size_t columns, const std::vector<Pg_Row>& rows
 // that can be done without waiting. So one thread can drive both sides.
 class Fake_Postgres {
  public:
-  // Its answer to a query. None: the connection ends.
+  // Its answer to a query. None: the connection ends. For a statement that the client has prepared
+  // after the start of its session, it gets the text of that statement.
   using Answer = std::function<std::optional<std::string>(const std::string& sql)>;
 
   explicit Fake_Postgres(Answer answer)
@@ -101,6 +103,9 @@ class Fake_Postgres {
 
   // The version that it reports.
   std::string version = "18.0";
+  bool is_superuser = false;
+  // The name of each statement that a client has prepared after the start of its session.
+  std::vector<std::string> prepared;
   static constexpr std::size_t backend = 7;
   // The start-up parameters of clients: keywords and values, with a zero byte after each.
   std::vector<std::string> started;
@@ -157,7 +162,45 @@ class Fake_Postgres {
     int fd;
     std::string in, last;
     bool greeted, refused;
+    std::map<std::string, std::string> statements = {};  // prepared ones, by name
   };
+
+  // Carries out the commands DEALLOCATE and PREPARE at the front of `sql`, and replaces EXECUTE by
+  // the text of the statement. Returns the tags of those commands.
+  std::string expand(Client& client, std::string& sql) {
+    const std::string name = sql.substr(sql.rfind(' ') + 1);
+    const std::string deallocate = "DEALLOCATE " + name + "; ",
+                      prepare = "PREPARE " + name + " AS ", execute = "EXECUTE " + name;
+    std::string tags;
+    if (sql.starts_with(deallocate)) {
+      client.statements.erase(name);
+      sql.erase(0, deallocate.size());
+      tags += pg_complete("DEALLOCATE");
+    }
+    if (sql.starts_with(prepare)) {
+      // As in PostgreSQL, an existing statement stays.
+      client.statements.emplace(name, sql.substr(prepare.size(), sql.rfind(';') - prepare.size()));
+      prepared.push_back(name);
+      sql = execute;
+      tags += pg_complete("PREPARE");
+    }
+    if (sql == execute && client.statements.contains(name)) sql = client.statements[name];
+    return tags;
+  }
+
+  // The first query of a session begins with a transaction that sets the session up.
+  std::optional<std::string> answer_query(Client& client, const std::string& query) {
+    const auto end_of = [](const std::string& text, const std::string& part) {
+      const std::size_t at = text.find(part);
+      return at == text.npos ? 0 : at + part.size();
+    };
+    const std::size_t begin = end_of(query, "COMMIT; ");
+    client.last = query.substr(begin);
+    const std::string tags = expand(client, client.last);
+    std::optional<std::string> reply = answer_(query.substr(0, begin) + client.last);
+    if (reply) reply->insert(end_of(*reply, pg_complete("COMMIT")), tags);
+    return reply;
+  }
 
   bool serve(Client& client) {
     if (client.refused) return keeps_refused;
@@ -188,14 +231,14 @@ class Fake_Postgres {
       if (!client.greeted) {
         client.greeted = true;
         reply = pg_message('R', big_endian(0, 4)) +
-                pg_message('S', std::string("is_superuser\0off\0", 17)) +
+                pg_message('S', std::string("is_superuser") + '\0' + (is_superuser ? "on" : "off") +
+                                    '\0') +
                 pg_message(
                     'S', "server_version" + std::string(1, '\0') + version + std::string(1, '\0')) +
                 pg_message('K', big_endian(backend, 4) + big_endian(1, 4)) + pg_ready();
         started.push_back(message->substr(1));
       } else if (message->front() == 'Q') {
-        client.last = message->substr(1, message->size() - 2);
-        reply = answer_(client.last);
+        reply = answer_query(client, message->substr(1, message->size() - 2));
       }
       if (!reply) return false;
       ::send(client.fd, reply->data(), reply->size(), MSG_NOSIGNAL);

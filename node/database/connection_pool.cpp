@@ -44,6 +44,7 @@ void Connection_Pool::close() {
   open_ -= closing_.size() + idle_.size();
   closing_.clear();
   idle_.clear();
+  statements_.clear();
 }
 
 PGconn* Connection_Pool::take() {
@@ -68,8 +69,14 @@ void Connection_Pool::put(PGconn* connection) try {
   discard(connection);  // the list of idle connections cannot grow
 }
 
+Prepared_Statements& Connection_Pool::statements_of(const PGconn* connection) {
+  const Mutex_Lock lock(mutex_);
+  return statements_[connection];
+}
+
 void Connection_Pool::discard(PGconn* connection) {
   const Mutex_Lock lock(mutex_);
+  statements_.erase(connection);
   const int fd = connection ? PQsocket(connection) : -1;
   if (fd < 0) {
     PQfinish(connection);

@@ -25,7 +25,8 @@ constexpr Time connect_interval = 1min;
 // The same if the database refuses all of them: repmgr.nodes cannot be read meanwhile.
 constexpr Time refusal_interval = 5s;
 
-// How many times an exchange is repeated after a lost connection or a blocked statement.
+// How many times an exchange is repeated after a lost connection, or a statement that was blocked
+// or must be prepared again.
 constexpr int max_retries = 10;
 
 // Another database than that in conninfo: each server has it, and everybody may connect to it.
@@ -467,7 +468,13 @@ void Database::send(Exchange& exchange) {
   exchange.phase = Phase::asking;
   exchange.events = POLLIN | POLLOUT;
   const std::string before = exchange.prepared ? "" : preparation(exchange.connection);
-  PQsendQuery(exchange.connection, (before + sql_of(exchange.statement)).c_str());
+  std::string sql = sql_of(exchange.statement);
+  // The pulse is part of preparation(), and PostgreSQL cannot prepare a DO block.
+  if (sql.starts_with("SELECT")) {
+    Prepared_Statements& prepared = pool_.statements_of(exchange.connection);
+    sql = prepared.query(statements[exchange.statement].name, std::move(sql));
+  }
+  PQsendQuery(exchange.connection, (before + sql).c_str());
 }
 
 // The connection failed. If it was established, another connection is tried, since the server may
@@ -638,11 +645,18 @@ bool Database::read_results(Exchange& exchange) {
     }
     if (exchange.phase == Phase::asking && !exchange.prepared && status == PGRES_COMMAND_OK) {
       exchange.prepared = PQcmdStatus(result.get()) == std::string_view("COMMIT");
-    } else {
+    } else if (!pool_.statements_of(exchange.connection).confirm(PQcmdStatus(result.get()))) {
       exchange.answer = std::move(result);
     }
   }
   return false;
+}
+
+bool Database::must_prepare_again(Exchange& exchange, const char* sqlstate) {
+  if (!sqlstate || !exchange.prepared) return false;
+  Prepared_Statements& prepared = pool_.statements_of(exchange.connection);
+  return prepared.invalidate(statements[exchange.statement].name, sqlstate) &&
+         exchange.retries++ < max_retries;
 }
 
 // Handles the answer to a query, and sends the next one. True when the exchange is over. If there
@@ -650,6 +664,11 @@ bool Database::read_results(Exchange& exchange) {
 bool Database::take_answer(Exchange& exchange) {
   const PGresult* const answer = exchange.answer.get();
   const char* sqlstate = PQresultErrorField(answer, PG_DIAG_SQLSTATE);
+  if (must_prepare_again(exchange, sqlstate)) {
+    exchange.answer.reset();
+    send(exchange);
+    return false;
+  }
   Result result{answer, exchange.asked_at, problem_of(answer),
                 exchange.prepared && sqlstate && is_blocked(sqlstate)};
   if (exchange.phase == Phase::checking) {

@@ -20,6 +20,7 @@
 #include "base/error.hpp"
 #include "base/mutex.hpp"
 #include "node/database/libpq_versions.hpp"
+#include "node/database/prepared_statements.hpp"
 #include "node/rules/model.hpp"
 
 namespace primgr {
@@ -54,6 +55,8 @@ class Connection_Pool {
   // than `spare` free slots. The caller must call put() or discard() later.
   bool reserve(std::size_t spare = 0);
   void put(PGconn* connection);
+  // What the session of a connection has prepared. It belongs to the caller as the connection does.
+  Prepared_Statements& statements_of(const PGconn* connection);
   // Cancels the connection's statement and shuts down the client's side. The slot becomes free when
   // reap_closed() finds that the server has closed its side. Null: frees a slot that was reserved.
   void discard(PGconn* connection);
@@ -87,6 +90,7 @@ class Connection_Pool {
   mutable Mutex mutex_;
   std::deque<PGconn*> idle_ GUARDED_BY(mutex_);
   std::vector<Closing> closing_ GUARDED_BY(mutex_);
+  std::map<const PGconn*, Prepared_Statements> statements_ GUARDED_BY(mutex_);
   std::size_t open_ GUARDED_BY(mutex_) = 0;
 };
 
@@ -116,8 +120,8 @@ struct Database_Settings {
 // nodes remains in use.
 //
 // The server must not suffer: each session has its own statement_timeout and lock_timeout,
-// statements are sent one by one, each in its own transaction, and an abandoned statement is
-// cancelled.
+// statements are prepared and are sent one by one, each in its own transaction, and an abandoned
+// statement is cancelled.
 //
 // A server that refuses a connection lives. So an error is not taken for a server that is down:
 // 1. The pulse asks in another database, `postgres`, if its own one refuses: it was renamed, or is
@@ -186,6 +190,7 @@ class Database {
   };
   // A statement, and the function that stores its result.
   struct Statement {
+    const char* name;  // as a prepared statement
     const char* sql;
     void (*store)(Database& database, Result& result);
     // For how long it is skipped after it succeeded, or failed. That is blocked_interval at least
@@ -259,6 +264,8 @@ class Database {
   void note_end(const Exchange& exchange);
   void send(Exchange& exchange);
   bool read_results(Exchange& exchange);
+  // After an error: whether to send the statement again at once, with a new preparation.
+  bool must_prepare_again(Exchange& exchange, const char* sqlstate);
   bool take_answer(Exchange& exchange);
   void connection_lost(Exchange& exchange);
   // The process that listens at the other end of a Unix socket, which is the server's first one. 0:

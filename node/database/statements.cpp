@@ -209,7 +209,7 @@ void Database::Result::read_row(int row, auto&... to) const {
 
 // What has no schema here is PostgreSQL's own: see preparation().
 const Database::Statement Database::statements[] = {
-    {"EXECUTE primgr_pulse",
+    {"primgr_pulse", "EXECUTE primgr_pulse",
      [](Database& database, Result& result) {
        const std::string answer = result.text(0);
        if (result.problem.empty() &&
@@ -232,7 +232,8 @@ const Database::Statement Database::statements[] = {
     // Asked in each survey, because --setup revokes the direct privileges while the daemon runs. A
     // schema that another role has created under that name is not used, unless that role decides
     // what the nodes are anyway.
-    {"SELECT bool_or(p.proname = 'nodes'), bool_or(p.proname = 'faults'),"
+    {"primgr_schema",
+     "SELECT bool_or(p.proname = 'nodes'), bool_or(p.proname = 'faults'),"
      " bool_or(p.proname = 'get_new_primary')"
      " FROM pg_namespace AS n JOIN pg_roles AS r ON r.oid = n.nspowner"
      " JOIN pg_proc AS p ON p.pronamespace = n.oid"
@@ -245,7 +246,8 @@ const Database::Statement Database::statements[] = {
                          database.has_notice_function_);
        }
      }},
-    {"SELECT s.allow_older_nodes, left(k.key, 256)"
+    {"primgr_keys",
+     "SELECT s.allow_older_nodes, left(k.key, 256)"
      " FROM primgr.settings AS s LEFT JOIN primgr.cluster_keys AS k ON true"
      " ORDER BY k.generation DESC LIMIT 3",
      [](Database& database, Result& result) {
@@ -259,7 +261,8 @@ const Database::Statement Database::statements[] = {
        database.use_keys_(std::move(read));
      },
      always, blocked_interval},
-    {"SELECT CASE WHEN r THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END,"
+    {"primgr_replication",
+     "SELECT CASE WHEN r THEN pg_last_wal_replay_lsn() ELSE pg_current_wal_lsn() END,"
      " CASE WHEN NOT r THEN pg_walfile_name(pg_current_wal_lsn()) END, w.pid, w.status,"
      " CASE WHEN r THEN"
      " coalesce(w.received_tli, (SELECT timeline_id FROM pg_control_checkpoint())) END,"
@@ -312,7 +315,8 @@ const Database::Statement Database::statements[] = {
     // Without a WAL receiver, the timeline above is that of the last restartpoint, which may be
     // minutes old. That of what is replayed now is in the name of the WAL file from which it comes.
     // A restored file of a newer timeline takes the place of an older one.
-    {"SELECT max(left(f.name, 8)) FROM pg_ls_waldir() AS f,"
+    {"primgr_timeline",
+     "SELECT max(left(f.name, 8)) FROM pg_ls_waldir() AS f,"
      " (SELECT pg_last_wal_replay_lsn() - '0/1'::pg_lsn AS position,"
      " pg_size_bytes(current_setting('wal_segment_size')) AS size) AS r"
      " WHERE length(f.name) = 24 AND right(f.name, 16) ="
@@ -327,7 +331,7 @@ const Database::Statement Database::statements[] = {
     // A statement of its own, so that a server that denies this right can still answer the others.
     // The identifier does not change while the server runs. SQL shows it as a signed number,
     // although it is unsigned in PostgreSQL.
-    {"SELECT system_identifier FROM pg_control_system()",
+    {"primgr_system", "SELECT system_identifier FROM pg_control_system()",
      [](Database& database, Result& result) {
        if (result.blocked) {
          database.due_[system] = result.asked_at + blocked_interval;
@@ -338,7 +342,8 @@ const Database::Statement Database::statements[] = {
      },
      never, never},
     // A subscription is no standby.
-    {"SELECT application_name, client_addr,"
+    {"primgr_standbys",
+     "SELECT application_name, client_addr,"
      " CASE WHEN EXISTS (SELECT FROM pg_replication_slots AS s"
      " WHERE s.active_pid = r.pid AND s.slot_type = 'logical') THEN 'logical' ELSE state END,"
      " sync_state, replay_lsn, extract(epoch FROM replay_lag),"
@@ -359,7 +364,7 @@ const Database::Statement Database::statements[] = {
        }
      }},
     // For people only, so it need not come with each look. Its SQL is that of notes_sql().
-    {"",
+    {"primgr_notes", "",
      [](Database& database, Result& result) {
        Notes_Row row;
        int index = 0;
@@ -383,7 +388,7 @@ const Database::Statement Database::statements[] = {
        database.facts_.notes = std::move(read);
      },
      notes_interval, denied_interval},
-    {"SELECT primgr.pending_promotion()",
+    {"primgr_promotion", "SELECT primgr.pending_promotion()",
      [](Database& database, Result& result) {
        Server_Notes& known = database.facts_.notes;
        if (result.blocked) database.due_[promotion] = result.asked_at + blocked_interval;
@@ -397,7 +402,8 @@ const Database::Statement Database::statements[] = {
     // It is a table, so other sessions may lock it, and the statements above must not wait for it.
     // Rows and fields are bounded, so that no content of the table can exhaust this process's
     // memory.
-    {"SELECT node_id, left(node_name, 256), left(location, 256), left(type, 256), active,"
+    {"primgr_nodes",
+     "SELECT node_id, left(node_name, 256), left(location, 256), left(type, 256), active,"
      " CASE WHEN octet_length(conninfo) <= 8192 THEN conninfo END,"
      " priority, upstream_node_id, left(config_file, 1024)"
      " FROM repmgr.nodes ORDER BY node_id LIMIT 10000",
@@ -427,13 +433,14 @@ const Database::Statement Database::statements[] = {
     // Whether a standby that fell behind can still get all that it needs. For people only, and a
     // folder of many files is slow to read, so repmgr.nodes does not wait for it. The role of an
     // earlier version has no right to read it.
-    {"SELECT min(right(f.name, 16)), pg_size_bytes(current_setting('wal_segment_size'))"
+    {"primgr_oldest_wal",
+     "SELECT min(right(f.name, 16)), pg_size_bytes(current_setting('wal_segment_size'))"
      " FROM pg_ls_waldir() AS f WHERE f.name ~ '^[0-9A-F]{24}$'",
      [](Database& database, Result& result) {
        database.facts_.notes.oldest_wal = read_wal_begin(result.text(0), result.text(1));
      },
      oldest_wal_interval, 1h},
-    {"SELECT * FROM primgr.faults()",
+    {"primgr_faults", "SELECT * FROM primgr.faults()",
      [](Database& database, Result& result) {
        Server_Faults read;
        result.read_row(0, read.archiver_fails, read.quoted_setting, read.lacks_dbname);

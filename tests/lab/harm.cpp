@@ -247,7 +247,7 @@ TEST_CASE("harm: backends that hang while they read repmgr.nodes change no answe
     const auto stop = [&] {
       PGresult* result = PQexec(watcher.get(),
                                 "SELECT pid FROM pg_stat_activity WHERE usename = 'primgr'"
-                                " AND state = 'active' AND query LIKE 'SELECT node_id%'");
+                                " AND state = 'active' AND query LIKE '%EXECUTE primgr_nodes'");
       for (int r = 0; r < PQntuples(result); ++r) {
         const pid_t pid = std::atoi(PQgetvalue(result, r, 0));
         if (hanging.insert(pid).second) kill(pid, SIGSTOP);
@@ -300,7 +300,7 @@ TEST_CASE("harm: pg_terminate_backend changes no answer, and in a loop leaves no
       CHECK(eventually(20, [&] {
         return Harm::run(connection.get(),
                          "SELECT 1 / count(*) FROM pg_stat_activity WHERE usename = 'primgr'"
-                         " AND state = 'idle' AND query LIKE 'EXECUTE%'") == "";
+                         " AND state = 'idle' AND query LIKE 'EXECUTE primgr_pulse'") == "";
       }));
     });
     check_only(n1, 200);
@@ -374,7 +374,7 @@ TEST_CASE("harm: the database is renamed for a while: no answer changes" *
     CHECK(eventually(20, [&] {
       return Harm::run(elsewhere.get(),
                        "SELECT 1 / count(*) FROM pg_stat_activity WHERE usename = 'primgr'"
-                       " AND datname = 'repmgr' AND query LIKE 'SELECT node_id%'") == "";
+                       " AND datname = 'repmgr' AND query LIKE '%EXECUTE primgr_nodes'") == "";
     }));
     check_only(n1, 200);
     check_only(n2, 202);
@@ -402,7 +402,7 @@ TEST_CASE("harm: a user-defined operator is not run as primgr's role") {
   CHECK(eventually(20, [&] {
     return harm.lab.sql("n2",
                         "SELECT count(*) FROM pg_stat_activity WHERE usename = 'primgr'"
-                        " AND query LIKE 'SELECT node_id%'") == "1";
+                        " AND query LIKE '%EXECUTE primgr_nodes'") == "1";
   }));
   CHECK(harm.lab.answers("n2", 200, "/replica?lag=16MB"));
   INFO(harm.lab.ask("n2", "/replica?lag=16MB").body);

@@ -9,10 +9,12 @@
 #include <optional>
 
 #include "base/file.hpp"
+#include "base/text.hpp"
 #include "node/database/conninfo.hpp"
 #include "node/database/database.hpp"
 #include "tests/fake_postgres.hpp"
 #include "tests/state_folder.hpp"
+#include "tests/support.hpp"
 #include "tests/world.hpp"
 
 using namespace primgr;
@@ -309,6 +311,39 @@ TEST_CASE("each session begins with its settings") {
   CHECK_FALSE(facts.reachable);
   CHECK(facts.problem == "no such thing");
   CHECK(refusing.database.connections() <= 1);
+}
+
+TEST_CASE("a session prepares a statement once, and again when its text changes") {
+  Faked faked(1);
+  const auto preparations = [&] {
+    return std::ranges::count(faked.server.prepared, "primgr_nodes");
+  };
+  for (int look = 0; look < 3; ++look) CHECK(faked.look().nodes_known);
+  CHECK(preparations() == 1);
+  faked.server.disconnect();
+  CHECK(faked.look().nodes_known);
+  CHECK(preparations() == 2);
+  faked.answers["SELECT bool_or("] = pg_table(3, {{"t", "t", "t"}});
+  for (int look = 0; look < 3; ++look) CHECK(faked.look().nodes_known);
+  CHECK(preparations() == 3);
+  CHECK(count(joined(faked.asked), "FROM primgr.nodes()") == 3);
+}
+
+TEST_CASE("an error that a new preparation does not cure is reported after a few attempts") {
+  const std::map<std::string, int> attempts = {
+      {"42501", 1}, {"0A000", 2}, {"26000", 11}, {"42P05", 11}};
+  for (const auto& expected : attempts) {
+    CAPTURE(expected.first);
+    Faked faked(1);
+    REQUIRE(faked.look().nodes_known);
+    faked.asked.clear();
+    const auto working =
+        std::exchange(faked.answers["SELECT node_id"], pg_error(expected.first, "no") + pg_ready());
+    CHECK(faked.look().problem == "no");
+    CHECK(faked.count_asked("SELECT node_id") == expected.second);
+    faked.answers["SELECT node_id"] = working;
+    CHECK(faked.look().nodes_known);
+  }
 }
 
 TEST_CASE("a connection pooler is refused before anything is set in its sessions") {
