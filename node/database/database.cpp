@@ -697,7 +697,6 @@ bool Database::take_answer(Exchange& exchange) {
       return due_[statement] - exchange.asked_at > (urgent_ ? blocked_interval : Time::zero()) ||
              (statement == keys && !has_schema_) || (statement == timeline && !from_archive) ||
              (statement == promotion && !can_read_promotion()) ||
-             (statement == faults && !has_current_schema_) ||
              (statement == nodes && PQdb(exchange.connection) != own_database_);
     };
     const int end = is_pulse ? pulse + 1 : statement_end;

@@ -183,16 +183,32 @@ std::string notes_sql() {
          " CAST(current_setting('recovery_min_apply_delay') AS interval) AS delay";
 }
 
-}  // namespace
-
-std::string promotion_sql() {
-  constexpr std::string_view quote = "$promotion$";
+// The body of a function of deploy/primgr.sql, which stands between two such dollar quotes.
+std::string function_body(const std::string& name, std::string_view quote) {
   const std::string_view script =
 #include "primgr.sql.inc"
       ;
-  const std::size_t begin = script.find(quote) + quote.size();
+  const std::size_t opening = script.find(quote, script.find("FUNCTION " + name));
+  const std::size_t begin = script.find_first_not_of(" \n", opening + quote.size());
+  return std::string(script.substr(begin, script.find(quote, begin) - begin));
+}
+
+// What any role can read of primgr.faults(). The statistics show an archiver that fails, but not
+// one that hangs, so they never show that archiving works. pg_settings omits primary_conninfo
+// unless the role may read it.
+constexpr const char* unprivileged_faults_sql =
+    "SELECT CASE WHEN last_failed_time > coalesce(last_archived_time, '-infinity') AND"
+    " (current_setting('archive_mode') = 'always' OR"
+    " current_setting('archive_mode') = 'on' AND NOT pg_is_in_recovery()) THEN true END, NULL,"
+    " CASE WHEN pg_is_in_recovery() AND current_setting('sync_replication_slots', true) = 'on' THEN"
+    " (SELECT setting !~ 'dbname *=|^postgres(ql)?://[^/]*/[^?]' FROM pg_settings"
+    " WHERE name = 'primary_conninfo') END FROM pg_stat_archiver";
+
+}  // namespace
+
+std::string promotion_sql() {
   return "DO $$ DECLARE waits_for text; BEGIN " +
-         std::string(script.substr(begin, script.rfind(quote) - begin)) +
+         function_body("primgr.pending_promotion", "$promotion$") +
          "; PERFORM set_config('primgr.waits_for', waits_for, false); END $$;"
          " SELECT current_setting('primgr.waits_for')";
 }
@@ -459,6 +475,8 @@ void Database::note_commit_wait(Server_Notes& read, std::optional<Lsn> flushed) 
 
 std::string Database::sql_of(int statement) const {
   if (statement == promotion && !has_current_schema_) return promotion_sql();
+  if (statement == faults && !has_current_schema_)
+    return facts_.superuser ? function_body("primgr.faults", "$$") : unprivileged_faults_sql;
   std::string sql = statement == notes ? notes_sql() : statements[statement].sql;
   if (constexpr std::string_view place = "{has notice}"; statement == notes) {
     const bool can_read = !has_schema_ || has_notice_function_;

@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <fstream>
 #include <optional>
+#include <set>
 
 #include "base/file.hpp"
 #include "base/text.hpp"
@@ -327,6 +328,25 @@ TEST_CASE("a session prepares a statement once, and again when its text changes"
   for (int look = 0; look < 3; ++look) CHECK(faked.look().nodes_known);
   CHECK(preparations() == 3);
   CHECK(count(joined(faked.asked), "FROM primgr.nodes()") == 3);
+}
+
+TEST_CASE("without the schema, only the keys and a superuser's statement are left out") {
+  const auto statements_of = [](const char* has_schema, bool is_superuser) {
+    Faked faked(1);
+    faked.server.is_superuser = is_superuser;
+    faked.answers["EXECUTE primgr_pulse"] = pg_table(1, {{"t"}});
+    faked.answers["SELECT bool_or("] = pg_table(3, {Pg_Row(3, has_schema)});
+    faked.look();
+    std::set<std::string> names(faked.server.prepared.begin(), faked.server.prepared.end());
+    if (faked.count_asked(promotion_sql()) > 0) names.insert("primgr_promotion");
+    return names;
+  };
+  // Whatever is erased here belongs in the manual's list: see tests/lab/without_schema.cpp.
+  std::set<std::string> expected = statements_of("t", false);
+  CHECK(expected.erase("primgr_keys") == 1);
+  CHECK(statements_of("f", true) == expected);
+  CHECK(expected.erase("primgr_promotion") == 1);
+  CHECK(statements_of("f", false) == expected);
 }
 
 TEST_CASE("an error that a new preparation does not cure is reported after a few attempts") {
