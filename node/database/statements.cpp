@@ -170,6 +170,10 @@ constexpr Notes_Column notes_columns[] = {
     // See sql_of().
     {into<&Notes_Row::repmgrd_has_notice>, "{has notice}"},
     {into<&Notes_Row::has_restore_command>, "current_setting('restore_command') <> ''"},
+    {into<&Notes_Row::fixed_timeline>,
+     "CASE WHEN pg_is_in_recovery() THEN"
+     " nullif(current_setting('recovery_target_timeline'), 'latest') END"},
+    {into<&Notes_Row::replay_awaits_wal>, "replay_awaits_wal"},
 };
 
 std::string notes_sql() {
@@ -178,8 +182,10 @@ std::string notes_sql() {
   return "SELECT " + joined(columns) +
          " FROM (SELECT count(*) FILTER (WHERE backend_type = 'client backend'),"
          " bool_or(wait_event ~* '^wal(init)?(write|sync)$'),"
-         " bool_or(wait_event = 'RecoveryApplyDelay') FROM pg_stat_activity)"
-         " AS activity (clients, waits_for_wal, waits_for_delay),"
+         " bool_or(wait_event = 'RecoveryApplyDelay'),"
+         " bool_or(wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream'))"
+         " FROM pg_stat_activity)"
+         " AS activity (clients, waits_for_wal, waits_for_delay, replay_awaits_wal),"
          " CAST(current_setting('recovery_min_apply_delay') AS interval) AS delay";
 }
 
