@@ -115,23 +115,19 @@ constexpr Notes_Column notes_columns[] = {
      "concat_ws(' ', current_setting('max_connections'), current_setting('max_worker_processes'),"
      " current_setting('max_wal_senders'), current_setting('max_prepared_transactions'),"
      " current_setting('max_locks_per_transaction'))"},
+    // Not from pg_settings, which formats every setting each time that it is read.
     {into<&Notes_Row::recovery_target>,
-     "CASE WHEN pg_is_in_recovery() THEN (SELECT min(name) FROM pg_settings"
-     " WHERE setting <> '' AND name ~ '^recovery_target(_lsn|_name|_time|_xid)?$') END"},
-    {into<&Notes_Row::replay_blocked>,
-     "CASE WHEN pg_is_in_recovery() THEN"
-     " EXISTS (SELECT FROM pg_stat_activity WHERE backend_type = 'startup'"
-     " AND (wait_event_type = 'Lock' OR"
-     " wait_event ~ '^(RecoveryConflict|BufferPin|BufferCleanup)')) END"},
+     "CASE WHEN pg_is_in_recovery() THEN (SELECT min('recovery_target' || kind)"
+     " FROM unnest(ARRAY['', '_lsn', '_name', '_time', '_xid']) AS kind"
+     " WHERE current_setting('recovery_target' || kind) <> '') END"},
+    {into<&Notes_Row::replay_blocked>, "pg_is_in_recovery() AND waits_for_query"},
     {into<&Notes_Row::started>,
      "extract(epoch FROM clock_timestamp() - pg_postmaster_start_time())"},
     {into<&Notes_Row::configured>, "extract(epoch FROM clock_timestamp() - pg_conf_load_time())"},
     {into<&Notes_Row::rewindable>,
      "'on' IN (current_setting('wal_log_hints'), current_setting('data_checksums'))"},
     {into<&Notes_Row::repmgrd_connected>,
-     "CASE WHEN pg_is_in_recovery() THEN"
-     " (SELECT extract(epoch FROM clock_timestamp() - max(backend_start)) FROM pg_stat_activity"
-     " WHERE datname = current_database() AND application_name = 'repmgr') END"},
+     "CASE WHEN pg_is_in_recovery() THEN extract(epoch FROM clock_timestamp() - repmgr_login) END"},
     {into<&Notes_Row::slot>,
      "CASE WHEN pg_is_in_recovery() THEN current_setting('primary_slot_name', true) END"},
     {into<&Notes_Row::slot_names>,
@@ -183,9 +179,14 @@ std::string notes_sql() {
          " FROM (SELECT count(*) FILTER (WHERE backend_type = 'client backend'),"
          " bool_or(wait_event ~* '^wal(init)?(write|sync)$'),"
          " bool_or(wait_event = 'RecoveryApplyDelay'),"
-         " bool_or(wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream'))"
+         " bool_or(wait_event IN ('RecoveryRetrieveRetryInterval', 'RecoveryWalStream')),"
+         " bool_or(backend_type = 'startup' AND (wait_event_type = 'Lock' OR"
+         " wait_event ~ '^(RecoveryConflict|BufferPin|BufferCleanup)')),"
+         " max(backend_start)"
+         " FILTER (WHERE datname = current_database() AND application_name = 'repmgr')"
          " FROM pg_stat_activity)"
-         " AS activity (clients, waits_for_wal, waits_for_delay, replay_awaits_wal),"
+         " AS activity (clients, waits_for_wal, waits_for_delay, replay_awaits_wal,"
+         " waits_for_query, repmgr_login),"
          " CAST(current_setting('recovery_min_apply_delay') AS interval) AS delay";
 }
 
