@@ -8,7 +8,7 @@
 
 #include "base/text.hpp"
 #include "ops/host/inspection/logins.hpp"
-#include "ops/host/system/shell_words.hpp"
+#include "ops/repair/basebackup_options.hpp"
 #include "ops/repair/server_steps.hpp"
 #include "ops/repair/standby_goal.hpp"
 #include "ops/repair/wal_keeping.hpp"
@@ -41,11 +41,8 @@ Strings backup_command(const Host& host, const Upstream& upstream, const Data_Ar
                         escape_mapping(staging));
     }
   }
-  const auto options = split_commands(host.repmgr.conf.value("pg_basebackup_options"));
-  for (const Strings& words : options.value_or(std::vector<Strings>())) {
-    std::ranges::copy_if(words, std::back_inserter(command),
-                         [](const std::string& word) { return word.starts_with("--max-rate="); });
-  }
+  const std::string max_rate = read_basebackup_options(host.repmgr.conf).max_rate;
+  if (!max_rate.empty()) command.push_back("--max-rate=" + max_rate);
   return command;
 }
 

@@ -5,7 +5,7 @@
 #include "base/text.hpp"
 #include "ops/host/inspection/logins.hpp"
 #include "ops/host/inspection/saved_nodes.hpp"
-#include "ops/host/system/shell_words.hpp"
+#include "ops/repair/basebackup_options.hpp"
 
 namespace primgr::ops {
 
@@ -41,14 +41,7 @@ std::string local_wal_directory(const Host& host) {
   if (!postgres.wal_directory.empty()) {
     return std::filesystem::path(postgres.data_directory) / postgres.wal_directory;
   }
-  const auto options = split_commands(host.repmgr.conf.value("pg_basebackup_options"));
-  for (const Strings& words : options.value_or(std::vector<Strings>())) {
-    for (std::size_t i = 0; i < words.size(); ++i) {
-      if (words[i].starts_with("--waldir=")) return words[i].substr(words[i].find('=') + 1);
-      if (words[i] == "--waldir" && i + 1 < words.size()) return words[i + 1];
-    }
-  }
-  return {};
+  return read_basebackup_options(host.repmgr.conf).wal_directory;
 }
 
 }  // namespace
