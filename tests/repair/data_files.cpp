@@ -475,6 +475,32 @@ TEST_CASE_FIXTURE(Server_Files, "a copy of WAL does not count on the space of th
   CHECK(primgr::ops::survey_files(areas, request).lack_in_place == "");
 }
 
+TEST_CASE_FIXTURE(Server_Files, "WAL is kept on another disk if its own has no room") {
+  if (!can_mount("a full WAL disk")) return;
+  const std::string name = "primgr-unarchived-7";
+  const fs::path disk = root / "disk", own_wal = disk / "wal";
+  fs::path home = root / "home";
+  fs::remove(data / "pg_wal");
+  fs::create_directory_symlink(own_wal, data / "pg_wal");
+  areas[1].directory = own_wal;
+  areas[1].needed = 3 << 20;
+  const auto find_place = [&] {
+    fs::create_directory(home);
+    setenv("HOME", home.c_str(), 1);
+    put(own_wal / "segment", std::string(3 << 20, 'w'));
+    const auto survey =
+        primgr::ops::survey_files(areas, {true, "1", {{name, {"segment"}}}, {"segment"}});
+    return survey.lack_in_place + survey.wal_places.at(name);
+  };
+  CHECK(with_mount(disk, "64m", find_place) == (disk / name).string());
+  CHECK(with_mount(disk, "4m", find_place) == (home / name).string());
+  home = disk / "home";
+  CHECK(with_mount(disk, "4m", find_place) == (root / name).string());
+  // A repeated repair continues there, although the WAL disk has room by then.
+  fs::create_directory(root / name);
+  CHECK(with_mount(disk, "64m", find_place) == (root / name).string());
+}
+
 TEST_CASE_FIXTURE(Server_Files,
                   "kept WAL is archived from a full disk, and its directory is removed") {
   if (!can_mount("a full disk")) return;

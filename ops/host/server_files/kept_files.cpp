@@ -35,16 +35,15 @@ bool needs_spare_home(const Data_Areas& areas) {
          !is_usable(parent_of(areas.front().directory), areas);
 }
 
-// The place where an earlier run has begun, else the first one on the file system of `source`.
-fs::path choose_place(std::vector<fs::path> places, const fs::path& source,
-                      const Data_Areas& areas) {
+// The place where an earlier run has begun, else the first one on the file system of `near`.
+fs::path choose_place(std::vector<fs::path> places, const fs::path& near, const Data_Areas& areas) {
   std::erase_if(places, [&](const fs::path& place) {
     const fs::path parent = place.parent_path();
     return !is_usable(parent, areas) &&
            !(parent == spare_home(geteuid()) && needs_spare_home(areas));
   });
   return std::ranges::max(places, {}, [&](const fs::path& place) {
-    return std::pair(fs::exists(place), are_on_one_file_system(place, source));
+    return std::pair(fs::exists(place), are_on_one_file_system(place, near));
   });
 }
 
@@ -69,12 +68,12 @@ fs::path place_old_data(const Data_Area& area, const std::string& name, const Da
       area.directory, areas);
 }
 
-fs::path place_wal(const std::string& name, const Data_Areas& areas) {
+fs::path place_wal(const std::string& name, const fs::path& near, const Data_Areas& areas) {
   const fs::path& data = areas.front().directory;
   if (name.empty()) return Rewind_Files(data).wal_directory();
   return choose_place(
-      {home_outside(areas) / name, parent_of(data / "pg_wal") / name, parent_of(data) / name},
-      data / "pg_wal", areas);
+      {home_outside(areas) / name, parent_of(data / "pg_wal") / name, parent_of(data) / name}, near,
+      areas);
 }
 
 // ---- room
@@ -164,6 +163,17 @@ std::string find_lack_of_space(const Data_Areas& areas, const Keep_Request& requ
   }
   const std::string lack = room.find_lack();
   return lack.empty() ? before_deletion.find_lack() : lack;
+}
+
+// Completes a survey for WAL that is kept on the file system of `near`, where there is a choice.
+Area_Survey with_wal_near(const fs::path& near, const Data_Areas& areas,
+                          const Keep_Request& request, Area_Survey survey) {
+  for (const auto& [directory, names] : request.wal)
+    survey.wal_places[directory] = place_wal(directory, near, areas);
+  survey.lack_beside = find_lack_of_space(areas, request, survey, false);
+  if (request.moves_old_data && !survey.lack_beside.empty())
+    survey.lack_in_place = find_lack_of_space(areas, request, survey, true);
+  return survey;
 }
 
 // ---- kept WAL
@@ -264,12 +274,17 @@ Area_Survey survey_files(const Data_Areas& areas, const Keep_Request& request) {
     const fs::path place = request.moves_old_data ? place_old_data(area, name, areas) : "";
     survey.old_places.push_back(fs::exists(place) || !old_entries_of(area).empty() ? place : "");
   }
-  for (const auto& [directory, names] : request.wal)
-    survey.wal_places[directory] = place_wal(directory, areas);
-  survey.lack_beside = find_lack_of_space(areas, request, survey, false);
-  if (request.moves_old_data && !survey.lack_beside.empty())
-    survey.lack_in_place = find_lack_of_space(areas, request, survey, true);
-  return survey;
+  // On its own file system, the WAL can be moved without a copy. But WAL that could not be archived
+  // may have filled that very disk.
+  const fs::path data = areas.front().directory;
+  std::vector<Area_Survey> cramped;
+  for (const fs::path& near : {data / "pg_wal", home_outside(areas), parent_of(data)}) {
+    Area_Survey choice = with_wal_near(near, areas, request, survey);
+    if (choice.lack_beside.empty()) return choice;
+    cramped.push_back(std::move(choice));
+  }
+  const auto in_place = std::ranges::find(cramped, std::string(), &Area_Survey::lack_in_place);
+  return in_place == cramped.end() ? cramped.front() : *in_place;
 }
 
 std::vector<Kept_Directory> find_kept_directories(const Data_Areas& areas) {
