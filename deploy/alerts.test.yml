@@ -380,6 +380,41 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="PrimgrNoWrites", alertstate="firing", severity="critical", cluster="a"}', value: 1}
 
+  # HAProxy stops in cluster a. In b, only its section for reads stays up. In c, the section is renamed.
+  - name: a section for writes with another name
+    interval: 15s
+    input_series:
+      - {series: 'primgr_load_balancer_writes_up{cluster="a", server="orders/a1"}', values: 1x20 stale}
+      - {series: 'primgr_load_balancer_writes_up{cluster="b", server="orders/b1"}', values: 1x20 0x60}
+      - {series: 'primgr_load_balancer_up{cluster="b", server="reports/b1"}', values: 1x80}
+      - {series: 'primgr_load_balancer_up{cluster="c", server="postgres_write/c1"}', values: 1x20 stale}
+      - {series: 'primgr_load_balancer_writes_up{cluster="c", server="postgres_write/c1"}', values: 1x20 stale}
+      - {series: 'primgr_load_balancer_writes_up{cluster="c", server="orders/c1"}', values: _x21 1x60}
+    promql_expr_test:
+      - {eval_time: 6m, expr: 'ALERTS{alertstate="firing", alertname="PrimgrNoWrites"}'}
+      - eval_time: 6m30s
+        expr: count by (cluster) (ALERTS{alertstate="firing", alertname="PrimgrNoWrites"})
+        exp_samples: [{labels: '{cluster="a"}', value: 1}, {labels: '{cluster="b"}', value: 1}]
+
+  # n2 takes over at 2 min. Its daemon is down at 5 min, and it has no quorum at 25 min. It fails at 30 min, and n1
+  # takes over only at 50 min.
+  - name: each failover is reported once
+    interval: 1m
+    input_series:
+      - {series: 'primgr_state{state="Primary", instance="n1"}', values: 1 1 0x47 1x20}
+      - {series: 'primgr_last_primary_began_seconds{instance="n1"}', values: 5000+60x49 5+60x20}
+      - {series: 'primgr_state{state="Primary", instance="n2"}', values: 0 0 1x2 stale 1x18 0 1x3 0x40}
+      - {series: 'primgr_last_primary_began_seconds{instance="n2"}', values: _ _ 5+60x2 stale 5+60x19 5+60x44}
+    promql_expr_test:
+      - {eval_time: 2m, expr: &failover 'count by (instance) (ALERTS{alertname="PrimgrFailover"})',
+         exp_samples: &n2 [{labels: '{instance="n2"}', value: 1}]}
+      - {eval_time: 5m30s, expr: *failover, exp_samples: *n2}
+      - {eval_time: 16m, expr: *failover, exp_samples: *n2}
+      - {eval_time: 18m, expr: *failover}
+      - {eval_time: 27m, expr: *failover}
+      - {eval_time: 51m, expr: *failover, exp_samples: [{labels: '{instance="n1"}', value: 1}]}
+      - {eval_time: 66m, expr: *failover}
+
   - name: stale cache
     interval: 15s
     input_series:

@@ -37,10 +37,13 @@ groups:
             primary may be healthy and only unreachable for Prometheus.
 
       # HAProxy is off, or does not reach the Primary. What no HAProxy has reported within an hour is not seen here.
+      # Older daemons do not say which section is for writes, so there it must have the name postgres_write.
       - alert: PrimgrNoWrites
         expr: >-
-          max by (cluster) (max_over_time(primgr_load_balancer_up{server=~"postgres_write/.+"}[1h]))
-          unless max by (cluster) (primgr_load_balancer_up{server=~"postgres_write/.+"}) == 1
+          max by (cluster) (max_over_time(primgr_load_balancer_writes_up[1h])
+                            or max_over_time(primgr_load_balancer_up{server=~"postgres_write/.+"}[1h]))
+          unless max by (cluster) (primgr_load_balancer_writes_up
+                                   or primgr_load_balancer_up{server=~"postgres_write/.+"}) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
@@ -50,12 +53,17 @@ groups:
             Either no primary has a quorum, or HAProxy is not running or cannot reach the primary. `primgr --status`
             on a database host shows which load balancers are checking the nodes.
 
-      # That there was one, for 15 minutes: PrimgrNoPrimary ends with the failover, and a quick one is between two
-      # scrapes. A node that was Primary in the hour before is what tells it from a start.
+      # The node of each cluster that was last seen in the state Primary, within an hour.
+      - record: primgr:latest_primary
+        expr: topk by (cluster) (1, max_over_time(timestamp(primgr_state{state="Primary"} == 1)[1h:15s]))
+
+      # For 15 minutes after that node has changed: PrimgrNoPrimary ends with the failover, and a quick one is between
+      # two scrapes. A primary that loses and regains its state neither begins nor interrupts this alert.
       - alert: PrimgrFailover
         expr: >-
-          (primgr_last_primary_began_seconds < 900 and on (cluster, instance) primgr_state{state="Primary"} == 1)
-          and on (cluster) count by (cluster) (max_over_time(primgr_state{state="Primary"}[1h]) == 1) > 1
+          last_over_time(primgr_last_primary_began_seconds[15m]) < 900
+          and on (cluster, instance) primgr:latest_primary
+          and on (cluster) count by (cluster) (count_over_time(primgr:latest_primary[15m])) > 1
         labels: {severity: warning}
         annotations:
           runbook: /usr/share/doc/primgr/doc/runbook.md#after-a-failover
@@ -350,7 +358,9 @@ groups:
           summary: The TLS certificate of primgr on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
           description: >-
             After it expires, the node's health checks fail, and with tls_ca so do its votes. Replace the files at
-            tls_cert and tls_key. primgr loads them within 2 s, and logs an error if they are not valid.
+            tls_cert and tls_key. primgr loads them within 2 s, and logs an error if they are not valid. Renew the
+            client certificates of HAProxy and Prometheus at the same time: they have no alert of their own, and all
+            reads and writes stop when HAProxy's expires.
       - alert: PrimgrCertificateExpires
         expr: primgr_tls_certificate_expiry_timestamp_seconds - time() < 3 * 86400
         labels: {severity: critical}

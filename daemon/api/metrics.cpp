@@ -138,8 +138,13 @@ void write_balancers(Metrics& m, const Process& process) {
                          {"server", balancer.state->server}});
     }
   };
-  write("load_balancer_up", "1 if the HAProxy backend routes connections to this node.",
-        [](const Load_Balancer& b) { return b.state->up && !b.state->is_drained(); });
+  const auto routes = [](const Load_Balancer& b) { return b.state->up && !b.state->is_drained(); };
+  write("load_balancer_up", "1 if the HAProxy backend routes connections to this node.", routes);
+  write("load_balancer_writes_up",
+        "Like primgr_load_balancer_up, but only for backends whose checks select the primary.",
+        [&](const Load_Balancer& b) {
+          return b.for_writes ? std::optional(routes(b)) : std::nullopt;
+        });
   write("load_balancer_sessions", "Open sessions of the HAProxy backend on this node.",
         [](const Load_Balancer& b) { return b.state->sessions; });
   write("load_balancer_check_seconds",

@@ -32,6 +32,7 @@ const std::map<std::string, std::string> left_out{
     {"primgr_failover_vetoed", "likewise"},
     {"primgr_rehearsal_failed", "likewise"},
     {"primgr_rehearsed", "only an operator switches it off; --check-cluster warns"},
+    {"primgr_load_balancer_writes_up", "primgr_load_balancer_up has the same samples"},
     {"primgr_verdict_may_be_intended", "it only keeps an alert quiet"},
     {"primgr_repmgrd_ready", "it does not change by itself; an alert tells of it"}};
 
