@@ -503,6 +503,9 @@ class Stream : public Blocking_Stream {
     return !ssl_ || retry([&] { return SSL_accept(ssl_.get()); }) == 1;
   }
 
+  // Why the handshake rejected the client's certificate. X509_V_OK: it did not.
+  long verify_result() const { return ssl_ ? SSL_get_verify_result(ssl_.get()) : X509_V_OK; }
+
   // The next request may have max_request bytes.
   void begin_request() { left_ = max_request; }
   // The head was read, and read() fails until the next request. No request has content that primgr
@@ -730,6 +733,7 @@ class Httplib_Server : public Http_Server, private httplib::Server {
     Stream stream(place.socket(), tls_.context().get());
     bool unclear = false;  // where the next request begins
     bool last = !stream.handshake();
+    if (last) tls_.log_rejected_client(stream.verify_result(), from);
     bool closed = false;  // set by cpp-httplib before begin(): the client asks for the end
     const std::function<void(httplib::Request&)> begin = [&](httplib::Request& request) {
       stream.end_request();

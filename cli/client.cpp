@@ -2,6 +2,9 @@
 
 #include <unistd.h>
 
+#include <cerrno>
+#include <cstring>
+
 #include "base/text.hpp"
 #include "daemon/api/node_document.hpp"
 #include "ops/host/system/process.hpp"
@@ -9,6 +12,13 @@
 namespace primgr {
 
 namespace {
+
+// Why a daemon gave no reply. With tls_ca, it just disconnects a client without a certificate.
+std::string explain_silence(const Config& config, const Url& url, const Http_Reply& reply) {
+  const bool needs_key = url.tls && !config.tls.ca.empty();
+  const std::string unreadable = needs_key ? describe_unreadable_key(config) : "";
+  return unreadable.empty() ? std::string(reply.error) : unreadable;
+}
 
 // Returns the body, and what is wrong if that is no answer of primgr.
 ops::Strings request_cluster(const Config& config, const Cluster_Request& request) {
@@ -21,7 +31,7 @@ ops::Strings request_cluster(const Config& config, const Cluster_Request& reques
   const Http_Reply reply = request.authenticator
                                ? request.authenticator->request(request.peer, "/cluster", ask)
                                : ask("");
-  if (reply.status == 0) return {"", reply.error};
+  if (reply.status == 0) return {"", explain_silence(config, request.url, reply)};
   return {reply.body, reply.status == 200 ? "not an answer of primgr"
                                           : "HTTP status " + std::to_string(reply.status)};
 }
@@ -36,8 +46,14 @@ Url own_daemon_url(const Config& config) {
 }
 
 Tls_Files client_tls_files(const Config& config) {
-  const bool can_read = config.tls.key.empty() || access(config.tls.key.c_str(), R_OK) == 0;
-  return can_read ? config.tls : Tls_Files();
+  return describe_unreadable_key(config).empty() ? config.tls : Tls_Files();
+}
+
+std::string describe_unreadable_key(const Config& config) {
+  if (config.tls.key.empty() || access(config.tls.key.c_str(), R_OK) == 0) return {};
+  const std::string error = std::strerror(errno);
+  return "tls_key: cannot read " + config.tls.key + " (" + error +
+         "), which is needed to query the daemons: run this command as a user who can";
 }
 
 Own_Daemon ask_own_node(const Config& config, const Tls& tls) {
@@ -47,6 +63,7 @@ Own_Daemon ask_own_node(const Config& config, const Tls& tls) {
   daemon.answered = reply.status != 0;
   daemon.address = print_address(url.address);
   daemon.node = parse_node_document(config.node.node_name, reply, daemon.why);
+  if (!daemon.answered) daemon.why = Reason(explain_silence(config, url, reply));
   return daemon;
 }
 

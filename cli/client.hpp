@@ -23,6 +23,9 @@ Url own_daemon_url(const Config& config);
 // may not read the key sends none.
 Tls_Files client_tls_files(const Config& config);
 
+// Why client_tls_files() has no files although TLS is configured, and what to do. Empty otherwise.
+std::string describe_unreadable_key(const Config& config);
+
 // Its answer to /node, without its history.
 Own_Daemon ask_own_node(const Config& config, const Tls& tls);
 

@@ -48,12 +48,16 @@ Answer look(Repmgr_Node& node, const std::string& subject, const Port_Guess& por
   return get_reported_real_primary(node, port);
 }
 
+bool is_unknown(const Answer& answer) {
+  return text_at(parse_json(answer.body, 3), "state") == to_string(State::unknown);
+}
+
 // Prints on standard error why the answer is Unknown, since a script then skips its work. The usual
 // reason is that the daemons of the other nodes do not answer. `doubted_port`: as
 // Guesses::peer_port.
 void explain_unknown(const Answer& answer, const std::string& subject, const Report& report,
                      bool is_witness, int doubted_port) {
-  if (text_at(parse_json(answer.body, 3), "state") != to_string(State::unknown)) return;
+  if (!is_unknown(answer)) return;
   if (subject == "primary" || (subject == "state" && is_witness)) return;
   if (doubted_port != 0) report_error(describe_port_guess(doubted_port));
   if (subject == "state") {
@@ -103,14 +107,21 @@ int run_once(Config config, const Tls& tls, const Options& options, const Stderr
                     options.subject == "state" ? 0 : status.guesses.peer_port);
     return print_once(*answer, options);
   }
-  with_context("no daemon answers on this host, and this process cannot query the database: ",
+  const std::string unreadable_key = describe_unreadable_key(config);
+  const std::string no_daemon = "no daemon answers on this host" +
+                                (unreadable_key.empty() ? "" : " (" + unreadable_key + ")");
+  with_context(no_daemon + ", and this process cannot query the database: ",
                [&] { complete_node_name(config, ops::read_repmgr_conf_as_owner); });
   config.node.asks_for_votes = false;
   Connected_Node connected(config, tls, log);
   connected.node.run([&] { return connected.node.settled(options.subject == "real-primary"); });
   const Port_Guess port{config.peers, config.listen.port};
   const Answer answer = look(connected.node, options.subject, port);
-  if (!explain_refusal(connected.node, config.node.conninfo)) {
+  const bool is_refused = explain_refusal(connected.node, config.node.conninfo);
+  if (!unreadable_key.empty()) {
+    // No other node could be asked, so the missing votes say nothing about the quorum.
+    if (is_refused || is_unknown(answer)) report_error(unreadable_key);
+  } else if (!is_refused) {
     const Report report = connected.node.get_report();
     explain_unknown(answer, options.subject, report, report.self && report.self->type == "witness",
                     port.is_in_doubt(connected.node) ? config.peers.port : 0);

@@ -14,6 +14,9 @@ namespace primgr {
 
 namespace {
 
+// A node answers requests, and sends its own to the voters.
+constexpr int certificate_purposes[] = {X509_PURPOSE_SSL_SERVER, X509_PURPOSE_SSL_CLIENT};
+
 // Throws Input_Error with OpenSSL's reason.
 [[noreturn]] void throw_tls_error(const std::string& what) {
   char reason[256];
@@ -52,9 +55,7 @@ Tls::Tls(Tls_Files files, const Stderr_Log& log) : files_(std::move(files)), log
   if (!enabled()) return;
   loaded_ = stamps();
   context_ = load();
-  if (const std::string why = why_rejected(context_.get()); !why.empty()) {
-    log_(Log_Level::error, why + ": other nodes will reject it");
-  }
+  log_if_rejected(context_.get());
 }
 
 std::shared_ptr<SSL_CTX> Tls::context() const {
@@ -97,15 +98,18 @@ void Tls::reload(bool force, const std::vector<std::string>& hosts) {
     try {
       const auto loaded = load();
       // A certificate that peers would reject does not replace one that they accept.
-      const std::string why = why_rejected(loaded.get());
-      const bool valid = why_rejected(context().get()).empty();
-      if (!why.empty() && valid) throw Input_Error(why);
+      for (const int purpose : certificate_purposes) {
+        const std::string why = why_rejected(loaded.get(), purpose);
+        if (!why.empty() && why_rejected(context().get(), purpose).empty()) throw Input_Error(why);
+      }
+      const bool valid = why_rejected(context().get(), X509_PURPOSE_SSL_SERVER).empty();
       lost_host_ = valid ? lost_host(loaded.get(), hosts) : "";
       if (!lost_host_.empty()) {
         throw Input_Error("tls_cert: " + files_.cert + " is not for " + lost_host_ +
                           ", where other nodes reach this one: add that to its subjectAltName");
       }
       log_(Log_Level::info, "tls: reloaded " + files_.cert);
+      log_if_rejected(loaded.get());
       expiry_logged_at_ = {};
       const Mutex_Lock lock(mutex_);
       context_ = loaded;
@@ -138,18 +142,32 @@ void Tls::warn_of_expiry() {
   }
 }
 
+void Tls::log_rejected_client(long result, const std::string& address) const {
+  if (result == X509_V_OK) return;
+  {
+    const auto now = std::chrono::steady_clock::now();
+    const Mutex_Lock lock(mutex_);
+    Deadline& next = next_rejection_log_[result];
+    if (now < next) return;
+    next = now + 1min;
+  }
+  log_(Log_Level::warning, "tls: rejected the client certificate of " + address + " (" +
+                               X509_verify_cert_error_string(result) +
+                               "): if that is a load balancer or a node, renew its certificate");
+}
+
 Tls::Stamps Tls::stamps() const {
   Stamps stamps;
   for (const std::string& path : {files_.cert, files_.key, files_.ca}) {
     struct stat file {};  // zero if there is no such file
     stat(path.c_str(), &file);
-    stamps.push_back({file.st_mtim.tv_sec, file.st_mtim.tv_nsec,
+    stamps.push_back({file.st_ctim.tv_sec, file.st_ctim.tv_nsec,
                       static_cast<std::int64_t>(file.st_ino), file.st_size});
   }
   return stamps;
 }
 
-std::string Tls::why_rejected(SSL_CTX* of) const {
+std::string Tls::why_rejected(SSL_CTX* of, int purpose) const {
   X509* cert = SSL_CTX_get0_certificate(of);
   if (!verifies()) {
     const bool expired = X509_cmp_current_time(X509_get0_notAfter(cert)) < 0;
@@ -158,12 +176,23 @@ std::string Tls::why_rejected(SSL_CTX* of) const {
   STACK_OF(X509)* chain = nullptr;
   SSL_CTX_get0_chain_certs(of, &chain);
   const std::shared_ptr<X509_STORE_CTX> check(X509_STORE_CTX_new(), X509_STORE_CTX_free);
-  if (!check || !X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(of), cert, chain)) {
+  if (!check || !X509_STORE_CTX_init(check.get(), SSL_CTX_get_cert_store(of), cert, chain) ||
+      !X509_STORE_CTX_set_purpose(check.get(), purpose)) {
     return {};
   }
   if (X509_verify_cert(check.get()) == 1) return {};
+  const int error = X509_STORE_CTX_get_error(check.get());
+  const char* const hint =
+      error == X509_V_ERR_INVALID_PURPOSE ? "; it must allow both serverAuth and clientAuth" : "";
   return "tls_cert: tls_ca does not verify " + files_.cert + " (" +
-         X509_verify_cert_error_string(X509_STORE_CTX_get_error(check.get())) + ")";
+         X509_verify_cert_error_string(error) + hint + ")";
+}
+
+void Tls::log_if_rejected(SSL_CTX* of) const {
+  for (const int purpose : certificate_purposes) {
+    const std::string why = why_rejected(of, purpose);
+    if (!why.empty()) return log_(Log_Level::error, why + ": other nodes will reject it");
+  }
 }
 
 std::string Tls::lost_host(SSL_CTX* next, const std::vector<std::string>& hosts) const {

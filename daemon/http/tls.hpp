@@ -8,6 +8,7 @@
 #include <array>
 #include <chrono>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -15,6 +16,7 @@
 
 #include "base/log.hpp"
 #include "base/mutex.hpp"
+#include "base/time.hpp"
 #include "daemon/http/http.hpp"
 
 namespace primgr {
@@ -62,14 +64,22 @@ class Tls {
   // day after that. Call it often.
   void warn_of_expiry();
 
+  // Logs why the certificate of the client at `address` was rejected, at most once a minute for
+  // each reason. `result` is that of SSL_get_verify_result(); X509_V_OK logs nothing.
+  void log_rejected_client(long result, const std::string& address) const;
+
  private:
-  // Modification time, inode and size of each file. They change if a file is replaced.
+  // Status change time, inode and size of each file. They change if a file is replaced, or gets
+  // another owner or mode.
   using Stamps = std::vector<std::array<std::int64_t, 4>>;
   Stamps stamps() const;
 
-  // Why peers will reject the certificate. Either it has expired, or tls_ca, which the peers have
-  // too, did not sign it. Empty: they will accept it.
-  std::string why_rejected(SSL_CTX* of) const;
+  // Why peers will reject the certificate for that X509_PURPOSE. Either it has expired, or tls_ca,
+  // which the peers have too, did not sign it for that purpose. Empty: they will accept it.
+  std::string why_rejected(SSL_CTX* of, int purpose) const;
+
+  // Logs an error if peers will reject the certificate for any purpose.
+  void log_if_rejected(SSL_CTX* of) const;
 
   // The first of `hosts` that the certificate in use is for, and the one of `next` is not; empty:
   // there is none.
@@ -85,6 +95,8 @@ class Tls {
   std::optional<std::chrono::steady_clock::time_point> expiry_logged_at_;
   mutable Mutex mutex_;
   std::shared_ptr<SSL_CTX> context_ GUARDED_BY(mutex_);
+  // By the reason, so that the certificate of a stranger does not hide one that has expired.
+  mutable std::map<long, Deadline> next_rejection_log_ GUARDED_BY(mutex_);
 };
 
 }  // namespace primgr

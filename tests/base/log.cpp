@@ -12,6 +12,7 @@
 
 #include "base/json.hpp"
 #include "base/log.hpp"
+#include "tests/standard_error.hpp"
 #include "tests/support.hpp"
 
 using namespace primgr;
@@ -67,21 +68,6 @@ TEST_CASE("each line of the log as JSON") {
 }
 
 namespace {
-
-// Standard error is `fd` while this lives. A Stderr_Log is to be made after it.
-class Standard_Error {
- public:
-  explicit Standard_Error(int fd) : before_(dup(STDERR_FILENO)) { dup2(fd, STDERR_FILENO); }
-  ~Standard_Error() {
-    dup2(before_, STDERR_FILENO);
-    ::close(before_);
-  }
-  Standard_Error(const Standard_Error&) = delete;
-  Standard_Error& operator=(const Standard_Error&) = delete;
-
- private:
-  const int before_;
-};
 
 // What can be read from `fd` without waiting.
 std::string read_all(int fd) {
