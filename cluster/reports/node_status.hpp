@@ -88,6 +88,8 @@ struct Node_Status : Report {
   std::string role;       // as which primgr logs in to the server
   bool uses_tcp = false;  // for that
   Time uptime{};
+  // Until its tls_cert expires, and zero afterwards. None: it has no TLS, or an older version.
+  std::optional<Time> certificate_left;
   bool can_repair = false;  // its version has --repair
   std::string config_file;  // of its primgr; empty: the default one
   std::optional<Failed_Repair> failed_repair;

@@ -159,10 +159,9 @@ Answer get_reported_real_primary(const Repmgr_Node& node, const Port_Guess& port
 Endpoints::Endpoints(const Config& config, Repmgr_Node& node, const Tls& tls, const Stderr_Log& log,
                      Http_Get peers, std::size_t max_waiting, Time least_balancer_time)
     : node_(node),
-      tls_(tls),
       log_(log),
       balancers_(least_balancer_time),
-      process_{config, balancers_},
+      process_{config, balancers_, tls},
       cluster_(node, process_, std::move(peers), log),
       waiting_for_nodes_(max_waiting),
       waiting_for_votes_(max_waiting) {}
@@ -356,7 +355,7 @@ Answer Endpoints::metrics(const Request&) {
   metrics.gauge("failover_vetoed", "1 while primgr vetoes a failover because of --max-loss.",
                 report.claimants.empty() && cluster_.is_failover_vetoed());
   metrics.gauge("tls_certificate_expiry_timestamp_seconds",
-                "Expiry time of tls_cert, in seconds since the Unix epoch.", tls_.expiry());
+                "Expiry time of tls_cert, in seconds since the Unix epoch.", process_.tls.expiry());
   metrics.family("http_requests_total", "counter",
                  "HTTP requests answered, by path and status code.");
   // Each answer to a health check takes this mutex, so the text is not made under it.

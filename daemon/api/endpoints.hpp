@@ -103,7 +103,6 @@ class Endpoints {
   void note_check(const Request& request, Check_For purpose, int status);
 
   Repmgr_Node& node_;
-  const Tls& tls_;
   const Stderr_Log& log_;
   Load_Balancers balancers_;
   Process process_;

@@ -12,6 +12,7 @@
 #include "config/repmgr_conf.hpp"
 #include "daemon/api/balancer_tracker.hpp"
 #include "daemon/api/own_guesses.hpp"
+#include "daemon/http/tls.hpp"
 #include "node/database/conninfo.hpp"
 #include "node/peers/wire.hpp"
 #include "repmgr_node.hpp"
@@ -41,6 +42,7 @@ class Reloaded_Addresses {
 struct Process {
   const Config& config;  // as at the start
   const Load_Balancers& balancers;
+  const Tls& tls;
   Time started = boottime();
   mutable Look_Ups<Conf_Notes> repmgr_confs = {};
   mutable Look_Ups<Repair_Record> repair_records = {};
