@@ -42,14 +42,14 @@ bool primary_sends_wal(const Election_Evidence& evidence, Time window) {
          *evidence.since_new_wal < window;
 }
 
-// Whether a promotion would discard a transaction of the primary, as far as the daemons can tell.
+// Whether a promotion would discard a transaction of the primary. None: the daemons cannot tell.
 //
 // WAL positions would not do, because a server that has only restarted writes WAL too. Neither
 // would a quiet interval, because clients that pause have still committed since the link broke.
-bool winner_lacks_transaction(const Election_Evidence& evidence) {
+std::optional<bool> winner_lacks_transaction(const Election_Evidence& evidence) {
   const Node_Status* primary = find_status(evidence.reports, evidence.self.primary);
   const Node_Status* winner = find_status(evidence.reports, evidence.self.name);
-  if (!primary || !primary->transactions || !winner || !winner->transactions) return false;
+  if (!primary || !primary->transactions || !winner || !winner->transactions) return std::nullopt;
   // The winner's snapshot lacks what it has received but not replayed, which a promotion keeps.
   const bool has_all_wal =
       primary->last_position && evidence.self.received >= *primary->last_position;
@@ -61,17 +61,7 @@ bool winner_lacks_transaction(const Election_Evidence& evidence) {
 // them.
 bool primary_has_unsent_transactions(const Election_Evidence& evidence) {
   const Node_Status* report = find_status(evidence.reports, evidence.self.primary);
-  return report && report->is_primary() && winner_lacks_transaction(evidence);
-}
-
-// A shutdown waits until the standbys have confirmed its last WAL. For those that are cut off, it
-// waits until wal_sender_timeout, so this restart needs that much more time than any other.
-bool is_restarting_with_unsent_transactions(const Election_Evidence& evidence, Time patience) {
-  constexpr Time default_wal_sender_timeout = 1min;
-  const Node_Status* report = find_status(evidence.reports, evidence.self.primary);
-  return report && report->is(State::down) && report->notes.end.was_shut_down &&
-         report->time_in_state < default_wal_sender_timeout + patience &&
-         winner_lacks_transaction(evidence);
+  return report && report->is_primary() && winner_lacks_transaction(evidence) == true;
 }
 
 // What shows that a primary with a quorum is in use, as a predicate; empty: nothing does.
@@ -87,17 +77,43 @@ std::string find_sign_of_use(const Election_Evidence& evidence, const Repmgrd_Ti
 // After its start, a server or a daemon needs up to this long to regain its quorum.
 constexpr Time time_for_votes = 5s;
 
-// Only the two daemons can show that the primary is still in use. So when one of them is away, as
-// in an upgrade of primgr, a veto that has stood lasts for as long as a restart of the server may
-// take.
-bool awaits_daemon(const Election_Evidence& evidence, Time patience) {
-  const auto is_away = [&](const std::string& name) {
-    const Node_Status* report = find_status(evidence.reports, name);
-    if (report && report->answered) return report->uptime < time_for_votes;
-    return !is_host_silent(evidence.reports, name);
+// A daemon that has started after its server went down knows neither when nor how that happened.
+bool has_seen_server_end(const Node_Status& primary) {
+  return primary.is(State::down) && primary.last_position.has_value();
+}
+
+// A shutdown waits until the standbys have confirmed its last WAL. For those that are cut off, it
+// waits until wal_sender_timeout, so a restart under a veto needs that much more time.
+constexpr Time default_wal_sender_timeout = 1min;
+
+// Since the last sign of use that any standby has recorded. None: no veto stands, because there is
+// no such record, or its standby has reached the primary since.
+std::optional<Time> time_since_use(const Election_Evidence& evidence) {
+  std::vector<Time> ages;
+  if (evidence.since_in_use && *evidence.since_in_use < evidence.self.time_without_upstream())
+    ages.push_back(*evidence.since_in_use);
+  for (const Node_Status& node : evidence.reports) {
+    if (node.is_vetoed_for(Veto_Cause::primary_in_use) &&
+        names_equal(node.primary, evidence.self.primary))
+      ages.push_back(node.veto->ago);
+  }
+  return ages.empty() ? std::nullopt : std::optional(std::ranges::min(ages));
+}
+
+// Whether there is positive evidence that the primary will not return by itself, or that its
+// replacement loses nothing. A missing report is none, and neither is that of a daemon which has
+// just started, so an upgrade of primgr ends no veto.
+bool is_veto_needless(const Election_Evidence& evidence) {
+  const auto is_settled = [](const Node_Status* report) {
+    return report && report->answered && report->uptime >= time_for_votes;
   };
-  return evidence.since_in_use.value_or(patience) < patience &&
-         (is_away(evidence.self.name) || is_away(evidence.self.primary));
+  if (!is_settled(find_status(evidence.reports, evidence.self.name))) return false;
+  if (is_host_silent(evidence.reports, evidence.self.primary)) return true;
+  const Node_Status* primary = find_status(evidence.reports, evidence.self.primary);
+  if (!is_settled(primary)) return false;
+  const bool was_killed = has_seen_server_end(*primary) && primary->server == Server::stopped &&
+                          !primary->notes.end.was_shut_down;
+  return was_killed || winner_lacks_transaction(evidence) == false;
 }
 
 // Whether the node's server has just come up again, and is still collecting its votes. Its history
@@ -155,6 +171,17 @@ bool is_host_silent(const std::vector<Node_Status>& reports, const std::string& 
   return report->error.cause() == Cause::timed_out || report->error.cause() == Cause::unreachable;
 }
 
+std::optional<Standing_Veto> find_standing_veto(const Election_Evidence& evidence,
+                                                const Repmgrd_Times& times) {
+  const std::optional<Time> since_use = time_since_use(evidence);
+  const Time deadline = times.restart_patience() + default_wal_sender_timeout;
+  if (!since_use || *since_use >= deadline || is_veto_needless(evidence)) return std::nullopt;
+  return Standing_Veto{.reason = evidence.self.primary + " was in use until recently, and may " +
+                                 "return with commits that " + evidence.self.name + " lacks",
+                       .since_use = *since_use,
+                       .time_left = deadline - *since_use};
+}
+
 bool Election_Judge::awaits_restart(const Election_Evidence& evidence, Time now) {
   const std::string& name = evidence.self.primary;
   const Node_Status* report = find_status(evidence.reports, name);
@@ -169,23 +196,31 @@ bool Election_Judge::awaits_restart(const Election_Evidence& evidence, Time now)
                             (is_down && is_restarting(*report)) ||
                             (has_awaited_restart_ && !is_gone);
   last_seen_ = std::min(last_seen_, now - evidence.self.time_without_upstream());
-  if (is_down) went_down_ = std::min(went_down_.value_or(now), now - report->time_in_state);
+  if (is_down) {
+    const Time down_since = now - report->time_in_state;
+    last_seen_ = std::min(last_seen_, down_since);
+    if (has_seen_server_end(*report)) went_down_ = std::min(went_down_.value_or(now), down_since);
+  }
   return (is_under_way && now < restart_began() + patience) ||
          (report && is_regaining_quorum(*report));
 }
 
-// The patience counts from repmgrd's last probe before the shutdown. If a veto has stood, the last
-// one that succeeded is long ago, and the restart would get no time at all.
+// The patience counts from repmgrd's last probe before the shutdown. If the winner was cut off, the
+// last one that succeeded is long ago, and the restart would get no time at all.
 Time Election_Judge::restart_began() const {
-  if (!went_down_) return last_seen_;
-  return std::clamp(last_seen_, *went_down_ - times_.monitor * 1s, *went_down_);
+  return went_down_ ? std::max(last_seen_, *went_down_ - times_.monitor * 1s) : last_seen_;
 }
 
 Validation Election_Judge::judge(const Election_Evidence& evidence, Time now) {
   const std::string& primary = evidence.self.primary;
   const Time began = began_.emplace(began_.value_or(now));
   if (evidence.primary == Primary_Answer::writes) return veto_because(primary + " is running");
-  if (evidence.self.is_paused) return veto_because("repmgrd is paused");
+  const std::optional<Standing_Veto> standing = find_standing_veto(evidence, times_);
+  if (evidence.self.is_paused) {
+    return {.result = Validation::Result::vetoed,
+            .reason = "repmgrd is paused",
+            .keeps_record = standing.has_value()};
+  }
   if (is_premature(evidence.self, times_)) return {Validation::Result::pending};
   const Time window = (times_.monitor + 1) * 1s;
   if (const std::string sign = find_sign_of_use(evidence, times_, window); !sign.empty()) {
@@ -198,15 +233,14 @@ Validation Election_Judge::judge(const Election_Evidence& evidence, Time now) {
     return {Validation::Result::vetoed, successor + " has been promoted already", Veto_Cause::other,
             true};
   }
-  if (awaits_daemon(evidence, times_.restart_patience())) return {Validation::Result::pending};
   if (awaits_restart(evidence, now)) {
     has_awaited_restart_ = true;
     return {Validation::Result::pending};
   }
-  // The other standbys would not wait that long for the result, so the election is repeated.
-  if (is_restarting_with_unsent_transactions(evidence, times_.restart_patience())) {
-    return veto_because(primary + " may be restarting, and has transactions that " +
-                        evidence.self.name + " lacks");
+  if (standing) {
+    if (standing->since_use < times_.restart_patience()) return {Validation::Result::pending};
+    // The other standbys would not wait any longer for the result, so the election is repeated.
+    return {.result = Validation::Result::vetoed, .reason = standing->reason, .keeps_record = true};
   }
   // Without a wait, the election has just compared the same positions.
   const std::string ahead = now > began ? find_sibling_ahead(evidence) : "";

@@ -1,9 +1,13 @@
 // Whether the winner of repmgrd's election may be promoted now, apart from --max-loss. It has no
 // clock and does no I/O.
 //
-// Only positive evidence delays or vetoes a promotion, so a judge that knows nothing approves. A
-// server that is down is awaited until the loss of its host would have led to a promotion, and for
-// a minute more if it was shut down with transactions that the winner lacks.
+// Ordinarily, only positive evidence delays or vetoes a promotion, so a judge that knows nothing
+// approves. A restart gets the patience, which ends when the loss of the host would have led to a
+// promotion. That keeps the promise of --outage.
+//
+// A sign that the primary is in use begins a veto, and reverses the burden of proof, because every
+// commit since the standbys were cut off is then at stake. That veto stands until positive evidence
+// ends it, or until the patience and a minute have passed since the last sign of use.
 
 #pragma once
 
@@ -30,7 +34,7 @@ struct Election_Evidence {
   // How long ago new WAL last arrived at the winner. None: it has no WAL receiver, or may not see
   // it.
   std::optional<Time> since_new_wal = {};
-  // How long ago this host last vetoed because the primary was in use. None: not recently.
+  // How long ago this host last recorded a veto for a sign of use. None: not recently.
   std::optional<Time> since_in_use = {};
 
   bool has_promoted_sibling() const {
@@ -45,7 +49,21 @@ struct Validation {
   Veto_Cause cause = Veto_Cause::other;
   bool has_successor = false;  // another node has been promoted, and this one has to follow it
   std::string error = {};      // may quote another program, so it is logged and not published
+  // The record of a standing veto dates the last sign of use. Recording this veto in its place
+  // would move the deadline, or end the standing veto.
+  bool keeps_record = false;
 };
+
+struct Standing_Veto {
+  std::string reason = {};  // as a clause
+  Time since_use{};
+  Time time_left{};  // until its deadline
+};
+
+// The veto that keeps a primary which shows no sign of use at present. None: no veto has stood, or
+// it has ended.
+std::optional<Standing_Veto> find_standing_veto(const Election_Evidence& evidence,
+                                                const Repmgrd_Times& times);
 
 // For one election.
 class Election_Judge {
@@ -62,7 +80,7 @@ class Election_Judge {
   Repmgrd_Times times_;
   std::optional<Time> began_;
   Time last_seen_ = Time::max();   // the primary by repmgrd, at the latest
-  std::optional<Time> went_down_;  // the primary's server, according to its daemon
+  std::optional<Time> went_down_;  // the primary's server, if its daemon has seen that
   bool has_awaited_restart_ = false;
 };
 

@@ -10,6 +10,9 @@ TEST_SUITE_BEGIN("repmgrd");
 
 namespace {
 
+constexpr const char* was_in_use =
+    "n1 was in use until recently, and may return with commits that n2 lacks";
+
 // n2 has won an election with --outage 15s. Its repmgrd saw n1 last at the time zero.
 struct Won_Election {
   Won_Election() {
@@ -19,6 +22,8 @@ struct Won_Election {
     evidence.siblings = {evidence.self};
     sibling().name = "n3";
     evidence.registered = 3;
+    for (Json& node : nodes.documents) node["uptimeSeconds"] = 9000;
+    nodes.at(1)["lastPosition"] = "0/3000000";
   }
   Repmgrd_State& sibling() { return evidence.siblings.front(); }
   void primary_is(const char* server, bool was_shut_down = false) {
@@ -242,11 +247,16 @@ TEST_CASE("a shutdown that waits for standbys which are cut off does not end the
   const auto after = [&](int seconds, const char* server) {
     election.primary_is(server, true);
     election.nodes.at(1)["stateSeconds"] = seconds;
+    election.evidence.since_in_use = seconds * 1s;
     return election.at(10min + seconds * 1s);
   };
-  const std::string veto = "n1 may be restarting, and has transactions that n2 lacks";
-  CHECK(after(50, "stopping") == veto);
-  CHECK(after(65, "stopped") == veto);
+  CHECK(after(50, "stopping") == was_in_use);
+  CHECK(after(65, "stopped") == was_in_use);
+  SUBCASE("a pause does not end it either") {
+    election.evidence.self.is_paused = true;
+    CHECK(after(66, "stopped") == "repmgrd is paused");
+    CHECK(election.last.keeps_record);
+  }
   SUBCASE("it does not return") {
     CHECK(after(73, "stopped") == "approved");
   }
@@ -258,7 +268,6 @@ TEST_CASE("a shutdown that waits for standbys which are cut off does not end the
 
 TEST_CASE("a daemon that restarts does not end a standing veto") {
   Won_Election election;
-  for (Json& node : election.nodes.documents) node["uptimeSeconds"] = 9000;
   SUBCASE("the winner's") {
     election.has_daemon = false;
   }
@@ -268,16 +277,34 @@ TEST_CASE("a daemon that restarts does not end a standing veto") {
   SUBCASE("the primary's, which has no votes yet") {
     election.nodes.writes(1, "Unknown", 1);
     election.nodes.at(1)["uptimeSeconds"] = 1;
+    for (const int id : {1, 2}) election.has_transactions(id, 700, 700);
   }
   election.evidence.since_in_use = 11s;
   CHECK(election.at(10min) == "pending");
   election.evidence.since_in_use = 13s;
-  CHECK(election.at(10min + 2s) == "approved");
+  CHECK(election.at(10min + 2s) == was_in_use);
+  election.evidence.since_in_use = 73s;
+  CHECK(election.at(11min + 2s) == "approved");
+}
+
+TEST_CASE("the veto against another standby stands until that standby reaches a primary") {
+  Won_Election election;
+  election.nodes.gone(1, Cause::refused);
+  Json& repmgr = election.nodes.at(3)["repmgr"];
+  repmgr["veto"] = {{"reason", "n1 is in use"}, {"cause", "primaryInUse"}, {"agoSeconds", 30}};
+  repmgr["primarySeenSeconds"] = 600;
+  CHECK(election.at(10min) == was_in_use);
+  SUBCASE("it has seen n1 since") {
+    repmgr["primarySeenSeconds"] = 20;
+  }
+  SUBCASE("it has another primary") {
+    election.nodes.at(3)["primary"] = "n4";
+  }
+  CHECK(election.at(10min) == "approved");
 }
 
 TEST_CASE("a crash and a lost host get no time after a veto has stood") {
   Won_Election election;
-  for (Json& node : election.nodes.documents) node["uptimeSeconds"] = 9000;
   SUBCASE("a crash") {
     election.primary_is("stopped");
   }

@@ -10,6 +10,7 @@
 namespace primgr::ops {
 
 void record_veto(const Host& host, const Validation& veto) try {
+  if (veto.keeps_record) return;
   const std::string path = veto_path(host.name(), host.agent.config.listen.port);
   Veto_Record record{veto.reason, veto.cause};
   if (const std::optional<Veto_Record> earlier = read_veto(path)) {
