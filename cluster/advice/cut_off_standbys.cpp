@@ -1,10 +1,13 @@
 // The primary has a quorum, but standbys cannot reach its server. Clients may still be committing
-// there, so primgr vetoes a failover, and only the operator can end this state.
+// there, so primgr vetoes a failover, and only the operator can end this state. The veto also
+// outlasts a restart of that primary.
 
 #include <algorithm>
 
+#include "base/time.hpp"
 #include "cluster/advice/situations.hpp"
 #include "cluster/failover/failover_loss.hpp"
+#include "cluster/failover/validation.hpp"
 
 namespace primgr::situations {
 
@@ -118,6 +121,27 @@ Advices lift_veto(const Cluster_View& view, const Node_Status& winner) {
                  restart_cut_off_primary(view));
 }
 
+// What --validate-failover finds on the winner while view.last has no quorum. None also if the end
+// of that veto would change nothing, because of another promotion or of --max-loss.
+std::optional<Standing_Veto> find_veto_for_last_primary(const Cluster_View& view) {
+  const Node_Status* vetoed = find_vetoed_standby(view.all, Veto_Cause::primary_in_use);
+  if (!vetoed || !view.last || !view.primaries.empty() || !view.promotion.veto.empty())
+    return std::nullopt;
+  const auto takes_over = [&](const Node_Status& node) {
+    return &node != view.last && (node.writes() || node.is_promoting());
+  };
+  if (std::ranges::any_of(view.all, takes_over)) return std::nullopt;
+  const Node_Status* elected = view.find(view.promotion.by);
+  const Node_Status& winner = elected ? *elected : *vetoed;
+  const Repmgrd_State state{.name = winner.row.name,
+                            .primary = view.last->row.name,
+                            .received = winner.position.value_or(0)};
+  Repmgrd_Times times = winner.conf.times;
+  times.connect_timeout = from_seconds(winner.row.connect_timeout.value_or(0));
+  times.user_timeout = from_seconds(winner.row.user_timeout.value_or(0));
+  return find_standing_veto({.self = state, .reports = view.all}, times);
+}
+
 }  // namespace
 
 const Node_Status* find_vetoed_successor(const Cluster_View& view) {
@@ -140,6 +164,30 @@ Advices with_veto(const Cluster_View& view, Advices steps) {
       {Advice(can_confirm_cut(primary, *winner) ? Repair::stop : Repair::by_hand, primary, *winner,
               describe_failover_after_stop(*winner, !next_veto.empty()))
            .with_value(next_veto)
+           .with_warning(loses_unsent_commits)});
+}
+
+Advices start_or_overrule_veto(const Cluster_View& view, const Advices& start,
+                               const Node_Status& best) {
+  if (start.empty() || view.last->server != Server::stopped || !find_veto_for_last_primary(view))
+    return {};
+  return or_else(
+      start, to_fail_over,
+      {Advice(Repair::promote, best, *view.last, promote_instead)
+           .with_warning("The commits that {node} has not received from {other} are lost.")});
+}
+
+Advices with_deadline_of_veto(const Cluster_View& view, Advices steps) {
+  const std::optional<Standing_Veto> veto = find_veto_for_last_primary(view);
+  if (!veto || steps.empty()) return steps;
+  steps.front().remark = "primgr vetoes the failover for another " +
+                         describe_duration(veto->time_left) + ", because " + veto->reason +
+                         ". After that, repmgrd can promote a standby.";
+  if (!view.last->answered || view.last->server == Server::stopped) return steps;
+  return or_else(
+      steps, to_fail_over,
+      {Advice(Repair::by_hand, *view.last,
+              "Stop PostgreSQL on {node} in immediate mode, and run primgr --status again.")
            .with_warning(loses_unsent_commits)});
 }
 

@@ -106,7 +106,7 @@ Advices diagnose(const Cluster_View& view) {
     const Advices shown = has_just_failed(advice) ? report_failure(advice) : Advices{advice};
     advices.insert(advices.end(), shown.begin(), shown.end());
   }
-  return advices;
+  return situations::with_deadline_of_veto(view, advices);
 }
 
 Advices find_repairs_for(const Cluster_View& view, const Node_Status& node) {

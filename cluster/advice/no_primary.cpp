@@ -13,9 +13,6 @@ namespace primgr::situations {
 
 namespace {
 
-constexpr std::string_view promote_instead =
-    "Promote {node}. {other} must then not be started before it has rejoined.";
-
 // A node that may have been promoted after the last primary. Null: all others have stayed standbys.
 const Node_Status* find_possible_successor(const Cluster_View& view) {
   const auto found = std::ranges::find_if(view.all, [&](const Node_Status& node) {
@@ -202,6 +199,7 @@ Advices replace_or_start(const Cluster_View& view, const Advices& start) {
   const Node_Status* best = view.best_standby();
   if (!best) return no_standby_runs(view, start);
   if (Advices vetoed = failover_is_vetoed(view, start, *best); !vetoed.empty()) return vetoed;
+  if (Advices kept = start_or_overrule_veto(view, start, *best); !kept.empty()) return kept;
   const Advices wait = await_repmgrd(view);
   return wait.empty() || is_overdue(wait) ? start_or_promote(view, start, *best, wait) : wait;
 }

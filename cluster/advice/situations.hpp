@@ -15,6 +15,9 @@ constexpr std::string_view if_on_purpose = "Only if that was intended";
 constexpr std::string_view if_clients_cannot_wait = "If clients cannot wait";
 constexpr std::string_view if_it_stands_still = "If it does not advance";
 
+constexpr std::string_view promote_instead =
+    "Promote {node}. {other} must then not be started before it has rejoined.";
+
 // ---- split_brain.cpp: which of several servers continues as the primary
 
 Advices two_primaries(const Cluster_View& view);
@@ -87,6 +90,12 @@ Advices link_is_broken(const Cluster_View& view);
 const Node_Status* find_vetoed_successor(const Cluster_View& view);
 // If there is such a standby, adds the veto to the first of the steps, and the way out below.
 Advices with_veto(const Cluster_View& view, Advices steps);
+// Empty unless that veto still stands although view.last is stopped. `start`: as for
+// failover_is_vetoed().
+Advices start_or_overrule_veto(const Cluster_View& view, const Advices& start,
+                               const Node_Status& best);
+// If it still stands although view.last has no quorum, adds it and its deadline to the first step.
+Advices with_deadline_of_veto(const Cluster_View& view, Advices steps);
 // Restarts view.primary without a failover. Empty: no standby confirms that it is cut off.
 Advices restart_cut_off_primary(const Cluster_View& view);
 Advices last_primary_is_running(const Cluster_View& view);

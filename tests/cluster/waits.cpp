@@ -134,6 +134,42 @@ TEST_CASE("while a veto stands, the step has its reason and a way out, and repmg
   CHECK(count(forecast_of(behind_firewall(true)), "hangs") > 0);
 }
 
+TEST_CASE("a veto that outlasts the primary's server is shown with its deadline and a way out") {
+  Nodes nodes = behind_firewall(false);
+  for (Json& node : nodes.documents) node["uptimeSeconds"] = 9000;
+  Json& repmgr = nodes.at(2)["repmgr"];
+  repmgr["primarySeenSeconds"] = 600;
+  repmgr["veto"] = veto_of("primaryInUse", "n1 still has a quorum");
+  repmgr["veto"]["agoSeconds"] = nodes.at(1)["stateSeconds"] = 40;
+  nodes.at(1)["lastPosition"] = "0/3800000";
+  nodes.at(1)["shutDown"] = true;
+  const auto first_reason = [&] {
+    const std::vector<Node_Status> told = nodes.told();
+    return make_step(diagnose(Cluster_View(told)).at(0)).why;
+  };
+  const std::string veto = "primgr vetoes the failover for another 30.0 s";
+  for (const char* server : {"stopping", "starting"}) {
+    nodes.down(1, server);
+    CHECK(count(first_reason(), veto) == 1);
+    CHECK(nodes.steps().back().starts_with("Stop PostgreSQL on n1 in immediate mode"));
+  }
+  nodes.down(1, "stopped");
+  CHECK(count(first_reason(), veto) == 1);
+  CHECK(nodes.next() == "root@n1 primgr --repair start");
+  CHECK(nodes.steps().back() == "root@n2 primgr --repair promote");
+
+  SUBCASE("the deadline has passed") {
+    repmgr["veto"]["agoSeconds"] = 70;
+  }
+  SUBCASE("the stop was immediate") {
+    nodes.at(1)["shutDown"] = false;
+  }
+  SUBCASE("the operator promotes a standby") {
+    nodes.at(3)["replication"]["promotionPending"] = true;
+  }
+  CHECK(count(first_reason(), "veto") == 0);
+}
+
 TEST_CASE("the way out of a veto does not promise a promotion that --max-loss would veto") {
   Nodes nodes = behind_firewall(false);
   nodes.at(2)["repmgr"]["veto"] = veto_of("primaryInUse", "n1 still has a quorum");
