@@ -42,22 +42,6 @@ Advices restore_synchronous_standby(const Cluster_View& view) {
   return advices.empty() ? node_is_gone(view) : advices;
 }
 
-Advices unreachable_for_load_balancer(const Cluster_View& view) {
-  const Node_Status& primary = *view.primary;
-  const Node_Status* best = view.best_standby();
-  const auto is_checked = [](const Node_Status& node) {
-    return std::ranges::any_of(node.balancers, &Load_Balancer::is_recent);
-  };
-  const bool has_no_write_server = std::ranges::any_of(
-      view.all, [](const Node_Status& node) { return node.is_unused(true, false); });
-  if (!best || is_checked(primary) || primary.time_in_state < 10s || !has_no_write_server) {
-    return {};
-  }
-  return {{is_checked(*best) ? Repair::switchover : Repair::by_hand, *best, primary,
-           "A load balancer reaches the other nodes but not {other}, the primary, so clients "
-           "cannot write. Repair the network between them, or switch over."}};
-}
-
 // The standby need not be a node, and then primgr cannot see its progress.
 Advice await_catch_up(const Cluster_View& view, const std::string& name) {
   const Node_Status* node = view.find(name);
@@ -151,7 +135,6 @@ Advices clients_cannot_write(const Cluster_View& view) {
     return {{Repair::allow_writes, primary,
              "The primary refuses writes, because default_transaction_read_only is on."}};
   }
-  if (Advices advices = unreachable_for_load_balancer(view); !advices.empty()) return advices;
   return synchronous_standby_is_missing(view);
 }
 

@@ -11,11 +11,6 @@ namespace primgr {
 
 namespace {
 
-bool still_checks(const Load_Balancer& balancer) {
-  return balancer.age &&
-         *balancer.age <= std::max<Time>(5s, 3 * balancer.interval.value_or(Time::zero()));
-}
-
 // A daemon lists a load balancer after ten checks and ten seconds.
 Time time_until_listed(const Load_Balancer& balancer) {
   return std::max<Time>(10s, 10 * balancer.interval.value_or(Time::zero())) + 5s;
@@ -23,7 +18,7 @@ Time time_until_listed(const Load_Balancer& balancer) {
 
 bool is_checked_by(const Node_Status& node, const std::string& name) {
   return std::ranges::any_of(node.balancers, [&](const Load_Balancer& balancer) {
-    return balancer.state && balancer.state->balancer == name && still_checks(balancer);
+    return balancer.state && balancer.state->balancer == name && balancer.is_recent();
   });
 }
 
@@ -82,7 +77,7 @@ std::vector<Left_Out_Node> find_left_out(const std::vector<Node_Status>& nodes) 
   std::map<std::string, std::optional<Time>> balancers;
   for (const Node_Status& node : nodes) {
     for (const Load_Balancer& balancer : node.balancers) {
-      if (!balancer.state || !still_checks(balancer)) continue;
+      if (!balancer.state || !balancer.is_recent()) continue;
       std::optional<Time>& time = balancers[balancer.state->balancer];
       if (balancer.for_writes && balancer.checked_for >= time_until_listed(balancer))
         time = time_until_listed(balancer);
@@ -152,7 +147,7 @@ Advices situations::checks_are_too_slow(const Cluster_View& view) {
   if (!view.primary) return {};
   const std::vector<Load_Balancer>& balancers = view.primary->balancers;
   const auto slow = std::ranges::find_if(balancers, [](const Load_Balancer& balancer) {
-    return balancer.is_too_slow && still_checks(balancer);
+    return balancer.is_too_slow && balancer.is_recent();
   });
   if (slow == balancers.end()) return {};
   return {Advice(Repair::by_hand, *view.primary,

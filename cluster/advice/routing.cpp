@@ -12,11 +12,6 @@ namespace {
 // A load balancer gets that long to notice a new primary, or a daemon that has restarted.
 constexpr Time time_to_route = 10s;
 
-// One that has stopped checking is no evidence, neither for a route nor against it.
-bool is_current(const Load_Balancer& check) {
-  return check.age && *check.age <= std::max<Time>(5s, 3 * check.interval.value_or(Time::zero()));
-}
-
 // "lb1 (postgres_write)"
 std::string section_of(const Load_Balancer& check) {
   const Server_State state = check.state.value_or(Server_State());
@@ -38,9 +33,9 @@ Write_Routes find_write_routes(const Cluster_View& view) {
   std::set<std::string> for_writes, with_server, without_server, with_other_server;
   for (const Node_Status& node : view.all) {
     // Another site may have a load balancer for a primary of its own.
-    const bool is_near = primary.votes_for_cluster() || node.row.site == primary.row.site;
+    const bool is_near = have_same_voters(view.all, primary, node);
     for (const Load_Balancer& check : node.balancers) {
-      if (&node == &primary || !check.state || !is_current(check)) continue;
+      if (&node == &primary || !check.state || !check.is_recent()) continue;
       if (check.state->up) with_other_server.insert(section_of(check));
       if (!check.for_writes) continue;
       for_writes.insert(section_of(check));
@@ -49,7 +44,7 @@ Write_Routes find_write_routes(const Cluster_View& view) {
     }
   }
   for (const Load_Balancer& check : primary.balancers) {
-    if (!is_current(check)) continue;
+    if (!check.is_recent()) continue;
     if (!check.state) {
       routes.may_reach_primary |= check.status == 200;
       continue;
@@ -79,11 +74,20 @@ Advices check_routes(const Cluster_View& view, const Write_Routes& routes) {
               .with_value(listed({routes.failing.begin(), routes.failing.end()}))};
 }
 
+bool has_recent_check(const Node_Status& node) {
+  return std::ranges::any_of(node.balancers, &Load_Balancer::is_recent);
+}
+
 }  // namespace
 
 Advices writes_are_not_routed(const Cluster_View& view) {
   const Write_Routes routes = find_write_routes(view);
-  return routes.may_reach_primary ? Advices() : check_routes(view, routes);
+  if (routes.may_reach_primary || routes.failing.empty()) return {};
+  const Node_Status* best = view.best_standby();
+  if (!best || has_recent_check(*view.primary)) return check_routes(view, routes);
+  return {{has_recent_check(*best) ? Repair::switchover : Repair::by_hand, *best, *view.primary,
+           "A load balancer reaches the other nodes but not {other}, the primary, so clients "
+           "cannot write. Repair the network between them, or switch over."}};
 }
 
 Advices one_route_fails(const Cluster_View& view) {

@@ -122,7 +122,7 @@ Advices restore_streaming(const Cluster_View& view, const Node_Status& standby,
 Advices attach_standby(const Cluster_View& view, const Node_Status& standby,
                        const Node_Status& writer) {
   if (Advices advices = resume_replay(view, standby); !advices.empty()) return advices;
-  const bool votes = standby.row.site == writer.row.site || standby.votes_for_cluster();
+  const bool votes = have_same_voters(view.all, standby, writer);
   if (votes && is_delayed(standby)) return {clear_apply_delay(standby)};
   if (standby.lag.streaming && standby.notes.replay_blocked) {
     if (standby.lag.delay > 10s || writer.time_in_state > 20s) return {cancel_queries(standby)};

@@ -44,10 +44,9 @@ Time time_since_running(const std::vector<Node_Status>& nodes, const Node_Status
 bool may_have_run_unseen(const std::vector<Node_Status>& nodes, const Node_Status& primary,
                          Time position_age) {
   if (known_position(primary, primary.row.name)) return false;
-  const bool votes_for_cluster = std::ranges::any_of(nodes, &Node_Status::votes_for_cluster);
   std::size_t voters = 0, unaware = 0;
   for (const Node_Status& node : nodes) {
-    if (!votes_for_cluster && node.row.site != primary.row.site) continue;
+    if (!have_same_voters(nodes, primary, node)) continue;
     ++voters;
     if (&node == &primary || !node.answered || node.uptime < position_age) ++unaware;
   }

@@ -60,7 +60,7 @@ Commit_Quorum find_commit_quorum(const std::vector<Node>& rows, const Node& prim
   Commit_Quorum quorum;
   std::size_t voters = 0;
   for (const Node& row : rows) {
-    const bool votes = votes_for_cluster || row.site == primary.site;
+    const bool votes = have_same_voters(votes_for_cluster, primary, row);
     if (votes) ++voters;
     if (row.type == "witness") continue;
     if (votes) quorum.names.push_back(row.name);

@@ -33,7 +33,8 @@ std::vector<std::string> voters_of(const Evidence& evidence, const Server_Eviden
   std::vector<std::string> voters;
   const Node* own_row = find_node(server.rows, server.node.name);
   for (const Node& row : server.rows) {
-    const bool votes = evidence.votes_for_cluster || (own_row && row.site == own_row->site);
+    const bool votes = own_row ? have_same_voters(evidence.votes_for_cluster, *own_row, row)
+                               : evidence.votes_for_cluster;
     if (votes) voters.push_back(row.name);
   }
   return voters;

@@ -66,7 +66,8 @@ struct Load_Balancer {
   Time checked_for{};        // from `first_check` to `last_check`, likewise
   bool is_too_slow = false;  // checks_too_slowly(), with the check_delay of the node that tells it
 
-  bool is_recent() const { return age && *age <= 5s; }
+  // Whether it still checks. One that has stopped is no evidence, for a route or against it.
+  bool is_recent() const { return age && (*age <= 5s || *age <= 3 * interval.value_or(0s)); }
 };
 
 // "lb1 (postgres_write/n1, 10.0.0.9)", or the address if it does not report its name. Anybody can

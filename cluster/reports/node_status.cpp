@@ -83,9 +83,8 @@ bool have_same_voters(bool votes_for_cluster, const Node& one, const Node& other
 
 bool have_same_voters(const std::vector<Node_Status>& nodes, const Node_Status& one,
                       const Node_Status& other) {
-  return std::ranges::any_of(nodes, [&](const Node_Status& node) {
-    return have_same_voters(node.votes_for_cluster(), one.row, other.row);
-  });
+  return have_same_voters(std::ranges::any_of(nodes, &Node_Status::votes_for_cluster), one.row,
+                          other.row);
 }
 
 const Node_Status* find_last_primary(const std::vector<Node_Status>& nodes) {

@@ -45,8 +45,8 @@ bool votes_protect_nothing(const std::vector<Node_Status>& nodes) {
 // The site under which the forecast and the outages of this node's electorate are reported. With
 // `consensus = cluster` there is one electorate, and that is the site of the last primary.
 const std::string& reporting_site(const Cluster_View& view, const Node_Status& node) {
-  if (std::ranges::none_of(view.all, &Node_Status::votes_for_cluster)) return node.row.site;
-  return (view.last ? *view.last : view.all.front()).row.site;
+  const Node_Status& last = view.last ? *view.last : view.all.front();
+  return (have_same_voters(view.all, last, node) ? last : node).row.site;
 }
 
 // The nodes that each forecast concerns, by reporting_site().
@@ -55,7 +55,7 @@ std::map<std::string, std::vector<Node_Status>> group_by_electorate(const Cluste
   for (const Node_Status& node : view.all) groups[reporting_site(view, node)].push_back(node);
   // repmgrd may elect a standby of another electorate, whose own voters then decide.
   const Node_Status* winner = view.primary ? view.find(view.promotion.by) : nullptr;
-  if (winner && reporting_site(view, *winner) != view.primary->row.site && winner->failover &&
+  if (winner && !have_same_voters(view.all, *view.primary, *winner) && winner->failover &&
       winner->failover->enough()) {
     groups[view.primary->row.site].push_back(*winner);
   }
