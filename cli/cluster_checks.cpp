@@ -137,6 +137,8 @@ void check_failover(const Site_Status& site, bool several, std::optional<bool> i
   add_prefixed(problems, texts_of(failover.problems), prefix);
   const bool is_confirmed = unread.empty() && !shares_forecast(site);
   if (is_confirmed || !problems.empty()) add_check(findings, "failover", summary, problems);
+  if (!failover.caveat.empty())
+    findings.push_back({Level::warning, "follow-fallback", failover.caveat});
   if (unread.empty()) return;
   const bool is_missing = std::ranges::any_of(site.nodes, [](const Cluster_Node& node) {
     return node.guesses.lacks_repmgr_conf && !node.conf.automatic;

@@ -14,6 +14,7 @@
 #include "base/text.hpp"
 #include "cli/client.hpp"
 #include "cli/terminal.hpp"
+#include "cluster/failover/following.hpp"
 #include "daemon/api/node_document.hpp"
 #include "ops/host/actions/abandoned_timeline.hpp"
 #include "ops/host/inspection/rehearsal_marks.hpp"
@@ -170,6 +171,8 @@ void add_reports_of_daemons(ops::Inputs& inputs, const Cluster_Status& cluster, 
     if (node->is_up() && node->notes.started.value_or(0) > in_seconds(elapsed))
       running.insert(node->row.name);
   }
+  inputs.needs_follow_fallback =
+      std::ranges::count(find_needed_fallbacks(cluster.diagnosed_nodes()), inputs.host.name()) > 0;
 }
 
 void refresh_rehearsal(const std::string& config_file, const ops::Inputs* probed) noexcept try {

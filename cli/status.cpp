@@ -200,6 +200,8 @@ std::string print_notes(const Cluster_Status& cluster, const Terminal& terminal)
     for (const std::string& sentence : {site.failover.loss, site.failover.unrehearsed}) {
       if (!sentence.empty()) text += print_sentence(sentence, terminal);
     }
+    if (const std::string& caveat = site.failover.caveat; !caveat.empty())
+      text += print_sentence("Warning: " + caveat, terminal);
   }
   const std::string authentication = cluster.authentication.summary;
   return authentication.empty() ? text : text + print_sentence(authentication, terminal);

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <map>
-#include <sstream>
 
 #include "base/text.hpp"
 #include "cluster/advice/situations.hpp"
+#include "cluster/failover/following.hpp"
 
 namespace primgr {
 
@@ -37,40 +37,7 @@ Advices show_rehearsed_error(const Node_Status& node) {
            "details, and tries again."}};
 }
 
-// A standby that would stop replaying after the promotion of `candidate`, whose vote is needed.
-struct Low_Limit {
-  const Node_Status *standby, *candidate;
-  std::string setting;
-};
-
-// Limits differ for a while when they are raised, because each server needs a restart.
-std::optional<Low_Limit> find_low_limit(const std::vector<Node_Status>& nodes,
-                                        const Node_Status& primary) {
-  const auto is_near = [&](const Node_Status& node) {
-    return node.is_standby() && (node.votes_for_cluster() || node.row.site == primary.row.site);
-  };
-  for (const Node_Status& candidate : nodes) {
-    if (!is_near(candidate) || candidate.row.priority <= 0 || !candidate.failover) continue;
-    std::size_t stopped = 0;
-    for (const Node_Status& standby : nodes) {
-      const std::string setting = is_near(standby) ? find_lower_limit(standby, candidate) : "";
-      if (!setting.empty() && ++stopped > candidate.failover->spare())
-        return Low_Limit{&standby, &candidate, setting};
-    }
-  }
-  return std::nullopt;
-}
-
 }  // namespace
-
-std::string find_lower_limit(const Node_Status& standby, const Node_Status& other) {
-  std::istringstream own(standby.notes.limits), others(other.notes.limits);
-  for (const char* setting : standby_limits) {
-    int limit = 0, needed = 0;
-    if (own >> limit && others >> needed && limit < needed) return setting;
-  }
-  return {};
-}
 
 std::vector<Left_Out_Node> find_left_out(const std::vector<Node_Status>& nodes) {
   // By name: how long a daemon must have run to list it. None: its checks for writes are too new.
@@ -115,10 +82,19 @@ std::string find_failover_doubt(const std::vector<Node_Status>& nodes, const Nod
     if (is_certain && node->is_standby())
       return balancer + " would send no clients to " + node->row.name;
   }
-  const std::optional<Low_Limit> low = find_low_limit(nodes, primary);
-  if (!low) return {};
-  return low->standby->row.name + " has a lower " + low->setting + " than " +
-         low->candidate->row.name + ", and could not follow it";
+  const std::vector<Follow_Obstacle> obstacles = find_decisive_obstacles(nodes);
+  if (obstacles.empty()) return {};
+  const Follow_Obstacle& first = obstacles.front();
+  return first.voter->row.name + " would not follow " + first.winner->row.name + ": " + first.why;
+}
+
+std::string describe_needed_fallbacks(const std::vector<Node_Status>& nodes) {
+  const std::vector<std::string> names = find_needed_fallbacks(nodes);
+  if (names.empty()) return {};
+  return "If the primary fails in the middle of a WAL record, as during a bulk load, writes stay "
+         "down until an operator acts. To prevent that, give follow_command on " +
+         listed(names) + " the form `" + with_follow_fallback("YOUR_COMMAND", "primgr") +
+         "`. `primgr --check-cluster` there prints the exact change.";
 }
 
 std::string describe_unrehearsed(const std::vector<Node_Status>& nodes) {
@@ -159,11 +135,14 @@ Advices situations::checks_are_too_slow(const Cluster_View& view) {
 }
 
 Advices situations::limit_is_too_low(const Cluster_View& view) {
-  const auto low = view.primary ? find_low_limit(view.all, *view.primary) : std::nullopt;
-  if (!low) return {};
-  return {Advice(Repair::raise_limits, *low->standby, *low->candidate,
-                 "Raise {value} on {node}, so that it could follow {other} after a failover.")
-              .with_value(low->setting)};
+  if (!view.primary) return {};
+  for (const auto& [kind, voter, winner, why] : find_decisive_obstacles(view.all)) {
+    if (kind != Follow_Obstacle::Kind::low_limit) continue;
+    return {Advice(Repair::raise_limits, *voter, *winner,
+                   "Raise {value} on {node}, so that it could follow {other} after a failover.")
+                .with_value(find_lower_limit(*voter, *winner))};
+  }
+  return {};
 }
 
 Advices situations::rehearsal_has_failed(const Cluster_View& view) {

@@ -1,6 +1,6 @@
 // What has been tried on the hosts, and speaks against a failover that the settings would allow:
-// the nodes' rehearsals, the health checks that the load balancers really make, and the limits with
-// which the servers were started.
+// the nodes' rehearsals, the health checks that the load balancers really make, and the settings
+// with which the servers were started.
 
 #pragma once
 
@@ -25,11 +25,11 @@ struct Left_Out_Node {
 // `nodes`: those of one site, as in all that follows.
 std::vector<Left_Out_Node> find_left_out(const std::vector<Node_Status>& nodes);
 
-// The first setting in standby_limits that is lower on `standby` than on `other`. Empty: none.
-std::string find_lower_limit(const Node_Status& standby, const Node_Status& other);
-
 // Why a failover from that primary may not work, as a clause. Empty: nothing speaks against it.
 std::string find_failover_doubt(const std::vector<Node_Status>& nodes, const Node_Status& primary);
+
+// Sentences that ask for the fallback of follow_command. Empty: no failover depends on it.
+std::string describe_needed_fallbacks(const std::vector<Node_Status>& nodes);
 
 // Sentences on what has not been tried. Empty: all was.
 std::string describe_unrehearsed(const std::vector<Node_Status>& nodes);

@@ -7,6 +7,7 @@
 #include "cluster/advice/succession.hpp"
 #include "cluster/advice/waits.hpp"
 #include "cluster/failover/failover_loss.hpp"
+#include "cluster/failover/following.hpp"
 #include "node/rules/voting.hpp"
 
 namespace primgr::situations {
@@ -82,11 +83,11 @@ Advices start_a_server(const Cluster_View& view) {
 }
 
 // Whether the last primary may still have a quorum on the other side of a network partition.
-bool may_run_elsewhere(const Cluster_View& view, const Node_Status& best) {
+bool may_run_elsewhere(const Cluster_View& view) {
   std::size_t voters = 0;
   std::size_t answering = 0;
   for (const Node_Status& node : view.all) {
-    if (!best.votes_for_cluster() && node.row.site != view.last->row.site) continue;
+    if (!have_same_voters(view.all, *view.last, node)) continue;
     ++voters;
     if (node.answered) ++answering;
   }
@@ -155,7 +156,8 @@ Advices start_or_promote(const Cluster_View& view, const Advices& start, const N
   // Positions do not compare if the standby has followed another promotion.
   const bool has_all = !start.empty() && start.front().on == &last && has_all_wal_of(best, last) &&
                        std::ranges::none_of(view.all, is_promoted_without_quorum);
-  const bool would_have_quorum = !best.failover || best.failover->enough();
+  const std::optional<Failover_Votes> votes = foresee_quorum(view.all, best);
+  const bool would_have_quorum = !votes || votes->enough();
   if (has_all && would_have_quorum && last.server != Server::stopping &&
       (last.conf.no_space || last.time_in_state > long_stopped)) {
     return or_else({Advice(Repair::promote, best, last,
@@ -175,7 +177,7 @@ Advices start_or_promote(const Cluster_View& view, const Advices& start, const N
 
   constexpr std::string_view if_no_partition =
       "If it cannot start, and no primary is running behind a network partition";
-  const bool may_run = may_run_elsewhere(view, best);
+  const bool may_run = may_run_elsewhere(view);
   if (!start.empty()) {
     return or_else(start, may_run ? if_no_partition : "If it does not start", promote);
   }

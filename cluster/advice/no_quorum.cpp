@@ -5,6 +5,7 @@
 #include "cluster/advice/situations.hpp"
 #include "cluster/advice/succession.hpp"
 #include "cluster/advice/waits.hpp"
+#include "cluster/failover/following.hpp"
 
 namespace primgr::situations {
 
@@ -115,6 +116,7 @@ Advices await_voters(const Cluster_View& view, const Node_Status& writer) {
   Step_Choice choice;
   for (const Node_Status& voter : view.all) {
     if (!find_missing_vote(writer, voter.row.name)) continue;
+    if (find_follow_obstacle(view.all, voter, writer)) continue;
     const Advices wait = await_voter(voter, writer);
     if (wait.empty()) continue;
     Advices repairs = win_vote(view, voter, writer);

@@ -6,6 +6,7 @@
 #include "cluster/advice/situations.hpp"
 #include "cluster/advice/steps.hpp"
 #include "cluster/advice/succession.hpp"
+#include "cluster/failover/following.hpp"
 
 namespace primgr {
 
@@ -33,10 +34,9 @@ bool has_stale_notice(const Node_Status& node) {
 }
 
 // Of two servers, the one that is left has nobody to follow.
-bool could_not_follow(const Node_Status& node) {
+bool may_have_to_follow(const Node_Status& node) {
   const auto is_server = [](const Node& row) { return row.type != "witness"; };
-  return node.conf.lacks_pg_ctl && !node.is_witness() &&
-         std::ranges::count_if(node.nodes, is_server) > 2;
+  return !node.is_witness() && std::ranges::count_if(node.nodes, is_server) > 2;
 }
 
 // A new cause belongs into the rehearsal, not here. These rows have a repair of their own, or judge
@@ -49,6 +49,13 @@ constexpr Prerequisite prerequisites[] = {
     {[](const Node_Status& n) { return would_fail_promotion(n) && !is_delayed(n); },
      Repair::clear_recovery_target,
      "PostgreSQL would shut down instead of being promoted, because a recovery target is set on "
+     "{node}.",
+     false},
+    {[](const Node_Status& n) {
+       return !n.notes.fixed_timeline.empty() && may_have_to_follow(n) && !is_delayed(n);
+     },
+     Repair::clear_recovery_target,
+     "PostgreSQL would not follow a new primary, because recovery_target_timeline is not latest on "
      "{node}.",
      false},
     {[](const Node_Status& n) { return n.repmgrd_runs() == false; }, Repair::restart_repmgrd,
@@ -77,7 +84,8 @@ constexpr Prerequisite prerequisites[] = {
      true,
      "In repmgr.conf there, make (reconnect_attempts - 1) * reconnect_interval at least twice "
      "monitor_interval_secs, and restart repmgrd."},
-    {could_not_follow, Repair::set_up,
+    {[](const Node_Status& n) { return n.conf.lacks_pg_ctl && may_have_to_follow(n); },
+     Repair::set_up,
      "A standby may fail to follow a new primary, because repmgr finds no pg_ctl on {node}.", true,
      "In repmgr.conf there, set pg_bindir to the directory that contains the server's pg_ctl, such "
      "as /usr/lib/postgresql/17/bin, and restart repmgrd."},
@@ -203,6 +211,12 @@ Advices situations::missing_prerequisite(const Cluster_View& view) {
     Advices advices = repeat_on_each(prerequisite.repair, found, prerequisite.problem);
     if (prerequisite.repair == Repair::unpause_repmgrd) return {advices.front()};  // for all nodes
     return advices;
+  }
+  for (const auto& [kind, voter, winner, why] : find_decisive_obstacles(view.all)) {
+    if (kind != Follow_Obstacle::Kind::is_manual) continue;
+    return {{Repair::enable_failover, *voter, *winner,
+             "failover = manual is set on {node}, so it would not follow {other}, which needs its "
+             "vote after a failover."}};
   }
   const Promotion& promotion = view.promotion;
   if (!promotion.known || promotion.manual || !promotion.by.empty()) return {};

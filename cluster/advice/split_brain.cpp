@@ -44,6 +44,17 @@ bool can_resume(const Cluster_View& view, const Node_Status& former, const Node_
          });
 }
 
+// Whether the writer has every complete record that `former` is known to have written. A standby
+// that has received all of that WAL, and whose replay has ended at the promotion, shows that the
+// rest is a partial record.
+bool has_all_records_of(const Cluster_View& view, const Node_Status& writer,
+                        const Node_Status& former) {
+  return has_all_wal_of(writer, former) ||
+         std::ranges::any_of(view.standbys, [&](const Node_Status* standby) {
+           return ends_in_partial_record(*standby, writer) && has_all_wal_of(*standby, former);
+         });
+}
+
 // Whether the standby received WAL of the old primary beyond the writer's promotion.
 bool is_ahead_of_promotion(const Cluster_View& view, const Node_Status& standby,
                            const Node_Status& writer) {
@@ -110,7 +121,8 @@ const Node_Status* find_better_primary(const Cluster_View& view, const Node_Stat
   const Node_Status* former = overtaker ? overtaker : view.former_primary;
   if (former && can_resume(view, *former, writer)) {
     if (overtaker) return overtaker;
-    if (!has_all_wal_of(writer, *former) && !is_timeline_taken_up(view, writer)) return former;
+    if (!has_all_records_of(view, writer, *former) && !is_timeline_taken_up(view, writer))
+      return former;
   }
   const auto ahead = std::ranges::find_if(view.standbys, [&](const Node_Status* standby) {
     return is_ahead_of_promotion(view, *standby, writer);

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "cluster/advice/doubts.hpp"
 #include "cluster/advice/situations.hpp"
 #include "cluster/advice/succession.hpp"
 #include "cluster/advice/waits.hpp"
+#include "cluster/failover/following.hpp"
 
 namespace primgr::situations {
 
@@ -68,6 +68,30 @@ Advices rejoin_for_vote(const Cluster_View& view, const Node_Status& writer) {
   return {};
 }
 
+// The writer no longer has the WAL at the standby's position.
+Advices replace_recycled_wal(const Cluster_View& view, const Node_Status& standby,
+                             const Node_Status& writer) {
+  constexpr std::string_view if_no_rejoin = "If that rejoin is not possible";
+  const Advices rejoin = rejoin_for_vote(view, writer);
+  if (is_stranded(standby, writer)) {
+    const Advices clone = {{Repair::clone, standby, writer,
+                            "Clone {node}: {other} no longer has the WAL that {node} needs, and "
+                            "there is no restore_command to fetch it."}};
+    return rejoin.empty() ? clone : or_else(rejoin, if_no_rejoin, clone);
+  }
+  const Advice await_archive = wait_for_recovery(
+      {Repair::wait, standby, writer,
+       "{other} no longer has the WAL that {node} needs. If {node} has a restore_command, wait "
+       "while its position advances."},
+      "{other} no longer has the WAL that {node} needs, and WAL from an archive is overdue "
+      "there. If {node} has a restore_command, check its log.");
+  const Advice wait =
+      standby.notes.has_restore_command ? await_archive : await_replay(standby, writer);
+  return or_else(or_else({wait}, if_it_stands_still, rejoin),
+                 rejoin.empty() ? if_it_stands_still : if_no_rejoin,
+                 {{Repair::clone, standby, writer, "Clone {node} from {other}."}});
+}
+
 // The standby receives no WAL from the writer, or does not name it as the primary.
 Advices restore_streaming(const Cluster_View& view, const Node_Status& standby,
                           const Node_Status& writer) {
@@ -82,19 +106,8 @@ Advices restore_streaming(const Cluster_View& view, const Node_Status& standby,
     return {{Repair::follow, standby, writer,
              "{other} lacks the replication slot that primary_slot_name on {node} names."}};
   }
-  if (standby.position && standby.position < writer.notes.oldest_wal) {
-    const Advices wait = {wait_for_recovery(
-        {Repair::wait, standby, writer,
-         "{other} no longer has the WAL that {node} needs. If {node} has a restore_command, wait "
-         "while its position advances."},
-        "{other} no longer has the WAL that {node} needs, and WAL from an archive is overdue "
-        "there. "
-        "If {node} has a restore_command, check its log.")};
-    const Advices rejoin = rejoin_for_vote(view, writer);
-    return or_else(or_else(wait, if_it_stands_still, rejoin),
-                   rejoin.empty() ? if_it_stands_still : "If that rejoin is not possible",
-                   {{Repair::clone, standby, writer, "Clone {node} from {other}."}});
-  }
+  if (standby.position && standby.position < writer.notes.oldest_wal)
+    return replace_recycled_wal(view, standby, writer);
   if (has_wal_past_promotion(standby, writer)) {
     Advices rewind = {{Repair::rejoin, standby, writer,
                        "Rewind {node}: it has WAL of the old primary that {other} did not have "
@@ -106,6 +119,10 @@ Advices restore_streaming(const Cluster_View& view, const Node_Status& standby,
   if (timeline_of(writer) != 0 && timeline_of(standby) > timeline_of(writer)) {
     return {{Repair::rejoin, standby, writer,
              "Rewind {node}: it followed a server on a timeline that {other} does not have."}};
+  }
+  if (!standby.notes.fixed_timeline.empty() && !names_as_primary(standby, writer)) {
+    return {{Repair::clear_recovery_target, standby, writer,
+             "{node} cannot follow {other}, because its recovery_target_timeline is not latest."}};
   }
   if (!names_as_primary(standby, writer) || standby.row.upstream != writer.row.id) {
     return {follow(standby, writer)};
@@ -161,6 +178,7 @@ Advices bring_back(const Cluster_View& view, const Node_Status& node, const Node
 
 Advices attach_witness(const Node_Status& witness, const Node_Status& writer) {
   if (witness.is_up()) {
+    if (names_as_primary(witness, writer)) return {};
     return {{Repair::register_node, witness, writer,
              "Register the witness {node} again: it does not know that {other} is the primary."}};
   }
@@ -268,9 +286,10 @@ Advices win_vote(const Cluster_View& view, const Node_Status& voter, const Node_
 Advices await_voter(const Node_Status& voter, const Node_Status& writer) {
   if (!voter.is_up() || names_as_primary(voter, writer)) return {};
   if (is_replaying_towards(voter, writer)) return {await_replay(voter, writer)};
-  const bool can_follow =
-      voter.is_witness() || (voter.is_standby() && voter.promotes_itself() &&
-                             !is_held_back(voter) && !has_wal_past_promotion(voter, writer));
+  const bool is_refused = voter.conf.lacks_follow_fallback && ends_in_partial_record(voter, writer);
+  const bool can_follow = voter.is_witness() ||
+                          (voter.is_standby() && voter.promotes_itself() && !is_held_back(voter) &&
+                           !has_wal_past_promotion(voter, writer) && !is_refused);
   const bool has_repmgrd = voter.repmgrd_runs() == true && voter.notes.repmgrd_paused != true;
   constexpr Time longest_follow = 20s;
   if (!can_follow || !has_repmgrd || writer.time_in_state >= longest_follow) return {};
@@ -293,7 +312,8 @@ Advices after_replay(const Cluster_View& view, const Node_Status& promoted, cons
         "Wait: {node} is still replaying WAL, and may then follow the promotion of {other}.");
     if (node.notes.has_restore_command && is_just_archived)
       return or_else({wait}, if_it_stands_still, back);
-    if (node.server == Server::starting || is_replaying(node))
+    const bool replays = is_replaying(node) && !ends_in_partial_record(node, promoted);
+    if (node.server == Server::starting || replays)
       return or_else({wait_for_recovery(wait)}, if_it_stands_still, back);
   }
   return back;

@@ -60,6 +60,8 @@ bool is_timeline_taken_up(const Cluster_View& view, const Node_Status& writer) {
 bool is_replaying(const Node_Status& standby) {
   const Replication& replication = standby.replication;
   if (!standby.is_standby() || !replication.position || is_held_back(standby)) return false;
+  // What is left is a partial record. The daemon reads the note every 2 s.
+  if (standby.notes.replay_awaits_wal && standby.replay_idle > 3s) return false;
   // After a start, nothing counts as received until all WAL on the disk has been replayed.
   return !replication.received || replication.position < replication.received;
 }

@@ -30,7 +30,8 @@ inline bool is_overtaken(const Cluster_View& view, const Node_Status& node) {
 bool is_timeline_taken_up(const Cluster_View& view, const Node_Status& writer);
 
 // Whether the standby is working through WAL that it has, and nothing holds it back. It looks for a
-// newer timeline only afterwards. It seems to do so for ever if its WAL ends within a record.
+// newer timeline only afterwards. With an older daemon, it seems to do so for ever if its WAL ends
+// within a record.
 bool is_replaying(const Node_Status& standby);
 // The same, unless it has come as far as the promotion of `writer` on the old timeline.
 bool is_replaying_towards(const Node_Status& standby, const Node_Status& writer);

@@ -5,6 +5,7 @@
 
 #include "base/text.hpp"
 #include "cluster/failover/failover_loss.hpp"
+#include "cluster/failover/following.hpp"
 #include "cluster/failover/synchronous.hpp"
 #include "cluster/reports/contact.hpp"
 
@@ -46,44 +47,24 @@ void find_waits(const std::vector<Node_Status>& nodes, const Node& primary, Prom
   if (all.size() > 2) promotion.anybody = print_standby_names(all);
 }
 
-// The voters that would go on naming the old primary, as no repmgrd lets them follow the new one.
-std::vector<std::string> left_behind(const std::vector<Node_Status>& nodes, const Node& primary,
-                                     const Node_Status& promoted) {
-  std::vector<std::string> names;
-  if (!promoted.failover) return names;
-  const Failover_Votes& counted = *promoted.failover;
-  for (const Node_Status& member : nodes) {
-    const bool votes = member.votes_for_cluster() || member.row.site == promoted.row.site;
-    // The repmgrd of a witness always does. A standby of another one learns it from that.
-    const bool is_told = member.is_witness() || member.row.upstream != primary.id ||
-                         (member.notes.repmgrd_paused != true && member.conf.automatic != false);
-    const bool follows =
-        member.repmgrd_runs() != false && !has_hung_repmgrd(nodes, member) && is_told;
-    const bool is_other = member.row.id != primary.id && &member != &promoted;
-    if (is_other && votes && !follows &&
-        !std::ranges::count(counted.missing, member.row.name, &Missing_Vote::name)) {
-      names.push_back(member.row.name);
-    }
-  }
-  if (counted.counted >= counted.needed + names.size()) names.clear();
-  return names;
-}
-
 // A standby votes for `chosen` once it has replayed the promotion. The slowest ones may be spared.
-Time replay_time(const std::vector<const Node_Status*>& attached, const Node_Status& chosen) {
+Time replay_time(const std::vector<Node_Status>& nodes,
+                 const std::vector<const Node_Status*>& attached, const Node_Status& chosen,
+                 std::size_t spare) {
   std::vector<Time> voters;
   for (const Node_Status* member : attached) {
-    const bool votes = member->votes_for_cluster() || member->row.site == chosen.row.site;
+    const bool votes =
+        have_same_voters(nodes, chosen, *member) && !find_follow_obstacle(nodes, *member, chosen);
     if (member != &chosen && votes) voters.push_back(member->lag.catch_up.value_or(0s));
   }
   std::ranges::sort(voters, std::greater());
-  const std::size_t spare = chosen.failover ? chosen.failover->spare() : 0;
   return std::max(chosen.lag.catch_up.value_or(0s), spare < voters.size() ? voters[spare] : 0s);
 }
 
 // The times that decide the write downtime if repmgrd promotes `chosen`. `attached`: the nodes
 // that are up and attached to the primary.
-Repmgrd_Times deciding_times(const std::vector<const Node_Status*>& attached, const Node& primary,
+Repmgrd_Times deciding_times(const std::vector<Node_Status>& nodes,
+                             const std::vector<const Node_Status*>& attached, const Node& primary,
                              const Node_Status& chosen) {
   const auto with_limits = [&](Repmgrd_Times times) {
     times.connect_timeout = from_seconds(primary.connect_timeout.value_or(0));
@@ -105,8 +86,9 @@ Repmgrd_Times deciding_times(const std::vector<const Node_Status*>& attached, co
       if (is_run && !std::ranges::count(times.commands, name)) times.commands.push_back(name);
     }
   }
+  const std::optional<Failover_Votes> votes = foresee_quorum(nodes, chosen);
   // A witness sleeps through all of its attempts before it follows, and votes.
-  const bool needs_all_votes = chosen.failover && chosen.failover->spare() == 0;
+  const bool needs_all_votes = votes && votes->spare() == 0;
   const auto longest = [](const Repmgrd_Times& of) {
     return of.after_lost_host().value_or(of.after_crash());
   };
@@ -118,7 +100,7 @@ Repmgrd_Times deciding_times(const std::vector<const Node_Status*>& attached, co
     witness.commands = times.unknowns();
     if (longest(witness) > longest(times)) times = witness;
   }
-  times.replay = replay_time(attached, chosen);
+  times.replay = replay_time(nodes, attached, chosen, votes ? votes->spare() : 0);
   return times;
 }
 
@@ -175,7 +157,7 @@ Electorate find_electorate(const std::vector<Node_Status>& nodes, const Node& pr
   return found;
 }
 
-// What keeps repmgrd from promoting the winner of its election, or the voters from following it.
+// What keeps repmgrd from promoting the winner of its election.
 std::optional<Promotion_Obstacle> find_election_obstacle(const std::vector<Node_Status>& nodes,
                                                          const Node& primary,
                                                          const Electorate& electorate,
@@ -193,9 +175,7 @@ std::optional<Promotion_Obstacle> find_election_obstacle(const std::vector<Node_
                               .visible = electorate.visible.size(),
                               .attached = electorate.attached};
   }
-  const std::vector<std::string> behind = left_behind(nodes, primary, chosen);
-  if (behind.empty()) return std::nullopt;
-  return Promotion_Obstacle{Kind::left_behind, chosen.row.name, behind};
+  return std::nullopt;
 }
 
 }  // namespace
@@ -255,7 +235,7 @@ Promotion foresee_promotion(const std::vector<Node_Status>& nodes, const Node& p
   }
   if (chosen.repmgrd_is_outdated()) return promotion;  // it goes by other times
   const Repmgrd_Times& times =
-      promotion.times.emplace(deciding_times(electorate.visible, primary, chosen));
+      promotion.times.emplace(deciding_times(nodes, electorate.visible, primary, chosen));
   promotion.unknowns = times.unknowns();
   promotion.after_crash = in_seconds(times.after_crash());
   if (const auto lost = times.after_lost_host()) promotion.after_lost_host = in_seconds(*lost);

@@ -22,7 +22,6 @@ struct Promotion_Obstacle {
     winner_is_paused,
     empty_location,  // `subject` is the primary's
     too_few_visible,
-    left_behind,  // `nodes` would not follow the winner
     commits_would_wait,
     is_vetoed,
     would_be_vetoed,  // `subject` is the reason

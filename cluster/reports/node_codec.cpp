@@ -180,7 +180,7 @@ void fields(Fields& f, Conf_Notes& conf) {
   f("disconnectTimeout", conf.times.disconnect_timeout)("commands", conf.times.commands);
   f("childNodes", conf.child_nodes)("asksPrimgr", conf.times.asks_primgr);
   f("findsRewind", conf.finds_rewind)("lacksPgCtl", conf.lacks_pg_ctl);
-  f("changedSeconds", conf.changed);
+  f("lacksFollowFallback", conf.lacks_follow_fallback)("changedSeconds", conf.changed);
   f("refused", conf.refused)("noData", conf.no_data)("noSpace", conf.no_space);
   f("stalePidFile", conf.stale_pid_file)("maxLossBytes", conf.max_loss);
 }
@@ -248,6 +248,7 @@ void fields(Fields& f, Node_Status& status) {
     r("replayLagBytes", lag.replay)("replayLagSeconds", lag.delay)("staleSeconds", lag.stale);
     r.shown("staleBy", to_string(lag.rule))("replayPaused", replication.paused);
     r("replayBlocked", notes.replay_blocked)("recoveryTarget", notes.recovery_target);
+    r("recoveryTargetTimeline", notes.fixed_timeline)("replayAwaitsWal", notes.replay_awaits_wal);
     r("promotionPending", notes.promotion_pending)("promotionWaitsFor", notes.promotion_waits_for);
     r("applyDelaySeconds", replication.apply_delay)("replayOnSchedule", notes.replay_on_schedule);
     // An older version does not report it, and its standby may have one.

@@ -10,6 +10,7 @@
 #include "cluster/advice/guesses.hpp"
 #include "cluster/advice/situations.hpp"
 #include "cluster/failover/failover_loss.hpp"
+#include "cluster/failover/following.hpp"
 
 namespace primgr {
 
@@ -55,8 +56,8 @@ std::map<std::string, std::vector<Node_Status>> group_by_electorate(const Cluste
   for (const Node_Status& node : view.all) groups[reporting_site(view, node)].push_back(node);
   // repmgrd may elect a standby of another electorate, whose own voters then decide.
   const Node_Status* winner = view.primary ? view.find(view.promotion.by) : nullptr;
-  if (winner && !have_same_voters(view.all, *view.primary, *winner) && winner->failover &&
-      winner->failover->enough()) {
+  if (winner && !have_same_voters(view.all, *view.primary, *winner) &&
+      foresee_quorum(view.all, *winner).value_or(Failover_Votes()).enough()) {
     groups[view.primary->row.site].push_back(*winner);
   }
   return groups;
@@ -165,6 +166,7 @@ Site_Status assess_site(const Assessment& assessment, const std::string& name,
   add_loss(assessment.view, name, failover);
   if (assessment.view.primary && !failover.candidates.empty())
     failover.unrehearsed = describe_unrehearsed({members.begin(), members.end()});
+  if (!promotion.by.empty()) failover.caveat = describe_needed_fallbacks(assessment.view.all);
   return {name, outages.find(), std::move(failover), std::move(members)};
 }
 

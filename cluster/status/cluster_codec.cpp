@@ -48,7 +48,7 @@ void fields(Fields& f, Site_Failover& failover) {
   f("dependsOn", failover.depends_on);
   problem_fields(f, failover.problems);
   f("loss", failover.loss)("lossBytes", failover.loss_bytes)("veto", failover.veto);
-  f("unrehearsed", failover.unrehearsed);
+  f("unrehearsed", failover.unrehearsed)("caveat", failover.caveat);
 }
 
 namespace {

@@ -34,6 +34,7 @@ struct Site_Failover : Outlook {
   std::string loss = {};  // a sentence; empty: there is no primary, or no standby
   std::optional<Lsn> loss_bytes = {};
   std::string unrehearsed = {};  // as describe_unrehearsed()
+  std::string caveat = {};       // as describe_needed_fallbacks()
 };
 
 struct Site_Status {

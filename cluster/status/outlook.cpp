@@ -10,6 +10,7 @@
 #include "cluster/advice/doubts.hpp"
 #include "cluster/advice/succession.hpp"
 #include "cluster/failover/failover_loss.hpp"
+#include "cluster/failover/following.hpp"
 #include "cluster/reports/contact.hpp"
 #include "node/rules/voting.hpp"
 
@@ -170,9 +171,6 @@ std::string describe_obstacle(const Promotion_Obstacle& obstacle) {
     case Kind::too_few_visible:
       return "repmgrd sees only " + std::to_string(visible) + " of " + std::to_string(attached) +
              " nodes, and needs more than half";
-    case Kind::left_behind:
-      return "repmgrd promotes " + subject + ", but is stopped or paused on " + listed(nodes) +
-             ", which would not follow it";
     case Kind::commits_would_wait:
       return "commits on " + subject + " would wait for a lost standby";
     case Kind::is_vetoed:
@@ -193,7 +191,7 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
   std::vector<std::string> silent, able;
   const bool by_repmgrd = promotion.known && !promotion.manual;
   for (const Node_Status& member : nodes) {
-    const auto& promoted = member.failover;
+    const std::optional<Failover_Votes> promoted = foresee_quorum(nodes, member);
     const bool is_lost = std::ranges::any_of(nodes, [&](const Node_Status& other) {
       return std::ranges::count(other.lost, member.row.name) > 0;
     });
@@ -209,6 +207,8 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
       continue;
     }
     if (promoted->missing.empty() && promoted->of == 2) continue;  // said below
+    // It is not meant to be promoted, and may well have higher limits than the others.
+    if (member.row.priority <= 0 && member.failover->enough()) continue;
     outlook.problems.emplace_back(describe_lack_of_votes(member.row.name, *promoted),
                                   Problem::Kind::too_few_votes, member.row.name);
   }

@@ -48,6 +48,8 @@ Conf_Notes read_notes(const std::string& path, const Repmgr_Conf& conf) {
   };
   notes.finds_rewind = finds("pg_rewind");
   notes.lacks_pg_ctl = conf.follows_with_pg_ctl() && !finds("pg_ctl");
+  const std::string follow = conf.value("follow_command");
+  notes.lacks_follow_fallback = is_plain_follow(follow) && !has_follow_fallback(follow);
   struct stat status {};
   stat(path.c_str(), &status);
   const std::chrono::duration<double> changed =

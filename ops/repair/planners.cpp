@@ -414,7 +414,13 @@ void plan_clear_recovery_target(const Repair_Context& context, Plan& plan) {
   for (const Strings& row : find_recovery_targets(context.host)) {
     cleared.emplace_back(row.at(0), "");
   }
-  set_and_restart(context, "Clear", cleared, plan);
+  // With an empty value, PostgreSQL would look for timeline 0, and not start.
+  const Query fixed_timeline{local_login(context.host),
+                             "SELECT name FROM pg_settings WHERE name = 'recovery_target_timeline' "
+                             "AND setting <> 'latest'"};
+  if (!context.host.query(fixed_timeline).empty())
+    cleared.emplace_back("recovery_target_timeline", "latest");
+  set_and_restart(context, "Reset", cleared, plan);
 }
 
 void plan_clear_apply_delay(const Repair_Context& context, Plan& plan) {

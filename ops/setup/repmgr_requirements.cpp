@@ -169,6 +169,8 @@ void compare_follow_fallback(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const std::string command = planned_value(plan, "follow_command");
   if (command.empty() || inputs.is_witness()) return plan.skip("it runs no follow_command");
+  if (inputs.lacks_setup && !inputs.needs_follow_fallback && !has_follow_fallback(command))
+    return plan.skip("no automatic failover is known to depend on it");
   require_follow_privileges(inputs, plan);
   if (command == with_follow_fallback(host, command)) return;
   const auto parts = split_commands(without_follow_fallback(command));
@@ -342,7 +344,7 @@ Requirements repmgr_requirements() {
       {"follow-fallback", "a standby follows even if the primary failed in the middle of a record",
        "after a failure during a bulk load, the new primary could lack its quorum until an "
        "operator steps in",
-       Severity::warning, compare_follow_fallback, Needed_By::managed_node},
+       Severity::warning, compare_follow_fallback},
       {"promote-command", "repmgr notices the end of a promotion without delay",
        "service_promote_command is missing, or does not wait for promote_check_timeout",
        Severity::warning, compare_promote_command, Needed_By::managed_node},

@@ -32,6 +32,7 @@ struct Inputs {
   std::set<std::string> balancer_addresses = {};
   std::set<std::string> socket_logins = {};  // the nodes that log in as primgr over the Unix socket
   bool lacks_setup = false;                  // this host has only the health check
+  bool needs_follow_fallback = false;        // it lacks that, and a failover depends on it
 
   const Database_Facts& database() const { return *host.postgres.database; }
   // The conninfo in a node's row on the primary; if that does not answer, in the local copy.

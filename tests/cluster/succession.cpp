@@ -282,4 +282,54 @@ TEST_CASE("when commits hang, the first step keeps the replication synchronous")
   CHECK(nodes.steps().back() == alone);
 }
 
+TEST_CASE("a partial record is neither WAL that the promoted node lacks, nor replay to wait for") {
+  Nodes nodes = half_a_failover();
+  nodes.at(3)["position"] = "0/3002000";
+  nodes.at(3)["replication"].update(
+      {{"receivedPosition", "0/3002000"}, {"replayIdleSeconds", 100}});
+  const std::string follow = "root@n3 primgr --repair follow n2";
+  CHECK(nodes.next() == follow);
+
+  SUBCASE("repmgrd is awaited only if it has the fallback") {
+    nodes.at(2)["stateSeconds"] = 10;
+    CHECK(says(nodes.next(), "Wait: repmgrd on n3"));
+    nodes.at(3)["repmgr"]["lacksFollowFallback"] = true;
+    CHECK(nodes.next() == follow);
+  }
+  SUBCASE("the old primary may have commits that it has not sent") {
+    nodes.at(1)["lastPosition"] = "0/3002001";
+    CHECK(nodes.next() == "root@n2 primgr --repair stop");
+    CHECK(nodes.alternative() == follow);
+    stop_promoted_node(nodes);
+    nodes.at(2).erase("promotedAt");
+    CHECK(says(nodes.next(), "is overdue"));
+    nodes.at(3)["replication"]["replayAwaitsWal"] = true;
+    nodes.no_repmgrd();
+    CHECK(nodes.next() == "root@n1 primgr --repair start");
+  }
+  SUBCASE("replay is held back, so the rest may be commits") {
+    nodes.at(3)["replication"]["replayBlocked"] = true;
+    CHECK(nodes.next() == "root@n2 primgr --repair stop");
+  }
+}
+
+TEST_CASE("a standby with a fixed timeline is not told to follow, and is not awaited") {
+  Nodes nodes = half_a_failover();
+  nodes.at(1)["lastPosition"] = "0/3000000";
+  nodes.at(2)["stateSeconds"] = 10;
+  nodes.at(3)["replication"]["recoveryTargetTimeline"] = "current";
+  CHECK(nodes.next() == "root@n3 primgr --repair clear-recovery-target");
+}
+
+TEST_CASE("a witness that names the primary is not registered again for a vote that is missing") {
+  Nodes nodes;
+  for (Json& document : nodes.documents) document["nodes"][2]["type"] = "witness";
+  nodes.at(3).update({{"state", "Unknown"}, {"replication", nullptr}});
+  nodes.writes(1, "Unknown", 1);
+  nodes.at(1)["reason"] = "n2 and n3 time out";
+  CHECK(nodes.next() == "n1 has no quorum: n2 and n3 time out.");
+  nodes.at(3)["primary"] = "n2";
+  CHECK(says(nodes.next(), "root@n3 primgr --repair register"));
+}
+
 TEST_SUITE_END();

@@ -350,6 +350,7 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
     told.notes.promotion_pending = told.in_recovery = true;
     told.notes.promotion_waits_for = "replay";
     told.notes.recovery_target = "recovery_target_name";
+    told.notes.fixed_timeline = "current";
     told.failed_repair = Failed_Repair{"rejoin", target, "The login failed."};
     told.veto = Veto_Record{"n1 is running"};
     told.time_starting = 3s;
@@ -384,7 +385,7 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
   primary.row.name = "n2";
   told.row.name = "n1";
   Site_Failover& failover = with_alternative.sites.at(0).failover;
-  failover.loss = failover.veto = "n2 lacks WAL";
+  failover.loss = failover.veto = failover.caveat = "n2 lacks WAL";
   failover.loss_bytes = 1;
   with_alternative.steps =
       make_steps(or_else({{Repair::start, told, "Start it."}}, "If it does not start",

@@ -378,8 +378,8 @@ TEST_CASE("repmgrd skips a standby whose repmgrd was stopped, but not one where 
 
   Guarded three;  // n3 is promoted, but needs the vote of n2, which does not follow it
   three.documents[1]["repmgr"]["running"] = three.documents[1]["repmgr"]["registered"] = false;
-  CHECK(describe_obstacle(three.promotion().obstacle.value())
-            .starts_with("repmgrd promotes n3, but is stopped or paused on n2"));
+  CHECK(three.outlook().summary.ends_with("repmgrd promotes n3, which would have no quorum."));
+  CHECK(three.outlook().problems.at(0).ends_with("(n2: its repmgrd is not running)"));
 }
 
 TEST_CASE("child_nodes_disconnect_command limits how many nodes may be lost") {

@@ -42,6 +42,20 @@ TEST_CASE("--check-cluster gives the lines to add by hand, and mentions --setup 
     CHECK_MESSAGE(count(text, only_for_setup) == 0, only_for_setup);
 }
 
+TEST_CASE("--check-cluster gives the line of the fallback where a failover depends on it") {
+  Example_Host example(2);
+  install_health_check(example);
+  example.set_repmgr_key("follow_command", "repmgr standby follow");
+  const auto findings = [&] {
+    return checks::print_findings(checks::check_requirements(example.inputs), {});
+  };
+  CHECK(count(findings(), "--prepare-follow") == 0);
+  example.inputs.needs_follow_fallback = true;
+  CHECK(count(findings(),
+              "follow_command = '/usr/local/bin/primgr --prepare-follow %n; repmgr standby follow "
+              "|| /usr/local/bin/primgr --repair follow --unattended'") == 1);
+}
+
 TEST_CASE("no finding sends a host with only the health check to --setup") {
   Example_Host example(2);
   install_health_check(example);

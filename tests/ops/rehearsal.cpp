@@ -235,7 +235,7 @@ TEST_CASE_FIXTURE(Rehearsed_Nodes, "a standby with a lower limit could not follo
   for (Json& document : documents) document["standbyLimits"] = "100 8 10 0 64";
   REQUIRE(verdict() == healthy);
   at(3)["standbyLimits"] = "200 8 10 0 64";
-  CHECK(forecast().ends_with("n2 has a lower max_connections than n3, and could not follow it."));
+  CHECK(forecast().ends_with("n2 would not follow n3: it has a lower max_connections than n3."));
   CHECK(advice() == Repair::raise_limits);
   at(3)["nodes"][2]["priority"] = at(2)["nodes"][2]["priority"] = at(1)["nodes"][2]["priority"] = 0;
   CHECK(forecast().starts_with("If n1 fails: n2 can take over."));

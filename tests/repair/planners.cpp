@@ -587,7 +587,8 @@ std::vector<Plan_Case> repmgr_and_agent_cases() {
 
 std::vector<Plan_Case> database_cases() {
   using S = Repair_Scene;
-  const auto has_target = answering("recovery_target", {{"recovery_target_time"}});
+  const auto has_target = answering("^recovery_target", {{"recovery_target_time"}});
+  const auto has_timeline = answering("'latest'", {{"recovery_target_timeline"}});
   return {
       {Repair::resume_replay, 3, "", unchanged, "pg_wal_replay_resume"},
       {Repair::resume_replay, 3, "", has_target, "resuming would promote"},
@@ -602,6 +603,7 @@ std::vector<Plan_Case> database_cases() {
        },
        "max_connections = 200"},
       {Repair::clear_recovery_target, 3, "", has_target, "recovery_target_time = ''\n1. Stop"},
+      {Repair::clear_recovery_target, 3, "", has_timeline, "recovery_target_timeline = 'latest'"},
       {Repair::clear_recovery_target, 2, "", has_target, "is not a standby"},
       {Repair::clear_apply_delay, 3, "",
        [](S& s) { s.example.database().settings["allow_alter_system"] = {"off"}; },

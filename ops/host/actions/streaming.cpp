@@ -55,6 +55,12 @@ bool has_removed_wal(const Login& upstream, Lsn position) {
              .rows == Rows{{"t"}};
 }
 
+bool has_fixed_timeline(const Host& host) {
+  const Query query{local_login(host),
+                    "SELECT current_setting('recovery_target_timeline') <> 'latest'"};
+  return run_queries({query}).front().rows == Rows{{"t"}};
+}
+
 bool is_attached_to(const Host& host, const Login& upstream) {
   return !run_query({upstream,
                      "SELECT 1 FROM pg_stat_replication WHERE application_name = $1",
@@ -128,6 +134,13 @@ void perform(const Host& host, const Wait_For_Streaming& wait) {
       fail_with_log(
           wait.upstream + " no longer answers, so " + host.name() + " cannot stream from it.",
           server_log(host));
+    }
+    // Such a standby also receives WAL in vain, although the primary has lost none.
+    if (has_fixed_timeline(host)) {
+      fail_with_log(host.name() +
+                        " does not follow a new timeline, because its recovery_target_timeline is "
+                        "not latest. The repair clear-recovery-target corrects that.",
+                    server_log(host));
     }
     const bool receives_in_vain =
         state.last_received != before.last_received && !state.is_streaming && !state.is_delayed;
