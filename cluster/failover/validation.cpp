@@ -141,8 +141,7 @@ std::string find_new_primary(const Election_Evidence& evidence) {
   }
   const Node_Status* own = find_status(evidence.reports, self.name);
   for (const Node_Status& node : evidence.reports) {
-    const bool has_same_voters =
-        own && (own->votes_for_cluster() || node.row.site == own->row.site);
+    const bool has_same_voters = own && have_same_voters(evidence.reports, *own, node);
     if (has_same_voters && node.is_primary() && !names_equal(node.row.name, self.primary))
       return node.row.name;
   }
