@@ -27,6 +27,8 @@ void prolong_veto(const Host& host, const std::function<bool()>& is_vetoed) {
   // The first vetoes return at once: they are logged, and they notify the siblings.
   if (stood < 10s) return;
   const auto has_writer = [&] {
+    // The operator may overrule the veto by promoting this very node.
+    if (const auto self = read_repmgrd_state(host, own); self && self->writes()) return true;
     return std::ranges::any_of(read_repmgrd_states(host, read_other_nodes(host, own)),
                                &Repmgrd_State::writes);
   };
