@@ -58,6 +58,7 @@ class Surveyed_Server {
 
   primgr::Facts survey() {
     primgr::Facts facts;
+    database_.look_needed();  // frees the sessions that have ended
     database_.begin(now_ += 2h);
     while (true) {
       facts = database_.advance(now_).value_or(facts);
