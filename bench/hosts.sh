@@ -3,6 +3,8 @@
 # A client writes through HAProxy all the time, and the figures come from its acknowledged commits.
 
 readonly HOSTS=(n1 n2 n3)
+# The client to which the functions below refer. A part with a second client sets this for one call.
+writer=writer
 
 # on HOST USER COMMAND: quietly. If it fails, so does the benchmark.
 on() { lab on "$@" >"$TMP/on.log" 2>&1 || fail "$1: this failed: $3: $(tail -n 3 "$TMP/on.log")"; }
@@ -33,28 +35,28 @@ primgr_hosts() {
 # shellcheck disable=SC2154  # set by cluster
 postgres_bin() { sed -n 's/^PGBIN=//p' <<<"$lab_env"; }
 
-# write_forever PSQL PACE: starts a new client every PACE seconds, whatever became of the earlier ones. For each commit, it
+# write_forever PSQL PACE PORT: starts a new client every PACE seconds, whatever became of the earlier ones. For each commit, it
 # prints the time, the row and the address of the server. The time is the client's, because a commit may wait for a standby.
 write_forever() {
   local row
   while :; do
-    row=$(exec timeout 2 "$1" -XAtq -F ' ' 'host=10.99.0.254 port=5000 user=app dbname=postgres sslmode=disable' \
+    row=$(exec timeout 2 "$1" -XAtq -F ' ' "host=10.99.0.254 port=$3 user=app dbname=postgres sslmode=disable" \
       -c 'INSERT INTO written VALUES (extract(epoch FROM clock_timestamp())) RETURNING at, host(inet_server_addr())' 2>/dev/null) &&
       echo "$EPOCHREALTIME $row" &
     sleep "$2"
   done
 }
 
-# start_writer PACE: returns after its first commits. They are in $TMP/writer.log, until `stop writer`.
+# start_writer PACE [PORT]: returns after its first commits. They are in $TMP/$writer.log, until `stop $writer`.
 start_writer() {
   wait_for 60 'HAProxy lets clients write' lab write 'CREATE TABLE IF NOT EXISTS written (at numeric)' >/dev/null 2>"$TMP/write.log"
-  start writer lab exec -- bash -c "$(declare -f write_forever); write_forever $(postgres_bin)/psql $1"
+  start "$writer" lab exec -- bash -c "$(declare -f write_forever); write_forever $(postgres_bin)/psql $1 ${2:-5000}"
   wait_for 60 'the first commits' has_commits_since 0 ''
 }
 
 # commits_since TIME: those lines in order, beginning with the last one before TIME.
 commits_since() {
-  sort -n "$TMP/writer.log" | awk -v since="$1" '$1 < since { last = $0; next } last { print last; last = "" } 1; END { if (last) print last }'
+  sort -n "$TMP/$writer.log" | awk -v since="$1" '$1 < since { last = $0; next } last { print last; last = "" } 1; END { if (last) print last }'
 }
 
 # longest_gap TIME: the longest time without a commit since then, in seconds.
@@ -63,16 +65,16 @@ longest_gap() { commits_since "$1" | awk 'NR > 1 && $1 - last > most { most = $1
 # count_lost_commits: how many of the acknowledged ones the primary lacks, and how many there are. The writer
 # must still run, because its end adds a message to its log.
 count_lost_commits() {
-  cut -d ' ' -f 2 "$TMP/writer.log" | sort >"$TMP/acknowledged"
+  cut -d ' ' -f 2 "$TMP/$writer.log" | sort >"$TMP/acknowledged"
   echo "$(lab psql "$(current_primary)" -d postgres -Atc 'TABLE written' | sort | comm -23 "$TMP/acknowledged" - | wc -l) $(wc -l <"$TMP/acknowledged")"
 }
 
 # The host that acknowledged the last commit.
-current_primary() { tail -n 1 "$TMP/writer.log" | sed 's/.*\./n/'; }
+current_primary() { tail -n 1 "$TMP/$writer.log" | sed 's/.*\./n/'; }
 
 # has_commits_since TIME [HOST]: whether there are 20 of them, on another host than that one.
 has_commits_since() {
-  awk -v since="$1" -v old="10.99.0.${2#n}" '$1 > since && $3 != old { n++ } END { exit n < 20 }' "$TMP/writer.log"
+  awk -v since="$1" -v old="10.99.0.${2#n}" '$1 > since && $3 != old { n++ } END { exit n < 20 }' "$TMP/$writer.log"
 }
 
 # pg_basebackup streams too, under its own name.
