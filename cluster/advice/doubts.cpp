@@ -78,6 +78,10 @@ std::string find_failover_doubt(const std::vector<Node_Status>& nodes, const Nod
       failed.push_back(node.row.name);
   }
   if (!failed.empty()) return "the rehearsal has not passed on " + listed(failed);
+  for (const Node_Status& node : nodes) {
+    if (node.is_standby() && !node.rehearsal && !node.notes.faults.quoted_setting.empty())
+      return "repmgr would corrupt postgresql.auto.conf on " + node.row.name;
+  }
   for (const auto& [node, balancer, is_certain] : find_left_out(nodes)) {
     if (is_certain && node->is_standby())
       return balancer + " would send no clients to " + node->row.name;

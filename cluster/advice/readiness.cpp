@@ -52,7 +52,9 @@ constexpr Prerequisite prerequisites[] = {
      "{node}.",
      false},
     {[](const Node_Status& n) {
-       return !n.notes.fixed_timeline.empty() && may_have_to_follow(n) && !is_delayed(n);
+       // The repair would also clear a recovery target at which the standby is meant to stay.
+       return !n.notes.fixed_timeline.empty() && n.notes.recovery_target.empty() &&
+              may_have_to_follow(n) && !is_delayed(n);
      },
      Repair::clear_recovery_target,
      "PostgreSQL would not follow a new primary, because recovery_target_timeline is not latest on "

@@ -12,7 +12,7 @@ namespace {
 
 // An operator who promotes it instead also makes the others follow.
 bool is_promoted_by_repmgrd(const Node_Status& winner) {
-  return winner.is_standby() && winner.promotes_itself() && winner.row.priority > 0 &&
+  return winner.is_standby() && winner.promotes_itself() && is_electable(winner) &&
          winner.repmgrd_runs() == true && winner.notes.repmgrd_paused != true;
 }
 
@@ -128,12 +128,17 @@ std::optional<Failover_Votes> foresee_quorum(const std::vector<Node_Status>& nod
   return votes;
 }
 
+bool is_electable(const Node_Status& standby) {
+  const Node* upstream = find_node(standby.nodes, standby.row.upstream);
+  return standby.row.priority > 0 && (!upstream || upstream->type != "standby");
+}
+
 std::vector<Follow_Obstacle> find_decisive_obstacles(const std::vector<Node_Status>& nodes) {
   std::vector<Follow_Obstacle> decisive;
   for (const Node_Status& winner : nodes) {
-    if (!winner.failover || !winner.lag.streaming || winner.row.priority <= 0) continue;
+    if (!winner.lag.streaming || !is_electable(winner)) continue;
     const std::vector<Follow_Obstacle> obstacles = find_obstacles(nodes, winner);
-    if (obstacles.size() > winner.failover->spare())
+    if (obstacles.size() > winner.failover.value_or(Failover_Votes()).spare())
       decisive.insert(decisive.end(), obstacles.begin(), obstacles.end());
   }
   return decisive;

@@ -32,8 +32,11 @@ std::optional<Follow_Obstacle> find_follow_obstacle(const std::vector<Node_Statu
 std::optional<Failover_Votes> foresee_quorum(const std::vector<Node_Status>& nodes,
                                              const Node_Status& winner);
 
+// Whether the standby is meant to be promoted: its priority is above 0, and it is not cascading.
+bool is_electable(const Node_Status& standby);
+
 // The obstacles that would leave a standby without a quorum. Any standby that streams may be ahead
-// at the moment of a failure, so all of them count, unless their priority is 0.
+// at the moment of a failure, so all electable ones count.
 std::vector<Follow_Obstacle> find_decisive_obstacles(const std::vector<Node_Status>& nodes);
 
 // The servers whose follow_command lacks the fallback, if a new primary would need the vote of one

@@ -208,7 +208,7 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
     }
     if (promoted->missing.empty() && promoted->of == 2) continue;  // said below
     // It is not meant to be promoted, and may well have higher limits than the others.
-    if (member.row.priority <= 0 && member.failover->enough()) continue;
+    if (!is_electable(member) && member.failover->enough()) continue;
     outlook.problems.emplace_back(describe_lack_of_votes(member.row.name, *promoted),
                                   Problem::Kind::too_few_votes, member.row.name);
   }

@@ -104,6 +104,12 @@ TEST_CASE("the failover is in doubt if the likely winner would not follow anothe
   CHECK(count(cluster.forecast().summary, "may not work, because n2 would not follow n3") == 1);
 }
 
+TEST_CASE("without a rehearsal, a value that repmgr would corrupt puts the failover in doubt") {
+  Followers cluster;
+  cluster.at(3).notes.faults.quoted_setting = "archive_command";
+  CHECK(cluster.forecast().is_in_doubt);
+}
+
 TEST_CASE("a standby that may still get its WAL counts, and is not cloned at once") {
   Followers cluster;
   cluster.strand(3);
@@ -129,9 +135,14 @@ TEST_CASE("a manual failover needs no repmgrd, but a standby without its WAL can
   CHECK(cluster.forecast().candidates.empty());
 }
 
-TEST_CASE("a standby with priority 0 may have higher limits than the others") {
+TEST_CASE("a standby that is never promoted may have higher limits than the others") {
   Followers cluster;
-  cluster.at(3).row.priority = 0;
+  SUBCASE("its priority is 0") {
+    cluster.at(3).row.priority = 0;
+  }
+  SUBCASE("it is cascading") {
+    cluster.at(3).row.upstream = 2;
+  }
   cluster.at(3).notes.limits = "500 8 10 0 64";
   CHECK(cluster.screen().starts_with("HEALTHY"));
 }

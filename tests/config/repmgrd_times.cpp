@@ -2,6 +2,10 @@
 
 #include <doctest/doctest.h>
 
+#include <cstdlib>
+
+#include "base/file.hpp"
+
 #include <limits>
 
 #include "config/loss_limit.hpp"
@@ -189,6 +193,22 @@ TEST_CASE("the estimate does not overflow, whatever a node reports") {
       CHECK(times.after_lost_host() > times.after_crash());
     }
   }
+}
+
+TEST_CASE("README's follow_command has the fallback, and still follows once primgr is removed") {
+  const std::string own =
+      "repmgr standby follow -f /etc/repmgr.conf --log-to-file --upstream-node-id=%n";
+  const std::string line = with_follow_fallback(own, "/usr/local/bin/primgr");
+  CHECK(read_file("README.md").find("follow_command='" + line + "'") != std::string::npos);
+  CHECK(has_follow_fallback(line));
+  CHECK_FALSE(has_follow_fallback(own));
+
+  const auto succeeds = [](const char* follow) {
+    return std::system(("exec 2>&-; " + with_follow_fallback(follow, "/removed/primgr")).c_str()) ==
+           0;
+  };
+  CHECK(succeeds("true"));
+  CHECK_FALSE(succeeds("false"));
 }
 
 TEST_SUITE_END();

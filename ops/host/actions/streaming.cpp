@@ -55,10 +55,17 @@ bool has_removed_wal(const Login& upstream, Lsn position) {
              .rows == Rows{{"t"}};
 }
 
-bool has_fixed_timeline(const Host& host) {
-  const Query query{local_login(host),
-                    "SELECT current_setting('recovery_target_timeline') <> 'latest'"};
-  return run_queries({query}).front().rows == Rows{{"t"}};
+// Whether recovery_target_timeline keeps the standby on an older timeline than the upstream's.
+bool stays_on_old_timeline(const Host& host, const Login& upstream) {
+  const Query fixed{local_login(host),
+                    "SELECT greatest(timeline_id, min_recovery_end_timeline)"
+                    " FROM pg_control_checkpoint(), pg_control_recovery()"
+                    " WHERE current_setting('recovery_target_timeline') <> 'latest'"};
+  const Rows own = run_queries({fixed}).front().rows;
+  if (own.empty()) return false;
+  const Rows newest =
+      run_query({upstream, "SELECT left(pg_walfile_name(pg_current_wal_lsn()), 8)"});
+  return whole_number(own.front().at(0)) < whole_number(newest.at(0).at(0), 16);
 }
 
 bool is_attached_to(const Host& host, const Login& upstream) {
@@ -136,7 +143,7 @@ void perform(const Host& host, const Wait_For_Streaming& wait) {
           server_log(host));
     }
     // Such a standby also receives WAL in vain, although the primary has lost none.
-    if (has_fixed_timeline(host)) {
+    if (stays_on_old_timeline(host, wait.login)) {
       fail_with_log(host.name() +
                         " does not follow a new timeline, because its recovery_target_timeline is "
                         "not latest. The repair clear-recovery-target corrects that.",
