@@ -212,8 +212,8 @@ void play_on_copies(const std::vector<Scene>& scenes) {
 
 TEST_SUITE_BEGIN("lab");
 
-TEST_CASE("who types what --status prints has a healthy cluster, after a crash") {
-  play_own_scene("primary-killed", Level::managed);
+TEST_CASE("with only the health check, writes resume by themselves after a crash in a bulk load") {
+  play_own_scene("crash-during-bulk-load", Level::health_check);
 }
 
 TEST_CASE("who types what --status prints has a healthy cluster, after a manual promotion" *
@@ -256,12 +256,17 @@ TEST_CASE("a failover works although the standbys have a WAL record up to the en
 
 TEST_CASE("a failover works although the archive ends in the middle of a WAL record" *
           doctest::test_suite("lab-long")) {
-  play_own_scene("archive-ends-within-record", Level::managed);
+  play_own_scene("archive-ends-within-record", Level::health_check);
 }
 
 TEST_CASE("a failover works although the last WAL reaches the archive late" *
           doctest::test_suite("lab-long")) {
   play_own_scene("archive-gets-last-wal-late", Level::managed);
+}
+
+TEST_CASE("without the fallback of follow_command, --status warns, and then advises the follow" *
+          doctest::test_suite("lab-long")) {
+  play_own_scene("follow-without-fallback", Level::health_check);
 }
 
 TEST_CASE("a witness follows the failover after a switchover" * doctest::test_suite("lab-long")) {
@@ -275,7 +280,7 @@ TEST_CASE("a standby that notices the crash late follows past its partial record
 
 TEST_CASE("--repair follow attaches a standby that waits for the rest of a long WAL record" *
           doctest::test_suite("lab-long")) {
-  play_own_scene("archive-ends-within-long-record", Level::managed);
+  play_own_scene("archive-ends-within-long-record", Level::health_check);
 }
 
 TEST_CASE("a primary that does not listen at its address is replaced" *
