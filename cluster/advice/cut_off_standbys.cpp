@@ -122,7 +122,7 @@ Advices lift_veto(const Cluster_View& view, const Node_Status& winner) {
 }
 
 // What --validate-failover finds on the winner while view.last has no quorum. None also if the end
-// of that veto would change nothing, because of another promotion or of --max-loss.
+// of that veto would change nothing, because of another promotion, a pause or --max-loss.
 std::optional<Standing_Veto> find_veto_for_last_primary(const Cluster_View& view) {
   const Node_Status* vetoed = find_vetoed_standby(view.all, Veto_Cause::primary_in_use);
   if (!vetoed || !view.last || !view.primaries.empty() || !view.promotion.veto.empty())
@@ -133,6 +133,7 @@ std::optional<Standing_Veto> find_veto_for_last_primary(const Cluster_View& view
   if (std::ranges::any_of(view.all, takes_over)) return std::nullopt;
   const Node_Status* elected = view.find(view.promotion.by);
   const Node_Status& winner = elected ? *elected : *vetoed;
+  if (winner.notes.repmgrd_paused == true) return std::nullopt;
   const Repmgrd_State state{.name = winner.row.name,
                             .primary = view.last->row.name,
                             .received = winner.position.value_or(0)};

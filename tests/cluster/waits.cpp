@@ -161,6 +161,9 @@ TEST_CASE("a veto that outlasts the primary's server is shown with its deadline 
   SUBCASE("the deadline has passed") {
     repmgr["veto"]["agoSeconds"] = 70;
   }
+  SUBCASE("repmgrd is paused") {
+    repmgr["paused"] = true;
+  }
   SUBCASE("the stop was immediate") {
     nodes.at(1)["shutDown"] = false;
   }
