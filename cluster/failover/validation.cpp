@@ -215,14 +215,16 @@ Validation Election_Judge::judge(const Election_Evidence& evidence, Time now) {
   const Time began = began_.emplace(began_.value_or(now));
   if (evidence.primary == Primary_Answer::writes) return veto_because(primary + " is running");
   const std::optional<Standing_Veto> standing = find_standing_veto(evidence, times_);
-  if (evidence.self.is_paused) {
+  const Time window = (times_.monitor + 1) * 1s;
+  const std::string sign = find_sign_of_use(evidence, times_, window);
+  // A sign of use must be recorded during a pause too, or the deadline would pass meanwhile.
+  if (evidence.self.is_paused && sign.empty()) {
     return {.result = Validation::Result::vetoed,
             .reason = "repmgrd is paused",
             .keeps_record = standing.has_value()};
   }
   if (is_premature(evidence.self, times_)) return {Validation::Result::pending};
-  const Time window = (times_.monitor + 1) * 1s;
-  if (const std::string sign = find_sign_of_use(evidence, times_, window); !sign.empty()) {
+  if (!sign.empty()) {
     // Just after a failure, the other nodes may not have noticed it yet. And a single record, such
     // as an idle server writes by itself, is no sign of commits.
     return {now <= began + window ? Validation::Result::pending : Validation::Result::vetoed,

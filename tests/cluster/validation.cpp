@@ -136,6 +136,9 @@ TEST_CASE("a standby that has lost only its own connection is not promoted") {
   Won_Election election;
   election.sibling_sees_primary = true;
   SUBCASE("the primary's daemon answers") {}
+  SUBCASE("repmgrd is paused, which hides no sign of use") {
+    election.evidence.self.is_paused = true;
+  }
   SUBCASE("only the other standby reaches the primary") {
     election.nodes.gone(1);
     election.nodes.claimed = {1};
