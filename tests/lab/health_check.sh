@@ -148,7 +148,7 @@ follow_check_cluster() {
   local findings
   findings=$(on "$1" root 'primgr --check-cluster') || fail "--check-cluster finds no problem: $findings"
   mentions_setup_once "$findings"
-  follow "$1" <<<"$findings"
+  lab/lab apply-changes "$1" <<<"$findings"
   findings=$(on "$1" root 'primgr --check-cluster') || fail "--check-cluster still finds no problem: $findings"
   ! grep -E '^(WARNING|UNKNOWN)' <<<"$findings" | grep -v 'trusts the superuser' || fail 'the printed changes leave no warning'
 }

@@ -35,24 +35,14 @@ quoted() {
 # commands_of PAGE HEADING: the commands of that section, with their prompts.
 commands_of() { lab/commands "$1" "$2" | replaced; }
 
-# follow [HOST]: runs the commands on its standard input, each on the hosts of its prompt. Lines for a file and SQL, as --check-cluster
-# prints them, are applied on HOST. The output of the last command stays in `said`.
-# shellcheck disable=SC2120  # players pass it
+# Runs the commands on its standard input, each on the hosts of its prompt. The output of the last command stays in `said`.
 follow() {
-  local line host file='' prompt='^ *([a-z]+)@([a-z0-9,]+)[#$] (.*)' user hosts command
+  local line host prompt='^ *([a-z]+)@([a-z0-9,]+)[#$] (.*)' user hosts command
   while IFS= read -r line; do
     if [[ $line =~ $prompt ]]; then
       user=${BASH_REMATCH[1]} hosts=${BASH_REMATCH[2]} command=${BASH_REMATCH[3]}
       step "  $user@$hosts: $command"
       for host in ${hosts//,/ }; do must "$host" "$user" "$command"; done
-    elif [[ $line =~ ^\ {4}(/.*):$ ]]; then
-      file=${BASH_REMATCH[1]}
-    elif [[ $line == '    SQL:' ]]; then
-      file=''
-    elif [[ $line == '      '* && -z $file ]]; then
-      must "$1" postgres "psql -Xqc '${line:6}'"
-    elif [[ $line == '      '* ]]; then
-      must "$1" root "mkdir -p ${file%/*} && echo $(printf %q "${line:6}") >>$file"
     fi
   done
 }
