@@ -89,6 +89,10 @@ std::string_view describe_failover_after_stop(const Node_Status& standby, bool i
            "because {value}. Clients cannot write until you promote a standby with the command "
            "that primgr --status then shows.";
   }
+  if (standby.notes.repmgrd_paused == true) {
+    return "Stop PostgreSQL on {node} in immediate mode. repmgrd is paused, so clients cannot "
+           "write until you promote a standby with the command that primgr --status then shows.";
+  }
   if (!standby.conf.max_loss)
     return "Stop PostgreSQL on {node} in immediate mode. repmgrd can then promote a standby.";
   return "Stop PostgreSQL on {node} in immediate mode. repmgrd can then promote a standby, unless "

@@ -182,6 +182,8 @@ TEST_CASE("the way out of a veto does not promise a promotion that --max-loss wo
     return make_step(diagnose(Cluster_View(told)).at(1)).why;
   };
   CHECK(way_out().ends_with("repmgrd can then promote a standby."));
+  nodes.at(2)["repmgr"]["paused"] = true;
+  CHECK(count(way_out(), "repmgrd is paused") == 1);
   for (Json& node : nodes.documents) node["repmgr"]["maxLossBytes"] = 1 << 20;
   CHECK(count(way_out(), "repmgrd can then") == 0);
   CHECK(count(way_out(), "--max-loss is 1MB") == 1);
