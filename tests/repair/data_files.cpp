@@ -485,6 +485,7 @@ TEST_CASE_FIXTURE(Server_Files, "WAL is kept on another disk if its own has no r
   areas[1].directory = own_wal;
   areas[1].needed = 3 << 20;
   const auto find_place = [&] {
+    fs::create_directory(disk / name);  // from an earlier repair, and emptied since
     fs::create_directory(home);
     setenv("HOME", home.c_str(), 1);
     put(own_wal / "segment", std::string(3 << 20, 'w'));
@@ -497,7 +498,7 @@ TEST_CASE_FIXTURE(Server_Files, "WAL is kept on another disk if its own has no r
   home = disk / "home";
   CHECK(with_mount(disk, "4m", find_place) == (root / name).string());
   // A repeated repair continues there, although the WAL disk has room by then.
-  fs::create_directory(root / name);
+  put(root / name / "earlier", "");
   CHECK(with_mount(disk, "64m", find_place) == (root / name).string());
 }
 

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <ctime>
+#include <tuple>
 
 #include "base/text.hpp"
 #include "ops/host/server_files/rewind_files.hpp"
@@ -35,7 +36,7 @@ bool needs_spare_home(const Data_Areas& areas) {
          !is_usable(parent_of(areas.front().directory), areas);
 }
 
-// The place where an earlier run has begun, else the first one on the file system of `near`.
+// The place where an earlier run has left files, else one on the file system of `near`.
 fs::path choose_place(std::vector<fs::path> places, const fs::path& near, const Data_Areas& areas) {
   std::erase_if(places, [&](const fs::path& place) {
     const fs::path parent = place.parent_path();
@@ -43,7 +44,8 @@ fs::path choose_place(std::vector<fs::path> places, const fs::path& near, const 
            !(parent == spare_home(geteuid()) && needs_spare_home(areas));
   });
   return std::ranges::max(places, {}, [&](const fs::path& place) {
-    return std::pair(fs::exists(place), are_on_one_file_system(place, near));
+    const bool exists = fs::exists(place), has_files = exists && !fs::is_empty(place);
+    return std::tuple(has_files, are_on_one_file_system(place, near), exists);
   });
 }
 
