@@ -61,7 +61,7 @@ groups:
       # two scrapes. A primary that loses and regains its state neither begins nor interrupts this alert.
       - alert: PrimgrFailover
         expr: >-
-          last_over_time(primgr_last_primary_began_seconds[15m]) < 900
+          (primgr_last_primary_began_seconds or min_over_time(primgr_last_primary_began_seconds[15m])) < 900
           and on (cluster, instance) primgr:latest_primary
           and on (cluster) count by (cluster) (count_over_time(primgr:latest_primary[15m])) > 1
         labels: {severity: warning}
