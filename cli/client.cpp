@@ -17,7 +17,7 @@ namespace {
 std::string explain_silence(const Config& config, const Url& url, const Http_Reply& reply) {
   const bool needs_key = url.tls && !config.tls.ca.empty();
   const std::string unreadable = needs_key ? describe_unreadable_key(config) : "";
-  return unreadable.empty() ? std::string(reply.error) : unreadable;
+  return reply.error + (unreadable.empty() ? "" : "; " + unreadable);
 }
 
 // Returns the body, and what is wrong if that is no answer of primgr.
@@ -53,7 +53,7 @@ std::string describe_unreadable_key(const Config& config) {
   if (config.tls.key.empty() || access(config.tls.key.c_str(), R_OK) == 0) return {};
   const std::string error = std::strerror(errno);
   return "tls_key: cannot read " + config.tls.key + " (" + error +
-         "), which is needed to query the daemons: run this command as a user who can";
+         "), which is needed to query the daemons: check that file, or run this command as root";
 }
 
 Own_Daemon ask_own_node(const Config& config, const Tls& tls) {
