@@ -232,6 +232,27 @@ void check_clocks(const Cluster_Status& before, const Cluster_Status& after, Fin
   add_check(findings, "clocks", "the clocks of the nodes run at the same rate", problems);
 }
 
+void check_certificates(const Cluster_Status& cluster, Findings& findings) {
+  constexpr std::chrono::days notice{14};  // as that of the alert PrimgrCertificateExpires
+  Texts lasting;
+  for (const Cluster_Node* node : cluster.nodes()) {
+    const std::optional<Time> left = node->certificate_left;
+    if (!left) continue;
+    if (*left >= notice) {
+      lasting.push_back(node->row.name);
+      continue;
+    }
+    const std::string when = *left > 0s ? "expires in " + describe_duration(*left) : "has expired";
+    findings.push_back({Level::warning, "certificates",
+                        node->row.name + ": the TLS certificate " + when +
+                            ". Renew it, and any client certificate of the load balancers too."});
+  }
+  if (lasting.empty()) return;
+  findings.push_back({Level::ok, "certificates",
+                      joined(lasting) + ": the TLS certificate lasts for at least " +
+                          std::to_string(notice.count()) + " more days"});
+}
+
 void check_authentication(const Cluster_Status& cluster, Findings& findings) {
   const std::string& summary = cluster.authentication.summary;
   if (summary.empty()) {
@@ -250,6 +271,8 @@ Findings check_answers(const Cluster_Status& before, const Cluster_Status& after
                        std::optional<bool> is_automatic) {
   Findings findings;
   check_verdict(before, after, findings);
+  // Nagios shows only the first warning, and those of the later checks may stand for years.
+  check_certificates(after, findings);
   check_nodes(after, findings);
   const std::vector<Site_Status>& sites = after.sites;
   for (const Site_Status& site : sites)

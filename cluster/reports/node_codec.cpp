@@ -264,7 +264,7 @@ void fields(Fields& f, Node_Status& status) {
     c("overTcp", status.uses_tcp);
   });
   f("stateFile", status.state_file)("stateDirectory", status.state_directory);
-  f("authentication", status.authentication);
+  f("authentication", status.authentication)("certificateSeconds", status.certificate_left);
   f("consensus", status.consensus)("version", status.version)("uptimeSeconds", status.uptime);
   f("slotDetails", notes.slot_details).object("repair", status.can_repair, [&](Fields& r) {
     r("config", status.config_file)("failed", status.failed_repair);

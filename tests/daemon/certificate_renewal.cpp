@@ -44,6 +44,16 @@ bool reloads(Tls& tls) {
   return tls.context() != in_use;
 }
 
+// What --check-cluster says about the certificates of that daemon's cluster.
+checks::Findings check_certificates(const Served& served) {
+  Config config = served.config;
+  config.listen = {"127.0.0.1", served.port};
+  const Cluster_Status cluster = fetch_cluster(config, cluster_request(config)).cluster.value();
+  checks::Findings findings = checks::check_answers(cluster, cluster, true);
+  std::erase_if(findings, [](const auto& finding) { return finding.check != "certificates"; });
+  return findings;
+}
+
 }  // namespace
 
 TEST_SUITE_BEGIN("tls");
@@ -104,6 +114,21 @@ TEST_CASE_FIXTURE(Renewal, "TLS: rejected clients are logged, but not each of th
   }
   CHECK(count(logged(), "rejected the client certificate") == 2);
   CHECK(count(logged(), "client certificate of 127.0.0.1 (certificate has expired)") == 1);
+}
+
+TEST_CASE_FIXTURE(Renewal, "TLS: --check-cluster warns of an expiry as early as the alert") {
+  CHECK(count(read_file("deploy/alerts.yml"), "expiry_timestamp_seconds - time() < 14 * 86400") ==
+        1);
+  const auto check_with_days = [&](int days) {
+    renew("serverAuth", days);
+    return check_certificates(Served(world, certificates.config("node", false))).at(0);
+  };
+  CHECK(check_with_days(15).level == checks::Level::ok);
+  const checks::Finding soon = check_with_days(13);
+  CHECK(soon.level == checks::Level::warning);
+  CHECK(soon.text.starts_with("n2: the TLS certificate expires in 1"));
+  CHECK(check_with_days(0).text.starts_with("n2: the TLS certificate has expired."));
+  CHECK(check_certificates(Served(world)).empty());
 }
 
 TEST_CASE_FIXTURE(Renewal, "TLS: a command that is refused for lack of the key names that file") {

@@ -354,6 +354,7 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
     told.failed_repair = Failed_Repair{"rejoin", target, "The login failed."};
     told.veto = Veto_Record{"n1 is running"};
     told.time_starting = 3s;
+    told.certificate_left.reset();
     told.conf.max_loss = 0;
     told.guesses = {true, {"/var/lib/pgsql/repmgr.conf"}, target, false, 5999};
     told.overtaken = {"n3"};
@@ -373,10 +374,10 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
     Json written;
     Fields writer(written);
     fields(writer, told);
-    for (const char* key :
-         {"repair", "replication", "repmgr", "discarded", "archiveGap", "history",
-          "primaryPosition", "rehearsal", "problemDetails", "overtaken", "overtakenBy",
-          "earlierCrashSeconds", "guesses", "startingSeconds", "abandonedHistory"})
+    for (const char* key : {"repair", "replication", "repmgr", "discarded", "archiveGap", "history",
+                            "primaryPosition", "rehearsal", "problemDetails", "overtaken",
+                            "overtakenBy", "earlierCrashSeconds", "guesses", "startingSeconds",
+                            "abandonedHistory", "certificateSeconds"})
       after_failure[key] = written[key];
     reference.check("/node", after_failure);
   }
@@ -494,6 +495,14 @@ TEST_CASE(
     CHECK(page.find(row) != page.npos);
   }
   CHECK(matches(page, "\n\\| `(primgr_\\w+)`").size() == texts.size());
+}
+
+TEST_CASE("the metrics tell a section for writes by its checks, whatever its name") {
+  const std::string metrics = Situations().ask("/metrics");
+  const auto servers =
+      matches(metrics, R"re(primgr_load_balancer_writes_up\{.*server="(.*)"\} 1)re");
+  CHECK(joined(servers) == "write/n");
+  CHECK(matches(metrics, "(primgr_load_balancer_writes_up.*drained/n)").empty());
 }
 
 TEST_CASE("doc/command-line.md has a heading for each option of --help, with its letter") {
