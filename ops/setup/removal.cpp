@@ -71,6 +71,14 @@ void remove_service(const Host& host, Plan& plan) {
   plan.reload_systemd();
 }
 
+void note_hook(const Host& host, Plan& plan) {
+  if (host.agent.config.on_change.empty()) return;
+  plan.note(
+      "Warning: on_change is set. The primary loses its quorum while primgr is being removed, and "
+      "nothing will undo what its hook does then. If the hook is a fence, remove it from the "
+      "primary now, as \"Remove the fence\" in the manual describes.");
+}
+
 void note_what_stays(const Host& host, Plan& plan) {
   const Agent& agent = host.agent;
   const bool is_last = agent.other_units.empty();
@@ -133,6 +141,7 @@ void plan_removal(const Host& host, Plan& plan) {
                   {Follow_Up::reload_postgres}});
   plan.reload_postgres();
   plan.begin("removal");
+  note_hook(host, plan);
   note_what_stays(host, plan);
 }
 

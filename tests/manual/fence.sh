@@ -4,24 +4,11 @@
 # play: managed
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"
-
-connect_directly() { on lb root "psql -XAt -h $1 -U app -d postgres -c 'SELECT 6 * 7'"; }
-is_fenced() { [[ $(connect_directly "$1" 2>&1) == *'pg_hba.conf rejects connection'* ]]; }
+# shellcheck source=tests/manual/library/options.sh
+. tests/manual/library/options.sh
 
 count_sleepers() { sql "$primary" "SELECT count(*) FROM pg_stat_activity WHERE wait_event = 'PgSleep' AND usename = 'app'" repmgr; }
 has_sleepers() { [[ $(count_sleepers) == "$1" ]]; }
-
-has_run_hook() { says "$1" "journalctl -o cat _SYSTEMD_INVOCATION_ID=\$(systemctl show -P InvocationID primgr)" 'on_change: closed: false'; }
-
-install_fence() {
-  local node
-  copy_examples n1,n2,n3 fence fence.sql
-  recipe doc/hooks.md 'Install the fence'
-  play 'systemctl reload primgr'
-  for node in "${nodes[@]}"; do await "the hook runs on $node" has_run_hook "$node"; done
-  play
-  for node in "${nodes[@]}"; do await "$node admits clients" connect_directly "$node"; done
-}
 
 # The server keeps running, and no standby is promoted.
 lose_quorum() {
@@ -40,17 +27,6 @@ lose_quorum() {
   await_healthy
 }
 
-fail_over() {
-  await_commits
-  crash_primary
-  await_commits
-  return_old_primary
-  await 'the old primary is fenced' is_fenced "$old_primary"
-  rejoin "$old_primary"
-  await 'it admits clients as a standby' connect_directly "$old_primary"
-  count_commits
-}
-
 # The daemon's user and role change.
 move_on_to_setup() {
   local node
@@ -67,7 +43,7 @@ expect_no_errors
 step 'the primary loses its quorum'
 lose_quorum
 step 'a failover, and the return of the old primary'
-fail_over
+fail_over_with_fence
 if ! is_managed; then
   step '--setup'
   move_on_to_setup

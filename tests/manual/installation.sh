@@ -4,18 +4,8 @@
 # play in CI:
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"
-
-has_all_votes() { says "$primary" 'primgr --status' '| 3 of 3 |'; }
-
-# play_in_turn TEXT: the next command, on one node at a time and the primary last.
-play_in_turn() {
-  local node
-  take "$1"
-  for node in "${standbys[@]}" "$primary"; do
-    follow <<<"${taken/@*([a-z0-9,])/@$node}"
-    await 'all nodes vote again' has_all_votes
-  done
-}
+# shellcheck source=tests/manual/library/options.sh
+. tests/manual/library/options.sh
 
 play_removal() {
   local node
@@ -33,35 +23,13 @@ play_removal() {
   expect_no_errors
 }
 
-play_key() {
-  local node
-  recipe doc/security.md 'Keep the key in a file'
-  play 'openssl rand'
-  for node in "${standbys[@]}"; do copy "$primary" "$node" /etc/primgr; done
-  play
-  await 'the key is enforced' says "$primary" 'primgr --status' 'is enforced'
-}
-
-play_role() {
-  local node
-  recipe doc/health-check.md 'Log in without superuser privileges'
-  put "$primary" primgr.sql <deploy/primgr.sql
-  play chgrp
-  play_in_turn 'systemctl restart primgr'
-  for node in "${nodes[@]}"; do
-    [[ $(sql "$node" "SELECT DISTINCT usename FROM pg_stat_activity WHERE application_name = 'primgr'") == primgr ]] ||
-      fail "primgr on $node logs in as primgr"
-  done
-}
-
-shopt -s extglob
 cluster_with_past health-check
 play_removal
 step "README.md: 'The health check'"
 lab/lab install-health-check >/dev/null
 await_healthy
-play_key
-play_role
+use_key_file
+use_own_role
 recipe doc/upgrade.md 'Upgrade the health check'
 play_in_turn 'systemctl restart primgr'
 fail_over_and_count

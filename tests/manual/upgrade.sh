@@ -67,17 +67,8 @@ move_to_package() {
 }
 
 remove() {
-  local section
   instead=([n1]=$old_primary [n2]=$primary [10.0.0.2]=$(address_of "$primary"))
-  section=$(block doc/setup.md 'Remove' 'listen postgres_write')
-  on lb root 'cat /etc/haproxy/haproxy.cfg' | SECTION=$section awk '
-    /^[a-z]/ { is_replaced = /^listen postgres_(write|read)/ }
-    /^listen postgres_write/ { print ENVIRON["SECTION"] }
-    !is_replaced' >"$LAB_DIR/without.cfg"
-  put lb /etc/haproxy/haproxy.cfg <"$LAB_DIR/without.cfg"
-  apply_change
-  await_commits
-  forget_errors
+  route_without_primgr
   if is_managed; then
     # The page's cluster has one standby fewer.
     recipe doc/setup.md 'Remove'

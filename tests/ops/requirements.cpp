@@ -205,6 +205,14 @@ TEST_CASE("--remove stops the timer first, and removes the program last of its f
   CHECK(count(plan.remarks, "stay in place") == 1);
 }
 
+TEST_CASE("--remove warns that a hook may leave the primary fenced") {
+  Example_Host example;
+  example.complete_setup();
+  CHECK(count(example.print_removal().remarks, "on_change") == 0);
+  example.host.agent.config.on_change = "/usr/local/lib/primgr/fence";
+  CHECK(count(example.print_removal().remarks, "on_change") == 1);
+}
+
 TEST_CASE("--remove leaves the program and the units to another cluster") {
   Example_Host example;
   example.complete_setup();

@@ -108,6 +108,20 @@ edit_haproxy() {
 # shellcheck disable=SC2120  # players pass it
 apply_change() { lab/commands doc/loadbalancer.md 'Apply a change' | sed "s/^root@lb#/root@${1:-lb}#/" | follow; }
 
+# The section of haproxy.cfg from "Remove" in doc/setup.md. `instead` must call the primary n2, at 10.0.0.2.
+route_without_primgr() {
+  local section
+  section=$(block doc/setup.md 'Remove' 'listen postgres_write')
+  on lb root 'cat /etc/haproxy/haproxy.cfg' | SECTION=$section awk '
+    /^[a-z]/ { is_replaced = /^listen postgres_(write|read)/ }
+    /^listen postgres_write/ { print ENVIRON["SECTION"] }
+    !is_replaced' >"$LAB_DIR/without.cfg"
+  put lb /etc/haproxy/haproxy.cfg <"$LAB_DIR/without.cfg"
+  apply_change
+  await_commits
+  forget_errors
+}
+
 # raise_lease LEASE DELAY: the first two steps of "Health check intervals" in doc/loadbalancer.md, with these lines of primgr.conf.
 raise_lease() {
   local line node
