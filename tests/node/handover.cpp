@@ -86,14 +86,16 @@ struct Small_Site {
 
 const Config config;
 const Load_Balancers balancers;
+const Stderr_Log tls_log(Log_Level::error, Log_Format::text);
+const Tls no_tls({}, tls_log);
 
 Json node_document(World& world) {
-  return make_node_document(world.node, {config, balancers});
+  return make_node_document(world.node, {config, balancers, no_tls});
 }
 
 std::string metrics(World& world) {
   Metrics metrics;
-  write_node_metrics(metrics, world.node.get_report(), {config, balancers},
+  write_node_metrics(metrics, world.node.get_report(), {config, balancers, no_tls},
                      world.node.get_history());
   return metrics.text;
 }
