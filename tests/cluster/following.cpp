@@ -142,6 +142,7 @@ TEST_CASE("a standby that is never promoted may have higher limits than the othe
   }
   SUBCASE("it is cascading") {
     cluster.at(3).row.upstream = 2;
+    cluster.at(1).replication.standbys.pop_back();
   }
   cluster.at(3).notes.limits = "500 8 10 0 64";
   CHECK(cluster.screen().starts_with("HEALTHY"));
