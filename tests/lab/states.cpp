@@ -515,10 +515,12 @@ TEST_CASE("reads go to standbys whose lag and delay are within what the check al
 
   lab.sql("n2", "SELECT pg_wal_replay_pause()");
   lab.sql("n1", "CREATE TABLE load (line text)");
-  CHECK(eventually(20, [&] {
+  // On a busy machine, the delay exceeds its limit before the lag does.
+  CHECK(eventually(60, [&] {
     lab.sql("n1", "INSERT INTO load SELECT repeat('x', 1000) FROM generate_series(1, 2000)");
-    return lab.ask("n2", bounded).status == 503;
+    return lab.ask("n2", "/replica?lag=16MB").body.find("to replay") != std::string::npos;
   }));
+  CHECK(lab.ask("n2", bounded).status == 503);
   CHECK(Json::parse(lab.ask("n2", bounded).body)["reason"].get<std::string>().find(
             "bytes of WAL to replay") != std::string::npos);
   CHECK(lab.answers("n2", 503, "/replica?delay=1s"));
