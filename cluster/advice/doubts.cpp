@@ -96,9 +96,10 @@ std::string describe_needed_fallbacks(const std::vector<Node_Status>& nodes) {
   const std::vector<std::string> names = find_needed_fallbacks(nodes);
   if (names.empty()) return {};
   return "If the primary fails in the middle of a WAL record, as during a bulk load, writes stay "
-         "down until an operator acts. To prevent that, give follow_command on " +
-         listed(names) + " the form `" + with_follow_fallback("YOUR_COMMAND", "primgr") +
-         "`. `primgr --check-cluster` there prints the exact change.";
+         "down until an operator acts. To prevent that, follow_command on " +
+         listed(names) +
+         " needs two calls of primgr, --prepare-follow and --repair follow. `primgr "
+         "--check-cluster` there prints the exact line.";
 }
 
 std::string describe_unrehearsed(const std::vector<Node_Status>& nodes) {
