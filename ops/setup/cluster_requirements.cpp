@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/text.hpp"
+#include "cluster/reports/node_status.hpp"
 #include "ops/setup/conninfo_limits.hpp"
 #include "ops/setup/requirements.hpp"
 
@@ -163,7 +164,7 @@ void compare_client_rules(const Inputs& inputs, Plan& plan) {
 void compare_voters(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const auto votes_here = [&](const Registered_Node& node) {
-    return host.agent.config.node.consensus_cluster || node.site == host.row()->site;
+    return have_same_voters(host.agent.config.node.consensus_cluster, *host.row(), node);
   };
   if (std::ranges::count_if(inputs.database().nodes, votes_here) != 2) return;
   plan.warnings.emplace_back(

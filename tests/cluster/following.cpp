@@ -162,6 +162,15 @@ TEST_CASE("a cascading standby follows if its upstream does") {
   CHECK_FALSE(is_left_behind());
 }
 
+TEST_CASE("two sites have the same voters as soon as one node reports consensus = cluster") {
+  Followers cluster;
+  cluster.at(2).row.site = "remote";
+  CHECK(have_same_voters(cluster.nodes, cluster.at(1), cluster.at(3)));
+  CHECK_FALSE(have_same_voters(cluster.nodes, cluster.at(1), cluster.at(2)));
+  cluster.at(3).consensus = "cluster";
+  CHECK(have_same_voters(cluster.nodes, cluster.at(1), cluster.at(2)));
+}
+
 TEST_CASE("a missing fallback is a warning, and only where a standby's vote is needed") {
   Followers cluster;
   for (Node_Status& node : cluster.nodes) node.conf.lacks_follow_fallback = true;
