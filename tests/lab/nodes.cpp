@@ -254,7 +254,10 @@ void end_child(int pid) {
 
 void Front::start(bool drop_in) {
   REQUIRE(pid_ < 0);
-  const std::string command = std::string(drop_in ? "HAPROXY_RELOAD_ENDS_WRITES=yes " : "") +
+  // An HAProxy that other work holds up is an exception in doc/guarantees.md. So it gets real-time
+  // priority, where the machine allows that.
+  const std::string command = "chrt --rr --pid 1 $$ 2>/dev/null; " +
+                              std::string(drop_in ? "HAPROXY_RELOAD_ENDS_WRITES=yes " : "") +
                               "exec setpriv --pdeathsig KILL haproxy -Ws -f " +
                               folder_.path("cfg") + " -p " + folder_.path("pid") + " -S " +
                               folder_.path("master") + " </dev/null >>" + folder_.path("log") +
