@@ -58,7 +58,8 @@ choose_downtime() {
   recipe doc/failover.md 'Choose the downtime'
   play
   await_healthy
-  must "$primary" root "primgr --status | grep -E 'for (about )?1[0-5] s if the host is lost'"
+  await 'the estimate fits --outage' \
+    on "$primary" root "primgr --status | grep -E 'for (about )?1[0-5] s if the host is lost'"
 }
 
 cluster_with_past "$1"
