@@ -268,6 +268,26 @@ verb_on() {
     - <(known_hosts) "$DIR/$1" "$2" "$3" </dev/null
 }
 
+# After reconnect_attempts, the repmgrd of a primary tries to connect twice in each round, and only the first attempt registers it
+# with a restarted server. Its event tells this from a repmgrd that hangs, and its process from one that has ended.
+is_repmgrd_unregistered() {
+  [[ $(psql_on "$1" -Atc "SELECT NOT pg_is_in_recovery() AND repmgr.get_repmgrd_pid() = -1 AND EXISTS (SELECT FROM repmgr.events
+    WHERE node_id = ${ID[$1]} AND event = 'repmgrd_local_reconnect' AND event_timestamp > pg_postmaster_start_time())") == t ]] &&
+    on_host "$1" root 'pgrep -x repmgrd' >/dev/null
+}
+
+## register-repmgrd NODE
+##                      if the repmgrd of that primary has reconnected without registering, runs the repair that --status then
+##                      suggests. Otherwise the status is 1, and nothing is done
+verb_register_repmgrd() {
+  need_node "${1:-}"
+  need_hosts register-repmgrd
+  is_repmgrd_unregistered "$1" || return 1
+  eventually on_host "$1" root "primgr --status | grep 'root@$1# primgr --repair restart-repmgrd$'" ||
+    fail "--status does not suggest the restart of repmgrd on $1"
+  must_on "$1" root 'primgr --repair restart-repmgrd'
+}
+
 ## poweroff NODE…       these hosts lose power at once: nothing shuts down, and their network is gone. Their files are kept,
 ##                      with `up --ext4` only as far as they have been synchronized
 verb_poweroff() {

@@ -116,6 +116,11 @@ void make_package(const std::string& folder) {
   REQUIRE(made.status == 0);
 }
 
+bool register_repmgrd_if_advised(const Lab& lab, const primgr::Cluster_Status& cluster) {
+  if (cluster.steps.empty() || cluster.steps.front().repair != "restart-repmgrd") return false;
+  return lab.attempt("register-repmgrd " + shell_word(cluster.steps.front().node)).status == 0;
+}
+
 Ran Hosts::run(const std::string& host, const std::string& user, const std::string& command) const {
   return lab_.attempt("on " + host + " " + user + " " + shell_word(command));
 }

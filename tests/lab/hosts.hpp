@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "cluster/status/cluster_status.hpp"
 #include "tests/lab/lab.hpp"
 
 // A command of a page, with the answer that the page shows. An empty answer: whatever it may be.
@@ -39,6 +40,10 @@ bool hosts_possible(const char* test);
 
 // Makes the Debian package of the program under test in that folder.
 void make_package(const std::string& folder);
+
+// Any long restart of the primary can leave its repmgrd running but unregistered (doc/runbook.md).
+// If the next step is to restart repmgrd, and for that cause, runs it. Returns whether it has.
+bool register_repmgrd_if_advised(const Lab& lab, const primgr::Cluster_Status& cluster);
 
 // The hosts of a lab, which lasts longer: each node by its name, and the hub, which is `lb`.
 class Hosts {

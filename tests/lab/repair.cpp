@@ -223,6 +223,7 @@ TEST_CASE("repair: the configuration of primgr and repmgr, limits and slots" *
   lab.sql("n1", "ALTER SYSTEM SET max_prepared_transactions = 5");
   lab.run("restart n1");
   for (const char* standby : {"n2", "n3"}) cluster.repair(standby, "raise-limits n1");
+  lab.attempt("register-repmgrd n1");  // if the restart has made that necessary
   cluster.repair("n1", "unpause-repmgrd");
   CHECK(lab.sql("n3", "SHOW max_prepared_transactions") == "5");
 }

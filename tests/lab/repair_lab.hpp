@@ -52,6 +52,7 @@ class Repair_Lab {
   void await_health() const {
     const auto needs_nothing = [&] {
       const primgr::Json cluster = primgr::parse_json(lab.ask("n2", "/cluster").body, 9);
+      register_repmgrd_if_advised(lab, primgr::read_cluster_status(cluster));
       return cluster.is_object() && primgr::list_at(cluster, "steps").empty();
     };
     REQUIRE_MESSAGE(eventually(60, needs_nothing), status().output);

@@ -298,6 +298,11 @@ TEST_CASE("a primary that the standbys cannot reach is not replaced while client
   play_own_scene("primary-in-use-behind-firewall", Level::managed);
 }
 
+TEST_CASE("a repmgrd that has reconnected to its primary without registering is restarted" *
+          doctest::test_suite("lab-long")) {
+  play_own_scene("repmgrd-unregistered", Level::health_check);
+}
+
 TEST_CASE("the veto of --max-loss outlasts a reboot of the witness" *
           doctest::test_suite("lab-long")) {
   play_own_scene("witness-reboots-during-veto", Level::managed);

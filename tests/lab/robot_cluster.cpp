@@ -87,6 +87,10 @@ void require_success(const std::string& action, const Ran& ran) {
                            ran.output);
 }
 
+bool has_healthy_verdict(const primgr::Cluster_Status& cluster) {
+  return cluster.verdict && cluster.verdict->health == primgr::Health::healthy;
+}
+
 // Of the site that has the primary in the campaign.
 primgr::Site_Failover failover_in(const primgr::Cluster_Status& cluster) {
   const auto site = std::ranges::find(cluster.sites, "default", &primgr::Site_Status::name);
@@ -370,12 +374,15 @@ primgr::Cluster_Status Scene_Cluster::read_status() const {
 }
 
 bool Scene_Cluster::is_healthy() const {
-  const primgr::Cluster_Status cluster = read_status();
-  return cluster.verdict && cluster.verdict->health == primgr::Health::healthy;
+  return has_healthy_verdict(read_status());
 }
 
 bool Scene_Cluster::await_healthy_verdict() const {
-  return eventually(60, [&] { return is_healthy(); });
+  return eventually(60, [&] {
+    const primgr::Cluster_Status cluster = read_status();
+    register_repmgrd_if_advised(lab_, cluster);
+    return has_healthy_verdict(cluster);
+  });
 }
 
 Ran Scene_Cluster::fail_over(const std::string& verb, const std::string& successor) {
@@ -418,9 +425,10 @@ std::optional<primgr::Cluster_Status> Scene_Cluster::await_quiet() {
   const auto raises_alarm = [&] {
     std::this_thread::sleep_for(500ms);
     cluster = read_status();
-    return !cluster.verdict || cluster.verdict->health != primgr::Health::healthy;
+    return !has_healthy_verdict(cluster);
   };
-  if (eventually(4, raises_alarm)) return std::nullopt;
+  if (eventually(4, raises_alarm))
+    return register_repmgrd_if_advised(lab_, cluster) ? await_quiet() : std::nullopt;
   losses_.collect(cluster);
   return cluster;
 }

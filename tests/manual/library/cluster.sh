@@ -19,7 +19,14 @@ call_primary_n1() {
   instead["$primary"]=n1
 }
 
-is_healthy() { on "$primary" root 'primgr --status' | awk '{ print } NR == 1 && /^HEALTHY/ { found = 1 } END { exit !found }'; }
+# Any long restart of the primary can leave its repmgrd running but unregistered (doc/runbook.md).
+is_healthy() {
+  local status
+  status=$(on "$primary" root 'primgr --status') || true
+  printf '%s\n' "$status"
+  [[ $status != *"root@$primary# primgr --repair restart-repmgrd"* ]] || lab/lab register-repmgrd "$primary" || true
+  [[ $status == HEALTHY* ]]
+}
 
 # Only a managed node withdraws a stale notice by itself.
 is_healthy_without_notice() {
