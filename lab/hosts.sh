@@ -269,10 +269,11 @@ verb_on() {
 }
 
 # After reconnect_attempts, the repmgrd of a primary tries to connect twice in each round, and only the first attempt registers it
-# with a restarted server. Its event tells this from a repmgrd that hangs, and its process from one that has ended.
+# with a restarted server. The text of its event tells this from a repmgrd whose hook hangs, and its process from one that has ended.
 is_repmgrd_unregistered() {
   [[ $(psql_on "$1" -Atc "SELECT NOT pg_is_in_recovery() AND repmgr.get_repmgrd_pid() = -1 AND EXISTS (SELECT FROM repmgr.events
-    WHERE node_id = ${ID[$1]} AND event = 'repmgrd_local_reconnect' AND event_timestamp > pg_postmaster_start_time())") == t ]] &&
+    WHERE node_id = ${ID[$1]} AND event = 'repmgrd_local_reconnect' AND details LIKE 'reconnected to primary node%'
+    AND event_timestamp > pg_postmaster_start_time())") == t ]] &&
     on_host "$1" root 'pgrep -x repmgrd' >/dev/null
 }
 

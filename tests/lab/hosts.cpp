@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include <iostream>
 #include <regex>
 #include <sstream>
 
@@ -118,7 +119,10 @@ void make_package(const std::string& folder) {
 
 bool register_repmgrd_if_advised(const Lab& lab, const primgr::Cluster_Status& cluster) {
   if (cluster.steps.empty() || cluster.steps.front().repair != "restart-repmgrd") return false;
-  return lab.attempt("register-repmgrd " + shell_word(cluster.steps.front().node)).status == 0;
+  const std::string& node = cluster.steps.front().node;
+  if (lab.attempt("register-repmgrd " + shell_word(node)).status != 0) return false;
+  std::cout << "  repmgrd had not registered on " << node << ", and was restarted\n" << std::flush;
+  return true;
 }
 
 Ran Hosts::run(const std::string& host, const std::string& user, const std::string& command) const {
