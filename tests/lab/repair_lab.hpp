@@ -51,9 +51,10 @@ class Repair_Lab {
   }
   void await_health() const {
     const auto needs_nothing = [&] {
-      const primgr::Json cluster = primgr::parse_json(lab.ask("n2", "/cluster").body, 9);
-      register_repmgrd_if_advised(lab, primgr::read_cluster_status(cluster));
-      return cluster.is_object() && primgr::list_at(cluster, "steps").empty();
+      const auto cluster = primgr::parse_cluster_status(lab.ask("n2", "/cluster").body);
+      if (!cluster) return false;
+      register_repmgrd_if_advised(lab, *cluster);
+      return cluster->steps.empty();
     };
     REQUIRE_MESSAGE(eventually(60, needs_nothing), status().output);
   }

@@ -36,7 +36,7 @@ is_refused() { ! lab/lab write 'SELECT 1'; }
 is_healthy_after_failback() {
   local advice
   if ! is_managed && advice=$(advice_for 'w[12]') && [[ $advice == *' restart-repmgrd' ]]; then (follow <<<"$advice") || true; fi
-  is_healthy_without_notice
+  is_healthy_or_follow_advice
 }
 
 LAB_CACHE='' cluster_with_past "$1" --site east:2 --site west:2 --witness east --names e2,e1,w1,w2,e3

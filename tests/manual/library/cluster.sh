@@ -19,26 +19,21 @@ call_primary_n1() {
   instead["$primary"]=n1
 }
 
-# Any long restart of the primary can leave its repmgrd running but unregistered (doc/runbook.md).
-is_healthy() {
-  local status
+# Whether the cluster is HEALTHY. If not, follows the advice to restart repmgrd for two causes: any long restart of the primary can
+# leave its repmgrd running but unregistered (doc/runbook.md), and only a managed node withdraws a stale notice by itself.
+is_healthy_or_follow_advice() {
+  local status node
   status=$(on "$primary" root 'primgr --status') || true
   printf '%s\n' "$status"
-  [[ $status != *"root@$primary# primgr --repair restart-repmgrd"* ]] || lab/lab register-repmgrd "$primary" || true
-  [[ $status == HEALTHY* ]]
-}
-
-# Only a managed node withdraws a stale notice by itself.
-is_healthy_without_notice() {
-  local node
-  is_healthy && return
+  [[ $status != HEALTHY* ]] || return 0
+  if [[ $status == *"root@$primary# primgr --repair restart-repmgrd"* ]] && lab/lab register-repmgrd "$primary"; then return 1; fi
   is_managed && return 1
-  node=$(on "$primary" root 'primgr --status' | sed -n 's/^Next step: .* has left a notice on \([a-z0-9]*\)\.$/\1/p')
+  node=$(sed -n 's/^Next step: .* has left a notice on \([a-z0-9]*\)\.$/\1/p' <<<"$status")
   [[ -z $node ]] || on "$node" root 'primgr --repair restart-repmgrd'
   false
 }
 
-await_healthy() { await 'the cluster is HEALTHY' is_healthy_without_notice; }
+await_healthy() { await 'the cluster is HEALTHY' is_healthy_or_follow_advice; }
 
 # switch_over NODE
 switch_over() {
