@@ -213,12 +213,9 @@ save_past() {
   mv -T "$1.new" "$1"
 }
 
-# cluster_with_past health-check|managed [OPTION…]: brings up Debian hosts at that level, with SSH, a tablespace, and pgBackRest with
-# a backup in the stanza `main`. After two failovers, the primary is the last database node, and `instead` calls it n1. A managed
-# cluster has the generated haproxy.cfg, and --max-loss 0 if it has three database nodes. The options are those of `lab/lab up`, such as
-# `--nodes 2 --witness --names n1,n2,w`.
-cluster_with_past() {
-  local options=(--hosts debian --ssh --no-wait --wal-segsize 1 --postgres-set 'shared_buffers = 16MB') saved lock
+# choose_level health-check|managed: sets `level`, and the `options` of `lab/lab up` for it.
+choose_level() {
+  options=(--hosts debian --ssh --no-wait --wal-segsize 1 --postgres-set 'shared_buffers = 16MB')
   level=$1
   case $level in
     managed) ;;
@@ -230,6 +227,15 @@ cluster_with_past() {
       ;;
     *) fail "the level is health-check or managed, and not: $level" ;;
   esac
+}
+
+# cluster_with_past health-check|managed [OPTION…]: brings up Debian hosts at that level, with SSH, a tablespace, and pgBackRest with
+# a backup in the stanza `main`. After two failovers, the primary is the last database node, and `instead` calls it n1. A managed
+# cluster has the generated haproxy.cfg, and --max-loss 0 if it has three database nodes. The options are those of `lab/lab up`, such as
+# `--nodes 2 --witness --names n1,n2,w`.
+cluster_with_past() {
+  local options saved lock
+  choose_level "$1"
   options+=("${@:2}")
   if [[ ${LAB_CACHE:-} ]]; then
     saved=$LAB_CACHE/past-$({ echo "${options[*]}" "${LAB_PGBIN:-}" && declare -f make_past add_tablespace add_service_commands && cat "${PRIMGR:-primgr}"; } | cksum | tr ' ' -)
