@@ -7,9 +7,11 @@ printed_commands() { "$HERE/commands" "$HERE/../$1" "$2"; }
 # follow_commands [eventually]: runs and prints the lines of printed_commands on its standard input; with `eventually`, each until it
 # succeeds. The nodes may have other names here.
 follow_commands() {
-  local prompt command user sign host
+  local prompt command user sign host addresses=''
+  for host in "${NODES[@]}"; do addresses+=${addresses:+,}${ADDRESS[$host]}; done
   while read -r prompt command; do
     command=${command//n1:/${NODES[0]}:}
+    command=${command//10.0.0.1,10.0.0.2,10.0.0.3/$addresses}
     user=${prompt%@*} sign=${prompt: -1}
     case $prompt in
       root@lb#) prompt=lb ;;
@@ -118,7 +120,8 @@ add_follow_fallback() {
 }
 
 ## install-health-check after run-own-services: only the health check, by the commands of README.md, which it prints. HAProxy
-##                      also gets the manual's section for reads
+##                      also gets the manual's section for reads. If the daemons report no primary, those commands do not restart
+##                      HAProxy. That is reported, but is no failure of this verb: repeat it when the cause is removed
 verb_install_health_check() {
   local host
   need_hosts install-health-check
@@ -126,5 +129,7 @@ verb_install_health_check() {
   for host in "${NODES[@]}"; do must_on "$host" root 'cp /run/lab/primgr /run/lab/primgr.service .'; done
   replace_write_section
   for host in "${NODES[@]}"; do add_follow_fallback "$host"; done
-  follow_commands < <(printed_commands README.md 'The health check')
+  if (follow_commands < <(printed_commands README.md 'The health check')); then return; fi
+  [[ $(tail -n 1 "$DIR/lab.log") == *'curl: (22) '*503* ]] || exit 1
+  say 'lab: primgr is installed, but reports no primary, so HAProxy has not been restarted' >&2
 }

@@ -33,6 +33,14 @@ make_guesses_wrong() {
   on n3 root "echo \"unix_socket_directories = '/tmp'\" >>$settings/postgresql.conf && systemctl restart $unit"
 }
 
+# No daemon finds a primary yet, so primgr's checks would stop all writes.
+install_without_switching() {
+  local before
+  before=$(on lb root 'systemctl show -P MainPID haproxy')
+  lab/lab install-health-check &>/dev/null || fail 'the daemons are installed'
+  [[ $(on lb root 'systemctl show -P MainPID haproxy') == "$before" ]] || fail "README's commands stop before they restart HAProxy"
+}
+
 follow_status() {
   local setting host
   expect_guess n1 primgr "has found no repmgr.conf"
@@ -99,9 +107,10 @@ up --hosts debian --bare
 lab/lab run-own-services
 settings=/etc/postgresql/$(basename "${pgbin%/bin}")/main
 make_guesses_wrong
-lab/lab install-health-check >/dev/null
+install_without_switching
 step 'the steps of --status'
 follow_status
+lab/lab install-health-check >/dev/null
 check_cron_job
 step 'a second cluster'
 create_second_cluster

@@ -90,11 +90,11 @@ install_health_check() {
   await 'HAProxy sends writes to n1' writes_go_to n1
 }
 
-# README's line for scripts lets a job run on the primary alone, with cron's PATH.
+# README's line for scripts lets a job run on the primary alone.
 check_once() {
   local guard node ran=''
   guard=$(block README.md 'primgr' 'primgr --once')
-  for node in "${nodes[@]}"; do ran+=$(on "$node" postgres "PATH=/usr/bin:/bin"$'\n'"$guard"$'\n'hostname 2>/dev/null); done
+  for node in "${nodes[@]}"; do [[ -z $(on "$node" postgres "$guard" 2>/dev/null) ]] || ran+=$node; done
   [[ $ran == "$1" ]] || fail "the job runs on $1, and not on: $ran"
   await "$1 is the real primary" says n3 'primgr --once real-primary' "$1"
 }

@@ -26,7 +26,7 @@ prefer_checks() {
 }
 
 play_keepalived() {
-  local settings
+  local settings node
   recipe $page "$heading"
   mapfile -t settings < <(block $page "$heading" vote_lease | grep -v '^#')
   raise_lease "${settings[@]}"
@@ -34,6 +34,7 @@ play_keepalived() {
   prepare n2 n1 n3
   prepare n3 n1 n2
   take_installation keepalived
+  for node in "${nodes[@]}"; do await "$node knows the primary" on "$node" root 'primgr --once real-primary'; done
   play
   prefer_checks
   await 'the address leads to the primary' writes_to "$primary" "host=$address"

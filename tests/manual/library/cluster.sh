@@ -147,7 +147,7 @@ start_pgbouncer() {
 change_servers() {
   local servers
   if is_managed; then
-    lab/commands doc/loadbalancer.md 'The generated file' | sed "s|//n1:|//$primary:|" | follow
+    lab/commands doc/loadbalancer.md 'The generated file' | sed "s|//n1:|//$primary:|g" | follow
     return
   fi
   servers=$(sql "$primary" "SELECT string_agg(node_name || ' ' || substring(conninfo FROM 'host=(\\S+)'), ' ' ORDER BY node_id)

@@ -1,3 +1,12 @@
+- name: Wait for a primary, without which the new configuration would stop all writes
+  ansible.builtin.uri:
+    url: "{{ primgr_url }}/realPrimary"
+  register: primgr_real_primary
+  until: primgr_real_primary.status == 200
+  retries: 20
+  delay: 1
+  when: not ansible_check_mode
+
 # In check mode, primgr may not run yet.
 - name: Get haproxy.cfg from a node
   ansible.builtin.uri:
