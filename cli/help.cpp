@@ -83,8 +83,8 @@ constexpr const char* check_cluster_help =
     R"(usage: primgr --check-cluster [--json | --nagios] [--url URL]
 
 Checks the configuration, and whether a failover would work. It takes 12 s and
-changes nothing. It tests the logins and repmgr's commands only on this host, so
-run it as root on every node.
+changes no setting. It tests the logins and repmgr's commands only on this host,
+so run it as root on every node.
 
   -j, --json              print the results as JSON
   -g, --nagios            act as a Nagios plugin, with its exit statuses:

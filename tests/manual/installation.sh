@@ -13,10 +13,11 @@ play_removal() {
   sed '/^listen old_write/,$ { /^ *server /d }' lab/templates/quickstart/haproxy.cfg | put lb /etc/haproxy/haproxy.cfg
   must lb root "echo '    server $primary $primary:5432' >>/etc/haproxy/haproxy.cfg"
   apply_change
+  must "$primary" root 'mkdir -p /etc/systemd/system/primgr.service.d /var/lib/primgr-repair'
   start_client
   play
   for node in "${nodes[@]}"; do
-    said=$(on "$node" root 'pgrep -ax primgr; find /etc /run /usr/local /var/lib -name "primgr*" ! -name "primgr-*" ! -path "/run/host/*" ! -path "/run/lab/*"')
+    said=$(on "$node" root 'pgrep -ax primgr; find /etc /run /usr/local /var/lib -name "primgr*" \( ! -name "primgr-*" -o -name primgr-repair \) ! -path "/run/host/*" ! -path "/run/lab/*"')
     [[ -z $said ]] || fail "nothing of the health check is left on $node: $said"
   done
   await_commits
