@@ -214,7 +214,7 @@ save_hosts() {
 
 # save_host HOST FILE: without the journal, which is still being written
 save_host() {
-  tar -C "/proc/$(first_pid "$1")/root/run/host" -cf "$2" --xattrs --xattrs-include='trusted.*' --exclude='var/log/journal/*' etc root usr var
+  tar -C "/proc/$(first_pid "$1")/root/run/host" -cf "$2" --xattrs --xattrs-include='trusted.*' --exclude='var/log/journal/*' etc home root usr var
 }
 
 # The settings that cannot be there while the hosts are made: primgr's own, and a synchronous standby, for which every commit
