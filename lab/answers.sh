@@ -141,7 +141,8 @@ verb_wait() {
 # sql PORT SQL
 sql() {
   (($# == 2)) || wrong 'write SQL, read SQL'
-  PGCONNECT_TIMEOUT=2 in_netns "$HUB_NS" "$PGBIN/psql" -X -q -At -v ON_ERROR_STOP=1 -h "$WRITE_HOST" -p "$1" -U app -d postgres -c "$2"
+  PGPASSWORD=$APP_PASSWORD PGCONNECT_TIMEOUT=2 \
+    in_netns "$HUB_NS" "$PGBIN/psql" -X -q -At -v ON_ERROR_STOP=1 -h "$WRITE_HOST" -p "$1" -U app -d postgres -c "$2"
 }
 
 ## write SQL            through HAProxy, to the primary

@@ -5,6 +5,7 @@
 write_pgbackrest_conf() {
   must_on "$1" root "printf '%s\n' '[global]' repo1-path=/run/lab/repository repo1-retention-full=9 compress-type=lz4 start-fast=y \
     archive-async=$2 archive-timeout=20 spool-path=/var/spool/pgbackrest log-level-console=warn '[main]' 'pg1-path=$(data_on_hosts)' >/etc/pgbackrest.conf"
+  ! is_custom || must_on "$1" root "echo pg1-port=$CUSTOM_PORT >>/etc/pgbackrest.conf"
 }
 
 ### Backups
@@ -22,7 +23,7 @@ verb_pgbackrest() {
   for name in "${NODES[@]}" lb; do write_pgbackrest_conf "$name" "$is_async"; done
   must_on "$PRIMARY" postgres 'pgbackrest --stanza=main stanza-create'
   for name in "$PRIMARY" "${nodes[@]}"; do
-    must_on "$name" postgres "psql -Xq -c \"ALTER SYSTEM SET archive_command = 'pgbackrest --stanza=main archive-push %p'\" \
+    must_on "$name" postgres "psql -Xq -p $(server_port) -c \"ALTER SYSTEM SET archive_command = 'pgbackrest --stanza=main archive-push %p'\" \
       -c \"ALTER SYSTEM SET restore_command = 'pgbackrest --stanza=main archive-get %f %p'\" -c 'SELECT pg_reload_conf()'"
   done
   must_on "$PRIMARY" postgres 'pgbackrest --stanza=main backup'

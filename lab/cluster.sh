@@ -5,7 +5,7 @@
 
 declare -a OPT_NAMES=() OPT_SITES=() OPT_WITNESSES=() OPT_SET=() OPT_REPMGR_SET=() OPT_POSTGRES_SET=()
 OPT_NODES='' OPT_REPMGRD=yes OPT_HAPROXY=yes OPT_WAIT=yes OPT_STATE_FILE='' OPT_TLS='' OPT_SSH='' OPT_PRIMGR_USER='' OPT_HOSTS='' OPT_BARE=''
-OPT_WAL_SEGSIZE='' OPT_ON_DISK='' OPT_EXT4='' OPT_SYNCHRONOUS='' OPT_NO_SETUP=''
+OPT_WAL_SEGSIZE='' OPT_ON_DISK='' OPT_EXT4='' OPT_SYNCHRONOUS='' OPT_NO_SETUP='' OPT_CUSTOM=''
 
 parse_up() {
   while (($#)); do
@@ -23,6 +23,7 @@ parse_up() {
       --hosts) [[ $2 == debian || $2 == redhat ]] || wrong "--hosts: debian or redhat"; OPT_HOSTS=$2; shift ;;
       --bare) OPT_BARE=yes ;;
       --no-setup) OPT_NO_SETUP=yes ;;
+      --custom) OPT_CUSTOM=yes ;;
       --on-disk) OPT_ON_DISK=yes ;;
       --ext4) OPT_EXT4=yes ;;
       --wal-segsize) [[ $2 =~ ^[1-9][0-9]*$ ]] || wrong "--wal-segsize: '$2' is no number of megabytes"; OPT_WAL_SEGSIZE=$2; shift ;;
@@ -41,6 +42,7 @@ parse_up() {
     shift
   done
   [[ -n $OPT_HOSTS || -z $OPT_WAL_SEGSIZE ]] || wrong '--wal-segsize goes with --hosts'
+  [[ -n $OPT_HOSTS || -z $OPT_CUSTOM ]] || wrong '--custom goes with --hosts'
   [[ -z $OPT_NO_SETUP || ($OPT_HOSTS && -z $OPT_BARE) ]] || wrong '--no-setup goes with --hosts, and without --bare'
   [[ -z $OPT_ON_DISK || ($OPT_HOSTS == debian && -z ${LAB_CACHE:-}) ]] || wrong '--on-disk goes with --hosts debian, and without LAB_CACHE'
   ! is_hosts || postpone_synchronous
@@ -95,7 +97,7 @@ plan_nodes() {
 }
 
 # describe_in_netns ID NAME KIND SITE: its line of $DIR/nodes.
-describe_in_netns() { say "$* $NETWORK.$1 5432 5999 $LAB-$2"; }
+describe_in_netns() { say "$* $NETWORK.$1 $(server_port) 5999 $LAB-$2"; }
 
 # ---- up -----------------------------------------------------------------------------------------
 
@@ -183,7 +185,7 @@ describe_lab() {
   plan_nodes
   read -r _ PRIMARY _ <"$DIR/nodes"
   {
-    for name in LAB_NET HUB_NS WRITE_HOST WRITE_PORT READ_PORT PORTS_LINK PGBIN \
+    for name in LAB_NET HUB_NS WRITE_HOST WRITE_PORT READ_PORT PORTS_LINK PGBIN OPT_CUSTOM \
       OPT_REPMGRD OPT_HAPROXY OPT_STATE_FILE OPT_TLS OPT_SSH OPT_PRIMGR_USER OPT_HOSTS OPT_BARE OPT_NO_SETUP OPT_WAL_SEGSIZE OPT_ON_DISK OPT_EXT4; do
       say "$name=${!name}"
     done
@@ -226,7 +228,7 @@ make_databases() {
 # What the databases of a lab depend on, as text: those of another lab with the same can be copied.
 made_from() {
   sed 's/ [^ ]*$//' "$DIR/nodes"  # without the namespace, which has the lab's name
-  printf '%s\n' "$PGBIN" "$OPT_HOSTS$OPT_WAL_SEGSIZE" "${OPT_POSTGRES_SET[@]}"
+  printf '%s\n' "$PGBIN" "$OPT_HOSTS$OPT_WAL_SEGSIZE$OPT_CUSTOM" "${OPT_POSTGRES_SET[@]}"
   if is_hosts; then
     # Of repmgr.conf only what is registered. The rest is set in the copy.
     printf '%s\n' "${OPT_REPMGR_SET[@]}" | grep -E '^(conninfo|location|priority)' || true
@@ -295,7 +297,7 @@ start_hosts() {
 }
 
 cache_key() {
-  { made_from hosts; printf '%s\n' "$OPT_SSH" "${OPT_REPMGR_SET[@]}"; cat "$HERE"/host* "$TEMPLATES"/quickstart/*; } | cksum | tr ' ' -
+  { made_from hosts; printf '%s\n' "$OPT_SSH" "${OPT_REPMGR_SET[@]}"; cat "$HERE"/{host*,custom.sh} "$TEMPLATES"/quickstart/*; } | cksum | tr ' ' -
 }
 
 # Saves these hosts, and starts their services again. Another lab may be saving the same.
@@ -315,6 +317,9 @@ add_to_cache() {
 ##                                       has it. debian: by Debian's packages; redhat: all of a server in its data directory.
 ##                                       --bare: without primgr
 ##     --no-setup                        with --hosts: only the health check, beside the operator's own repmgrd and haproxy.cfg
+##     --custom                          with --hosts: node n1 is on host-n1, and its name does not resolve; conninfo has addresses,
+##                                       port 5544, the role ha_admin and the database ha_catalog; passwords are in ~/.pgpass;
+##                                       only postgres can read repmgr.conf. Settings are adapted like the commands of `type`
 ##     --wal-segsize MB                  with --hosts, instead of 16; other nodes always have 1
 ##     --on-disk                         with --hosts debian: /var/lib/postgresql is in the lab's directory, and not in memory
 ##     --ext4                            with --hosts: all that a host stores is on a loop device, whose unsynchronized writes

@@ -12,7 +12,7 @@ known_hosts() {
   local name
   say '127.0.0.1 localhost'
   say "$WRITE_HOST lb"
-  for name in "${NODES[@]}"; do say "${ADDRESS[$name]} $name"; done
+  for name in "${NODES[@]}"; do say "${ADDRESS[$name]} $(host_name "$name")"; done
 }
 
 # ---- a systemd for each ---------------------------------------------------------------------------
@@ -36,6 +36,8 @@ start_host() {
   (
     close_files
     echo "$BASHPID" >"$group/cgroup.procs"
+    LAB_HOST_NAME=$(host_name "$1")
+    export LAB_HOST_NAME
     exec nsenter --net="/run/netns/$(netns_of_host "$1")" unshare --mount --pid --fork --ipc --uts --cgroup --mount-proc --kill-child \
       "$HERE/host" "$2" "$1" "$DIR" "$(known_hosts)" "${3:-}" "$first_pid" ${OPT_WAL_SEGSIZE:+"--wal-segsize=$OPT_WAL_SEGSIZE"} \
       </dev/null >"$DIR/hosts/$1.log" 2>&1
@@ -114,11 +116,12 @@ quickstart_files() {
   cat "$DIR/$name/settings" >>"$folder/postgresql.conf"
   fill quickstart/pg_hba.conf "$name" | cat - "$folder/pg_hba.conf" >"$DIR/$name/settings"
   cat "$DIR/$name/settings" >"$folder/pg_hba.conf"
-  fill quickstart/repmgr.conf "$name" >"$DIR/$name/settings"
+  customized "$(fill quickstart/repmgr.conf "$name")" >"$DIR/$name/settings"
   [[ ${SITE[$name]} == default ]] || more=("location = '${SITE[$name]}'")
   set_in "$DIR/$name/settings" "$name" "data_directory = '$(data_on_hosts)'" "${more[@]}" "${OPT_REPMGR_SET[@]}"
   [[ $OPT_HOSTS != redhat ]] || sed -i "s|'repmgr \(.*\) -f /etc/repmgr.conf|'$(repmgr_on_hosts | sed 's/ -f.*//') \1 -f $(conf_on_hosts)|" "$DIR/$name/settings"
   install -o postgres -m 644 "$DIR/$name/settings" "$root$(conf_on_hosts)"
+  ! is_custom || customize_files "$name"
 }
 
 # Where the nodes of a lab have them.
@@ -133,14 +136,28 @@ link_files() {
 
 must_on() { on_host "$@" >>"$DIR/lab.log" 2>&1 || fail "$1: this failed: $3 (see the end of $DIR/lab.log)"; }
 
+create_repmgr_database() {
+  local role
+  role=$(repmgr_role)
+  must_on "$1" postgres "export PGPORT=$(server_port); createuser -s $role && createdb -O $role $(repmgr_database)"
+  ! is_custom || set_password "$1" "$role" "$ROLE_PASSWORD"
+}
+
+# options_to_reach NODE: for repmgr.
+options_to_reach() {
+  if is_custom; then say "-h ${ADDRESS[$1]} -p $CUSTOM_PORT -U $CUSTOM_ROLE -d $CUSTOM_DATABASE"; else say "-h $1 -U repmgr -d repmgr"; fi
+}
+
 quickstart_primary() {
   must_on "$1" root "systemctl start $(unit)"
-  must_on "$1" postgres 'createuser -s repmgr && createdb -O repmgr repmgr && psql -Xq -f /run/lab/clients.sql'
+  create_repmgr_database "$1"
+  must_on "$1" postgres "psql -Xq -p $(server_port) -f /run/lab/clients.sql"
+  ! is_custom || set_password "$1" app "$APP_PASSWORD"
   must_on "$1" postgres "$(repmgr_on_hosts) primary register"
 }
 
 quickstart_standby() {
-  must_on "$1" postgres "rm -rf $(data_on_hosts)/* && $(repmgr_on_hosts) -h $2 -U repmgr -d repmgr standby clone --fast-checkpoint"
+  must_on "$1" postgres "rm -rf $(data_on_hosts)/* && $(repmgr_on_hosts) $(options_to_reach "$2") standby clone --fast-checkpoint"
   must_on "$1" root "systemctl start $(unit)"
   eventually on_host "$1" postgres "$(repmgr_on_hosts) standby register --wait-sync=10" >>"$DIR/lab.log" 2>&1 ||
     fail "$1 cannot be registered: see the end of $DIR/lab.log"
@@ -148,8 +165,8 @@ quickstart_standby() {
 
 quickstart_witness() {
   must_on "$1" root "systemctl start $(unit)"
-  must_on "$1" postgres 'createuser -s repmgr && createdb -O repmgr repmgr'
-  must_on "$1" postgres "$(repmgr_on_hosts) -h $2 -U repmgr -d repmgr witness register"
+  create_repmgr_database "$1"
+  must_on "$1" postgres "$(repmgr_on_hosts) $(options_to_reach "$2") witness register"
 }
 
 # make_hosts [hosts|bare]: from such hosts that were saved
@@ -169,12 +186,13 @@ make_hosts() {
   # So that the lab sees what HAProxy makes of the nodes.
   must_on lb root "echo 'EXTRAOPTS=\"-S /run/haproxy-master.sock -f /run/lab/haproxy-lab.cfg\"' >/etc/default/haproxy; rm -f /etc/haproxy/*.cfg"
   for name in "${NODES[@]}"; do quickstart_files "$name"; done
+  ! is_custom || for name in "${NODES[@]}" lb; do save_passwords "$name"; done
   quickstart_primary "$PRIMARY"
   # Each clone forces a checkpoint, which would remove the WAL that another clone has yet to fetch: repmgr's quick start
   # sets no wal_keep_size. A replication slot keeps that WAL until all standbys are streaming.
-  must_on "$PRIMARY" postgres "psql -Xqc \"SELECT pg_create_physical_replication_slot('lab_clones', true)\""
+  must_on "$PRIMARY" postgres "psql -p $(server_port) -Xqc \"SELECT pg_create_physical_replication_slot('lab_clones', true)\""
   in_parallel quickstart_standby "${standbys[@]}"
-  must_on "$PRIMARY" postgres "psql -Xqc \"SELECT pg_drop_replication_slot('lab_clones')\""
+  must_on "$PRIMARY" postgres "psql -p $(server_port) -Xqc \"SELECT pg_drop_replication_slot('lab_clones')\""
   in_parallel quickstart_witness "${witnesses[@]}"
 }
 
@@ -238,7 +256,7 @@ let_in_by_ssh() {
   # shellcheck disable=SC2016  # for the shell there
   must_on "$1" root 'h=~postgres/.ssh; install -d -o postgres -m 700 $h; install -o postgres -m 600 /run/lab/ssh/key $h/id_ed25519
     install -o postgres -m 600 /run/lab/ssh/key.pub $h/authorized_keys
-    while read -r _ name; do echo "$name $(cut -d " " -f 1,2 /etc/ssh/ssh_host_ed25519_key.pub)"; done </etc/hosts >/etc/ssh/ssh_known_hosts'
+    while read -r address name; do echo "$name,$address $(cut -d " " -f 1,2 /etc/ssh/ssh_host_ed25519_key.pub)"; done </etc/hosts >/etc/ssh/ssh_known_hosts'
 }
 
 # on_service HOST SERVICE start|stop|restart|kill
@@ -365,7 +383,7 @@ verb_add_host() {
   link_files "$name"
   for other in "${NODES[@]}" lb; do
     first_pid "$other" >/dev/null || continue
-    [[ $other == "$name" ]] || must_on "$other" root "echo '${ADDRESS[$name]} $name' >>/etc/hosts"
+    [[ $other == "$name" ]] || must_on "$other" root "echo '${ADDRESS[$name]} $(host_name "$name")' >>/etc/hosts"
     [[ -z $OPT_SSH || $other == lb ]] || let_in_by_ssh "$other"
   done
 }

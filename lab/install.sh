@@ -10,7 +10,7 @@ follow_commands() {
   local prompt command user sign host addresses=''
   for host in "${NODES[@]}"; do addresses+=${addresses:+,}${ADDRESS[$host]}; done
   while read -r prompt command; do
-    command=${command//n1:/${NODES[0]}:}
+    command=${command//n1:/$(host_name "${NODES[0]}"):}
     command=${command//10.0.0.1,10.0.0.2,10.0.0.3/$addresses}
     user=${prompt%@*} sign=${prompt: -1}
     case $prompt in
@@ -38,7 +38,7 @@ with_own_servers() {
     case $line in
       *' server n1 '*)
         for name in "${NODES[@]}"; do
-          [[ ${KIND[$name]} == witness ]] || say "${line/n1 10.0.0.1/$name ${ADDRESS[$name]}}"
+          [[ ${KIND[$name]} == witness ]] || say "${line/n1 10.0.0.1:5432/$name ${ADDRESS[$name]}:${PG_PORT[$name]}}"
         done ;;
       *' server n'[23]' '*) ;;
       *) say "$line" ;;

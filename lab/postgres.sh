@@ -142,7 +142,7 @@ psql_of() {
   if is_hosts; then
     # Without /proc/self, a program does not find the libraries beside it.
     PSQL=(nsenter --target "$(first_pid "$1")" --mount --net "${AS_POSTGRES[@]}" ${LAB_PGBIN:+env "LD_LIBRARY_PATH=$LAB_PGBIN/../lib"}
-      "$PGBIN/psql" -X -v ON_ERROR_STOP=1 -h /run/postgresql -d repmgr)
+      "$PGBIN/psql" -X -v ON_ERROR_STOP=1 -h /run/postgresql -p "${PG_PORT[$1]}" -d "$(repmgr_database)")
     return
   fi
   PSQL=("${AS_POSTGRES[@]}" "$PGBIN/psql" -X -v ON_ERROR_STOP=1 -h "$DIR/$1" -p "${PG_PORT[$1]}" -U postgres -d repmgr)
@@ -166,7 +166,7 @@ conninfo_of() {
   say "host=${ADDRESS[$1]} port=${PG_PORT[$1]} user=repmgr dbname=repmgr connect_timeout=2 keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=3000"
 }
 
-## psql NODE [ARG…]     as superuser in database repmgr
+## psql NODE [ARG…]     as superuser in repmgr's database
 verb_psql() {
   need_node "${1:-}"
   local PSQL
@@ -304,7 +304,7 @@ record_primary() {
 # point_to NODE STANDBY: primary_conninfo as repmgr writes it. ALTER SYSTEM wants no transaction around it.
 point_to() {
   psql_on "$2" -qAt \
-    -c "ALTER SYSTEM SET primary_conninfo = 'user=repmgr connect_timeout=2 host=${ADDRESS[$1]} port=${PG_PORT[$1]} application_name=$2'" \
+    -c "ALTER SYSTEM SET primary_conninfo = 'user=$(repmgr_role) connect_timeout=2 host=${ADDRESS[$1]} port=${PG_PORT[$1]} application_name=$2'" \
     -c 'SELECT pg_reload_conf()' >/dev/null
 }
 

@@ -40,20 +40,30 @@ link_data_parent() {
   must_on "$1" root "mkdir -p $STATE_DIR && ln -sfn $parent $STATE_DIR/$1"
 }
 
+# The shell code that precedes a command of `type`. primgr has to find the port by itself.
+typing_aids() {
+  say "role=$(repmgr_role) database=$(repmgr_database)"
+  ! is_custom || say "export PGPORT=$CUSTOM_PORT; primgr() { env -u PGPORT primgr \"\$@\"; }"
+  say "repmgr() { command $(repmgr_on_hosts) \"\$@\"; }"
+}
+
 ### Commands for both kinds of host
 
 ## type HOST USER COMMAND
-##                      as `on`, but `repmgr`, /etc/repmgr.conf and $files/data, the data directory, work on Red Hat too
+##                      as `on`, but `repmgr`, /etc/repmgr.conf and $files/data, the data directory, work on Red Hat too. With
+##                      `up --custom`, so do psql, `-h NODE -U repmgr -d repmgr` and `host=NODE user=repmgr dbname=repmgr`.
+##                      $role and $database are those of repmgr
 verb_type() {
   (($# == 3)) || wrong 'type HOST USER COMMAND'
   need_hosts type
-  local command=$3 status=0 directory
+  local command status=0 directory
+  command=$(customized "$3")
   directory=$(dirname "$(conf_on_hosts)")
   # `sed -i` replaces the file, which its owner may not do in /etc.
   [[ $3 != *sed\ -i*/etc/repmgr.conf* ]] || must_on "$1" root "chmod o+w $directory"
   command=${command//\/etc\/repmgr.conf/$(conf_on_hosts)}
   command=${command//\$files\/data/$(data_on_hosts)}
-  verb_on "$1" "$2" "repmgr() { command $(repmgr_on_hosts) \"\$@\"; }; $command" || status=$?
+  verb_on "$1" "$2" "$(typing_aids); $command" || status=$?
   [[ $3 != *sed\ -i*/etc/repmgr.conf* ]] || must_on "$1" root "chmod o-w $directory"
   return "$status"
 }

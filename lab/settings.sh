@@ -35,7 +35,7 @@ set_lines() {
   for line in "$@"; do
     line=${line//%n/"$name"}
     line=${line//%b/"$PGBIN"}
-    say "${line//%d/"$DIR/$name"}"
+    customized "${line//%d/"$DIR/$name"}"
   done
 }
 
