@@ -49,6 +49,8 @@ class Repair_Lab {
     const Ran ran = hosts.run(command.hosts.front(), command.user, command.text);
     REQUIRE_MESSAGE(ran.status == 0, ran.output);
   }
+  // Waits until --status suggests nothing. Meanwhile, it runs one repair if that is suggested: the
+  // restart of a repmgrd that has not registered.
   void await_health() const {
     const auto needs_nothing = [&] {
       const auto cluster = primgr::parse_cluster_status(lab.ask("n2", "/cluster").body);
