@@ -208,6 +208,23 @@ BATCH
 
 has_carrier() { [[ $(in_netns "$HUB_NS" ip link show "$1") == *LOWER_UP* ]]; }
 
+## throttle NODE KB|off each standby gets the WAL of NODE at that many kB a second. Small packets, as of a login, pass
+verb_throttle() {
+  [[ $# == 2 && $2 =~ ^([0-9]+|off)$ ]] || wrong 'throttle NODE KB|off'
+  need_node "$1"
+  need_netns throttle
+  local peer
+  {
+    say 'add table inet throttle; flush table inet throttle'
+    say 'add chain inet throttle out { type filter hook postrouting priority 0; }'
+    for peer in "${NODES[@]}"; do
+      [[ $2 == off || $peer == "$1" ]] ||
+        say "add rule inet throttle out ip daddr ${ADDRESS[$peer]} tcp sport ${PG_PORT[$1]} meta length > 1200" \
+          "limit rate over $2 kbytes/second burst 70 kbytes drop"
+    done
+  } | in_netns "${NETNS[$1]}" nft -f -
+}
+
 ### A command in the network
 
 ## exec CMD…            in the hub
