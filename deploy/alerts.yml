@@ -36,14 +36,26 @@ groups:
             has no quorum, and its log lists the response of each voter. If PrimgrNotScraped is firing too, the
             primary may be healthy and only unreachable for Prometheus.
 
+      # The sections for writes that have not run beside postgres_write, and so may be that section under a new name.
+      - record: primgr:renamed_write_section_up
+        expr: >-
+          primgr_load_balancer_writes_up
+          unless on (cluster) primgr_load_balancer_up{server=~"postgres_write/.+"}
+          unless count_over_time((primgr_load_balancer_writes_up
+                                  and on (cluster) primgr_load_balancer_up{server=~"postgres_write/.+"})[65m:1m]) > 2
+
       # HAProxy is off, or does not reach the Primary. What no HAProxy has reported within an hour is not seen here.
-      # Older daemons do not say which section is for writes, so there it must have the name postgres_write.
+      # postgres_write has a branch of its own: older daemons do not say which section is for writes, and to the
+      # primary, a section that accepts any 2xx of /state looks like one for writes too.
       - alert: PrimgrNoWrites
         expr: >-
-          max by (cluster) (max_over_time(primgr_load_balancer_writes_up[1h])
-                            or max_over_time(primgr_load_balancer_up{server=~"postgres_write/.+"}[1h]))
-          unless max by (cluster) (primgr_load_balancer_writes_up
-                                   or primgr_load_balancer_up{server=~"postgres_write/.+"}) == 1
+          (max by (cluster) (max_over_time(primgr_load_balancer_up{server=~"postgres_write/.+"}[1h]))
+           unless max by (cluster) (primgr_load_balancer_up{server=~"postgres_write/.+"}
+                                    or primgr:renamed_write_section_up) == 1)
+          or
+          (max by (cluster) (max_over_time(primgr_load_balancer_writes_up[1h]))
+           unless max by (cluster) (primgr_load_balancer_writes_up
+                                    or primgr_load_balancer_up{server=~"postgres_write/.+"}) == 1)
         for: 1m
         labels: {severity: critical}
         annotations:
