@@ -164,8 +164,10 @@ int run_lost(const Config& config, const Tls& tls, const Options& options) {
         "withdraws it",
         exit_usage);
   }
+  const std::string own_name =
+      note.node().is_object() ? text_at(note.node(), "name") : config.node.node_name;
   for (const std::string& name : options.lost) {
-    const bool self = names_equal(name, config.node.node_name);
+    const bool self = names_equal(name, own_name);
     // The daemon ignores names that it does not know, so they are refused here.
     if (!self && (known.empty() || find_node(known, name))) continue;
     return report_error("--lost: " + name + (self ? " is this node" : " is not a voter") +

@@ -52,6 +52,10 @@ bool is_unknown(const Answer& answer) {
   return text_at(parse_json(answer.body, 3), "state") == to_string(State::unknown);
 }
 
+bool is_down(const Answer& answer) {
+  return text_at(parse_json(answer.body, 3), "state") == to_string(State::down);
+}
+
 // Prints on standard error why the answer is Unknown, since a script then skips its work. The usual
 // reason is that the daemons of the other nodes do not answer. `doubted_port`: as
 // Guesses::peer_port.
@@ -83,6 +87,15 @@ bool explain_refusal(const Repmgr_Node& node, const std::string& conninfo) {
   return true;
 }
 
+// Prints on standard error that Down or Unknown may be due to a guess of the server or of the name.
+void explain_own_guess(const Answer& answer, const Config& config) {
+  if (config.name_doubt.empty() || config.found_repmgr_conf) return;
+  if (!is_unknown(answer) && (!is_down(answer) || config.has_conninfo)) return;
+  report_error("no daemon answers on this host, so this answer rests on a guess (" +
+               config.name_doubt + "): start primgr, or " +
+               (config.lacks_repmgr_conf ? "set repmgr_conf" : "run this command as root"));
+}
+
 // Prints an answer to --once as one word, or as JSON. Returns the exit status.
 int print_once(const Answer& answer, const Options& options) {
   const Json body = parse_json(answer.body, 3);
@@ -105,6 +118,9 @@ int run_once(Config config, const Tls& tls, const Options& options, const Stderr
     // The daemon's reason for its state has the guess already.
     explain_unknown(*answer, options.subject, status, text_at(daemon.node, "role") == "witness",
                     options.subject == "state" ? 0 : status.guesses.peer_port);
+    const bool has_guessed_server = !status.guesses.conninfo.empty();
+    if (is_down(*answer) && has_guessed_server && find_failed_guess(status) != Guess::none)
+      report_error(status.decision.reason + "; primgr --status has the next step");
     return print_once(*answer, options);
   }
   const std::string unreadable_key = describe_unreadable_key(config);
@@ -126,6 +142,7 @@ int run_once(Config config, const Tls& tls, const Options& options, const Stderr
     explain_unknown(answer, options.subject, report, report.self && report.self->type == "witness",
                     port.is_in_doubt(connected.node) ? config.peers.port : 0);
   }
+  explain_own_guess(answer, config);
   const int status = print_once(answer, options);
   flush_output();
   // The answer is final. A normal exit would wait for peers that have not answered.

@@ -23,16 +23,15 @@ std::string restart_step(Config config) {
     complete_node_name(config, ops::read_repmgr_conf_as_owner);
   } catch (const std::exception&) {
     config.node.node_name = host;  // this user may not read repmgr.conf
-    config.found_repmgr_conf = true;
   }
-  if (!config.found_repmgr_conf && config.file.empty()) {
+  const std::string unit = ops::find_agent_unit(config.file);
+  const ops::Unit found = ops::inspect_unit(unit);
+  if (config.lacks_repmgr_conf && config.file.empty() && !found.exists) {
     return "\nprimgr runs on the database hosts. Ask one of them:\n"
            "    primgr --status --url http://HOST:5999\n";
   }
   const std::string node = is_plain_name(config.node.node_name) ? config.node.node_name : host;
-  const std::string unit = ops::find_agent_unit(config.file);
-  if (const ops::Unit found = ops::inspect_unit(unit);
-      ops::has_systemd() && !found.exists && !found.is_unknown) {
+  if (ops::has_systemd() && !found.exists && !found.is_unknown) {
     return "\nNext step: This host is not set up. Install primgr's service, as the README "
            "describes.\n";
   }

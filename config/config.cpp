@@ -166,8 +166,10 @@ std::vector<std::string> other_users() {
 // The repmgr.conf of this host, or of several that of the server to which a configured conninfo
 // leads. Its node_name is empty if there is none that names a node.
 Repmgr_Conf find_repmgr_conf(Config& config, Repmgr_Conf_Reader read) {
-  std::string why;
-  for (const std::string& place : find_repmgr_confs()) {
+  std::string& why = config.name_doubt;
+  why.clear();
+  const std::vector<std::string> places = find_repmgr_confs();
+  for (const std::string& place : places) {
     try {
       Repmgr_Conf found = read(place);
       if (config.has_conninfo && is_server_of(found, config.node.conninfo) == false) continue;
@@ -181,6 +183,7 @@ Repmgr_Conf find_repmgr_conf(Config& config, Repmgr_Conf_Reader read) {
   // Setting repmgr_conf to a file that cannot be read would keep the daemon from starting.
   config.lacks_repmgr_conf = why.empty();
   if (!why.empty()) config.warnings.push_back(why + ": the node_name is the host name");
+  if (places.empty()) why = "no repmgr.conf was found";
   return {};
 }
 

@@ -31,6 +31,9 @@ struct Config {
   bool found_repmgr_conf = false;  // it is not configured, but was found
   bool lacks_repmgr_conf = false;  // none was found either, so node.node_name is the host name
   int repmgr_id = 0;               // the node_id in repmgr_conf; 0: there is none
+  // Why another user's process may know the node by another name: this one sees no repmgr.conf, or
+  // could not read one. Empty: it has no such reason.
+  std::string name_doubt;
   Peer_Addresses peers;
   std::string state_file, state_directory;
   std::string on_change;  // the program that is run at each change; empty: none
