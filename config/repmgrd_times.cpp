@@ -200,6 +200,38 @@ bool runs_only(const std::string& command, std::string_view program,
          });
 }
 
+// The length of the shell's word with which the text begins, including any $(…) in it.
+std::size_t shell_word_size(std::string_view text) {
+  char closer = 0;
+  for (std::size_t at = 0; at < text.size(); ++at) {
+    const char c = text[at];
+    if (c == '\\' && closer != '\'') {
+      ++at;
+    } else if (closer != 0) {
+      if (c == closer) closer = 0;
+    } else if (c == '\'' || c == '"' || c == '`' || c == '(') {
+      closer = c == '(' ? ')' : c;
+    } else if (std::string_view(" \t;&|").find(c) != std::string_view::npos) {
+      return at;
+    }
+  }
+  return text.size();
+}
+
+// Whether a shell command runs only `repmgr standby ACTION`, perhaps with variables such as
+// PGPASSWORD.
+bool runs_only_repmgr(std::string_view command, std::string_view action) {
+  for (;;) {
+    command = trimmed(command);
+    const std::string_view word = command.substr(0, shell_word_size(command));
+    const std::size_t equals = word.find('=');
+    const bool is_assignment = equals != word.npos && is_word(word.substr(0, equals), "_");
+    if (!is_assignment && word != "env" && word != "/usr/bin/env") break;
+    command.remove_prefix(word.size());
+  }
+  return runs_only(std::string(command), "repmgr", {"standby", action});
+}
+
 // Whether event_notification_command runs for an event that precedes the first write.
 bool notifies_during_failover(const Repmgr_Settings& settings) {
   const std::string events = setting_text(settings, "event_notifications");
@@ -230,9 +262,8 @@ std::vector<std::string> operator_commands(const Repmgr_Settings& settings) {
   add_unless(validation_key, [](const std::string& command) {
     return read_validation_command(command).operators_own.empty();
   });
-  add_unless("promote_command", [](const std::string& command) {
-    return runs_only(command, "repmgr", {"standby", "promote"});
-  });
+  add_unless("promote_command",
+             [](const std::string& command) { return runs_only_repmgr(command, "promote"); });
   add_unless("service_promote_command", waits_for_promotion);
   add_unless("follow_command", is_plain_follow);
   add_unless("event_notification_command", [&](const std::string& command) {
@@ -265,7 +296,7 @@ bool has_follow_fallback(const std::string& command) {
 }
 
 bool is_plain_follow(const std::string& command) {
-  return runs_only(without_follow_fallback(command), "repmgr", {"standby", "follow"});
+  return runs_only_repmgr(without_follow_fallback(command), "follow");
 }
 
 std::string follow_command_for(const std::string& command, int node_id) {

@@ -164,15 +164,29 @@ void compare_failover_settings(const Inputs& inputs, Plan& plan) {
   correct_bindir(host, plan);
 }
 
+// Whether the command names a script that has the two calls of primgr.
+bool has_fallback_in_script(const Host& host, const std::string& command) {
+  const auto parts = split_commands(command);
+  if (is_plain_follow(command) || !parts || parts->empty()) return false;
+  return std::ranges::any_of(parts->front(), [&](const std::string& word) {
+    if (!word.starts_with('/')) return false;
+    const std::string text = host.file(host.postgres.owner, word).text.value_or("");
+    return text.find(" --prepare-follow ") != text.npos &&
+           text.find(" --repair follow --unattended") != text.npos;
+  });
+}
+
 // A bulk load makes it likely that the primary fails in the middle of a WAL record.
 void compare_follow_fallback(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const std::string command = planned_value(plan, "follow_command");
   if (command.empty() || inputs.is_witness()) return plan.skip("it runs no follow_command");
-  if (inputs.lacks_setup && !inputs.needs_follow_fallback && !has_follow_fallback(command))
+  const bool is_around = has_follow_fallback(command);
+  const bool is_inside = !is_around && has_fallback_in_script(host, command);
+  if (inputs.lacks_setup && !inputs.needs_follow_fallback && !is_around && !is_inside)
     return plan.skip("no automatic failover is known to depend on it");
   require_follow_privileges(inputs, plan);
-  if (command == with_follow_fallback(host, command)) return;
+  if (is_inside || command == with_follow_fallback(host, command)) return;
   const auto parts = split_commands(without_follow_fallback(command));
   const bool can_append = is_plain_follow(command) && parts && parts->size() == 1 &&
                           command.find('#') == command.npos && !trimmed(command).ends_with('&');
@@ -183,7 +197,9 @@ void compare_follow_fallback(const Inputs& inputs, Plan& plan) {
     plan.note(
         "repmgr cannot follow if the primary fails in the middle of a WAL record. To continue "
         "then, give the follow_command in " +
-        host.repmgr.conf_path + " the form `" + with_follow_fallback(host, "YOUR_COMMAND") + "`.");
+        host.repmgr.conf_path + " the form `" + with_follow_fallback(host, "YOUR_COMMAND") +
+        "`. If it runs a script, put those two calls inside the script instead, as the manual's "
+        "failover.md shows.");
   }
 }
 

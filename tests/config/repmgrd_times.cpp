@@ -195,6 +195,22 @@ TEST_CASE("the estimate does not overflow, whatever a node reports") {
   }
 }
 
+TEST_CASE("variables before repmgr leave a command plain") {
+  for (const std::string prefix :
+       {"PGPASSWORD=x ", "PGPASSWORD='a b;$c' LANG=C ", "env PGPASSWORD=\"a|b\" ",
+        "PGPASSWORD=a\\ b ", "PGPASSWORD=$(cat /etc/secret) "}) {
+    CAPTURE(prefix);
+    const std::string follow = prefix + "repmgr standby follow";
+    CHECK(is_plain_follow(follow));
+    CHECK(without_follow_fallback(with_follow_fallback(follow, "primgr")) == follow);
+    CHECK(read_times({{"promote_command", prefix + "repmgr standby promote"}}).commands.empty());
+    CHECK_FALSE(is_plain_follow(prefix + "follow.sh"));
+    CHECK_FALSE(is_plain_follow(follow + "; true"));
+  }
+  for (const std::string prefix : {"A=1;notify ", "A='open ", "./a=b "})
+    CHECK_FALSE(is_plain_follow(prefix + "repmgr standby follow"));
+}
+
 TEST_CASE("README's follow_command has the fallback, and still follows once primgr is removed") {
   const std::string own =
       "repmgr standby follow -f /etc/repmgr.conf --log-to-file --upstream-node-id=%n";
