@@ -101,6 +101,10 @@ void withdraw_forecast(Findings& findings) {
   }
 }
 
+bool warns_of_fallback(const Finding& finding) {
+  return finding.check == "follow-fallback" && finding.level == Level::warning;
+}
+
 int print_result(const Options& options, const Findings& findings, const Cluster_Status& cluster,
                  const Terminal& terminal) {
   if (options.nagios) {
@@ -188,6 +192,11 @@ int run_check_cluster(const Config& config, const Options& options) {
   Findings findings = check_answers(before, after, is_automatic);
   const Findings of_host = check_own_host(own, after);
   if (!is_rehearsed && count_level(of_host, Level::problem) > 0) withdraw_forecast(findings);
+  // This host's warning has the line to add. That of the cluster returns once this host has it.
+  if (own.inputs && own.inputs->needs_follow_fallback &&
+      std::ranges::any_of(of_host, warns_of_fallback)) {
+    std::erase_if(findings, warns_of_fallback);
+  }
   findings.insert(findings.end(), of_host.begin(), of_host.end());
   note_other_hosts(after, is_own_host, findings);
   return print_result(options, findings, after, find_terminal(STDOUT_FILENO));
