@@ -74,7 +74,11 @@ Validation judge_once(const ops::Host& host, const Loss_Limit& limit, Election_J
   if (validation.result != Result::approved || !limit) return validation;
   std::string veto = judge_loss(host, *limit, evidence.reports, problem);
   if (veto.empty()) return validation;
-  return {Result::vetoed, std::move(veto), Veto_Cause::loss, evidence.has_promoted_sibling()};
+  return {.result = Result::vetoed,
+          .reason = std::move(veto),
+          .cause = Veto_Cause::loss,
+          .has_successor = evidence.has_promoted_sibling(),
+          .keeps_record = validation.keeps_record};
 } catch (const std::exception& error) {
   return judge_failure(limit, error);
 }

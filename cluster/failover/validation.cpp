@@ -86,6 +86,10 @@ bool has_seen_server_end(const Node_Status& primary) {
 // waits until wal_sender_timeout, so a restart under a veto needs that much more time.
 constexpr Time default_wal_sender_timeout = 1min;
 
+Time duration_of_veto(const Repmgrd_Times& times) {
+  return times.restart_patience() + default_wal_sender_timeout;
+}
+
 // Since the last sign of use that any standby has recorded. None: no veto stands, because there is
 // no such record, or its standby has reached the primary since.
 std::optional<Time> time_since_use(const Election_Evidence& evidence) {
@@ -114,6 +118,30 @@ bool is_veto_needless(const Election_Evidence& evidence) {
   const bool was_killed = has_seen_server_end(*primary) && primary->server == Server::stopped &&
                           !primary->notes.end.was_shut_down;
   return was_killed || winner_lacks_transaction(evidence) == false;
+}
+
+// Null: the primary's daemon does not report that its server is down after a clean shutdown.
+const Node_Status* find_shut_down_primary(const Election_Evidence& evidence) {
+  const Node_Status* report = find_status(evidence.reports, evidence.self.primary);
+  return report && report->is(State::down) && report->notes.end.was_shut_down ? report : nullptr;
+}
+
+// The time since a clean shutdown that may still deliver a transaction which the winner lacks.
+// None: there is no such shutdown. An older one has had its time, whatever the records say.
+std::optional<Time> time_since_undelivered_shutdown(const Election_Evidence& evidence,
+                                                    const Repmgrd_Times& times) {
+  const Node_Status* primary = find_shut_down_primary(evidence);
+  if (!primary || winner_lacks_transaction(evidence) != true) return std::nullopt;
+  if (primary->time_in_state >= duration_of_veto(times)) return std::nullopt;
+  return primary->time_in_state;
+}
+
+// A WAL sender exits when the standby has confirmed everything. While a backlog is known, a slow
+// link or disk may interrupt the stream for as long as that sender would wait.
+bool shutdown_sends_wal(const Election_Evidence& evidence, Time window) {
+  const Time longest_gap = evidence.has_wal_backlog ? default_wal_sender_timeout : window;
+  return evidence.primary == Primary_Answer::rejects && evidence.since_new_wal &&
+         *evidence.since_new_wal < longest_gap;
 }
 
 // Whether the node's server has just come up again, and is still collecting its votes. Its history
@@ -173,12 +201,20 @@ bool is_host_silent(const std::vector<Node_Status>& reports, const std::string& 
 std::optional<Standing_Veto> find_standing_veto(const Election_Evidence& evidence,
                                                 const Repmgrd_Times& times) {
   const std::optional<Time> since_use = time_since_use(evidence);
-  const Time deadline = times.restart_patience() + default_wal_sender_timeout;
+  const Time deadline = duration_of_veto(times);
   if (!since_use || *since_use >= deadline || is_veto_needless(evidence)) return std::nullopt;
   return Standing_Veto{.reason = evidence.self.primary + " was in use until recently, and may " +
                                  "return with commits that " + evidence.self.name + " lacks",
                        .since_use = *since_use,
                        .time_left = deadline - *since_use};
+}
+
+bool shutdown_begins_veto(const Election_Evidence& evidence, const Repmgrd_Times& times) {
+  const std::optional<Time> since_shutdown = time_since_undelivered_shutdown(evidence, times);
+  if (!since_shutdown) return false;
+  // A veto whose deadline lies beyond the patience of this shutdown is its one veto.
+  const std::optional<Time> since_use = time_since_use(evidence);
+  return !since_use || *since_use >= *since_shutdown + default_wal_sender_timeout;
 }
 
 bool Election_Judge::awaits_restart(const Election_Evidence& evidence, Time now) {
@@ -211,18 +247,26 @@ Time Election_Judge::restart_began() const {
 }
 
 Validation Election_Judge::judge(const Election_Evidence& evidence, Time now) {
+  if (evidence.primary == Primary_Answer::writes)
+    return veto_because(evidence.self.primary + " is running");
+  const std::optional<Standing_Veto> standing = find_standing_veto(evidence, times_);
+  Validation validation = decide(evidence, standing, now);
+  const bool has_shutdown_had_veto =
+      time_since_undelivered_shutdown(evidence, times_) && !shutdown_begins_veto(evidence, times_);
+  validation.keeps_record = (standing || has_shutdown_had_veto) &&
+                            validation.cause != Veto_Cause::primary_in_use &&
+                            !validation.has_successor;
+  return validation;
+}
+
+Validation Election_Judge::decide(const Election_Evidence& evidence,
+                                  const std::optional<Standing_Veto>& standing, Time now) {
   const std::string& primary = evidence.self.primary;
   const Time began = began_.emplace(began_.value_or(now));
-  if (evidence.primary == Primary_Answer::writes) return veto_because(primary + " is running");
-  const std::optional<Standing_Veto> standing = find_standing_veto(evidence, times_);
   const Time window = (times_.monitor + 1) * 1s;
   const std::string sign = find_sign_of_use(evidence, times_, window);
   // A sign of use must be recorded during a pause too, or the deadline would pass meanwhile.
-  if (evidence.self.is_paused && sign.empty()) {
-    return {.result = Validation::Result::vetoed,
-            .reason = "repmgrd is paused",
-            .keeps_record = standing.has_value()};
-  }
+  if (evidence.self.is_paused && sign.empty()) return veto_because("repmgrd is paused");
   if (is_premature(evidence.self, times_)) return {Validation::Result::pending};
   if (!sign.empty()) {
     // Just after a failure, the other nodes may not have noticed it yet. And a single record, such
@@ -238,10 +282,19 @@ Validation Election_Judge::judge(const Election_Evidence& evidence, Time now) {
     has_awaited_restart_ = true;
     return {Validation::Result::pending};
   }
+  // The other standbys would not wait any longer for the result, and might hold an election of
+  // their own. So from here on, a shutdown is vetoed instead of awaited.
+  if (!standing && shutdown_begins_veto(evidence, times_)) {
+    return {Validation::Result::vetoed,
+            primary + " was shut down with transactions that " + evidence.self.name + " lacks",
+            Veto_Cause::primary_in_use};
+  }
+  if (shutdown_sends_wal(evidence, window))
+    return veto_because(primary + " is still sending WAL to " + evidence.self.name);
   if (standing) {
-    if (standing->since_use < times_.restart_patience()) return {Validation::Result::pending};
-    // The other standbys would not wait any longer for the result, so the election is repeated.
-    return {.result = Validation::Result::vetoed, .reason = standing->reason, .keeps_record = true};
+    const bool has_patience =
+        standing->since_use < times_.restart_patience() && !find_shut_down_primary(evidence);
+    return has_patience ? Validation{Validation::Result::pending} : veto_because(standing->reason);
   }
   // Without a wait, the election has just compared the same positions.
   const std::string ahead = now > began ? find_sibling_ahead(evidence) : "";

@@ -1,13 +1,21 @@
 // Whether the winner of repmgrd's election may be promoted now, apart from --max-loss. It has no
 // clock and does no I/O.
 //
+// It keeps two promises, of which the first has priority. A primary that has not crashed, and is
+// known to have commits that the winner lacks, gets one bounded time to deliver them. Every other
+// failover ends within about --outage. tests/cluster/veto_sequences.cpp checks both together.
+//
 // Ordinarily, only positive evidence delays or vetoes a promotion, so a judge that knows nothing
 // approves. A restart gets the patience, which ends when the loss of the host would have led to a
-// promotion. That keeps the promise of --outage.
+// promotion.
 //
 // A sign that the primary is in use begins a veto, and reverses the burden of proof, because every
 // commit since the standbys were cut off is then at stake. That veto stands until positive evidence
-// ends it, or until the patience and a minute have passed since the last sign of use.
+// ends it, or until the patience and a minute have passed since the last sign of use. A clean
+// shutdown counts as one such sign if the winner still lacks a transaction after the patience.
+//
+// Nothing is approved either while a shutdown is still sending WAL. That needs no daemon, so it
+// covers a reboot. It is no sign of use, because every shutdown sends a last record.
 
 #pragma once
 
@@ -34,6 +42,8 @@ struct Election_Evidence {
   // How long ago new WAL last arrived at the winner. None: it has no WAL receiver, or may not see
   // it.
   std::optional<Time> since_new_wal = {};
+  // Its WAL receiver has been told of more WAL than it has received.
+  bool has_wal_backlog = false;
   // How long ago this host last recorded a veto for a sign of use. None: not recently.
   std::optional<Time> since_in_use = {};
 
@@ -50,7 +60,8 @@ struct Validation {
   bool has_successor = false;  // another node has been promoted, and this one has to follow it
   std::string error = {};      // may quote another program, so it is logged and not published
   // The record of a standing veto dates the last sign of use. Recording this veto in its place
-  // would move the deadline, or end the standing veto.
+  // would move the deadline, end the standing veto, or let a shutdown begin a second one. With an
+  // approval, this applies to a veto of --max-loss.
   bool keeps_record = false;
 };
 
@@ -65,6 +76,9 @@ struct Standing_Veto {
 std::optional<Standing_Veto> find_standing_veto(const Election_Evidence& evidence,
                                                 const Repmgrd_Times& times);
 
+// Whether the primary's shutdown begins a veto once the patience has ended.
+bool shutdown_begins_veto(const Election_Evidence& evidence, const Repmgrd_Times& times);
+
 // For one election.
 class Election_Judge {
  public:
@@ -74,6 +88,8 @@ class Election_Judge {
   Validation judge(const Election_Evidence& evidence, Time now);
 
  private:
+  Validation decide(const Election_Evidence& evidence, const std::optional<Standing_Veto>& standing,
+                    Time now);
   bool awaits_restart(const Election_Evidence& evidence, Time now);
   Time restart_began() const;
 

@@ -269,6 +269,49 @@ TEST_CASE("a shutdown that waits for standbys which are cut off does not end the
   }
 }
 
+TEST_CASE("a shutdown with transactions that n2 lacks begins one veto when the patience ends") {
+  Won_Election election;
+  election.has_transactions(1, 705, 705);
+  election.has_transactions(2, 700, 700);
+  election.primary_is("stopped", true);
+  const auto after = [&](int seconds) {
+    election.nodes.at(1)["stateSeconds"] = seconds;
+    if (seconds > 14) election.evidence.since_in_use = (seconds - 14) * 1s;
+    return election.at(seconds * 1s);
+  };
+  CHECK(after(12) == "pending");
+  election.evidence.self.is_paused = true;
+  CHECK(after(13) == "repmgrd is paused");
+  election.evidence.self.is_paused = false;
+  CHECK(after(14) == "n1 was shut down with transactions that n2 lacks");
+  CHECK(election.last.cause == Veto_Cause::primary_in_use);
+  CHECK_FALSE(election.last.keeps_record);
+  for (const bool is_paused : {true, false}) {
+    election.evidence.self.is_paused = is_paused;
+    CHECK(after(15) == (is_paused ? "repmgrd is paused" : was_in_use));
+    CHECK(election.last.keeps_record);
+  }
+  CHECK(after(86) == was_in_use);
+  CHECK(after(87) == "approved");
+}
+
+TEST_CASE("a shutdown that still sends WAL is kept without a daemon, and earns no standing veto") {
+  Won_Election election;
+  election.has_daemon = false;
+  election.evidence.primary = Primary_Answer::rejects;
+  election.evidence.since_new_wal = 500ms;
+  CHECK(election.at(13s) == "n1 is still sending WAL to n2");
+  CHECK(election.last.cause == Veto_Cause::other);
+  election.evidence.since_new_wal = 5s;
+  SUBCASE("everything has arrived") {}
+  SUBCASE("a backlog stands still") {
+    election.evidence.has_wal_backlog = true;
+    CHECK(election.at(18s) == "n1 is still sending WAL to n2");
+    election.evidence.since_new_wal = 1min;
+  }
+  CHECK(election.at(73s) == "approved");
+}
+
 TEST_CASE("a daemon that restarts does not end a standing veto") {
   Won_Election election;
   SUBCASE("the winner's") {

@@ -66,15 +66,24 @@ std::optional<Standby_Wal> read_standby_wal(const std::string& name, const Rows&
 // Each difference is taken on one clock: that of this standby since the last message, and that of
 // the sender between the last advance of its WAL and that message. While this standby lags, every
 // message brings WAL.
-constexpr const char* since_new_wal_sql = R"(
+//
+// A sender that shuts down also puts keepalives between its WAL, and these hide the backlog until
+// the next message. An idle connection has a keepalive only after half of either timeout.
+constexpr const char* wal_arrival_sql = R"(
 SELECT (1000 * extract(epoch FROM clock_timestamp() - last_msg_receipt_time +
-  CASE WHEN flushed_lsn < latest_end_lsn THEN '0' ELSE last_msg_send_time - latest_end_time END))::bigint
-FROM pg_stat_wal_receiver WHERE status = 'streaming')";
+  CASE WHEN has_backlog OR quiet < timeout / 2 THEN '0' ELSE quiet END))::bigint, has_backlog
+FROM pg_stat_wal_receiver, LATERAL (
+  SELECT flushed_lsn < latest_end_lsn AS has_backlog, last_msg_send_time - latest_end_time AS quiet,
+    least(nullif(current_setting('wal_receiver_timeout')::interval, '0'),
+          nullif(current_setting('wal_sender_timeout')::interval, '0'), '1 min') AS timeout) AS stream
+WHERE status = 'streaming')";
 
-std::optional<Time> read_time_since_new_wal(const Host& host, const Login& own) {
-  const Rows rows = host.try_query({own, since_new_wal_sql}, standby_limit).rows;
+void read_wal_arrival(const Host& host, const Login& own, Election_Evidence& evidence) {
+  const Rows rows = host.try_query({own, wal_arrival_sql}, standby_limit).rows;
   const auto milliseconds = rows.empty() ? std::nullopt : whole_number(rows[0].at(0));
-  return milliseconds ? std::optional<Time>(*milliseconds * 1ms) : std::nullopt;
+  if (!milliseconds) return;
+  evidence.since_new_wal = *milliseconds * 1ms;
+  evidence.has_wal_backlog = rows[0].at(1) == "t";
 }
 
 // A server that hangs or is lost must not cost another connect_timeout. One that is only slow is
@@ -141,11 +150,10 @@ Election_Evidence gather_election(const Host& host, std::vector<Node_Status> rep
     others.erase(primary);
   }
   evidence.siblings = read_repmgrd_states(host, others);
-  // It matters only for a primary with a quorum, so an ordinary failover saves the login.
-  if (const Node_Status* report = find_status(reports, self->primary);
-      report && report->is_primary()) {
-    evidence.since_new_wal = read_time_since_new_wal(host, own);
-  }
+  // The failover after a crash or the loss of a host saves this query.
+  const Node_Status* report = find_status(reports, self->primary);
+  if (evidence.primary == Primary_Answer::rejects || (report && report->is_primary()))
+    read_wal_arrival(host, own, evidence);
   const auto veto = read_veto(veto_path(host.name(), host.agent.config.listen.port));
   if (veto && veto->cause == Veto_Cause::primary_in_use) evidence.since_in_use = veto->ago;
   evidence.reports = std::move(reports);
