@@ -83,7 +83,8 @@ constexpr std::string_view to_fail_over = "To fail over nonetheless";
 constexpr std::string_view loses_unsent_commits =
     "The commits that no standby has received from {node} are lost.";
 
-std::string_view describe_failover_after_stop(const Node_Status& standby, bool is_vetoed) {
+std::string_view describe_failover_after_stop(const Promotion& promotion,
+                                              const Node_Status& standby, bool is_vetoed) {
   if (is_vetoed) {
     return "Stop PostgreSQL on {node} in immediate mode. primgr then vetoes the failover too, "
            "because {value}. Clients cannot write until you promote a standby with the command "
@@ -92,6 +93,10 @@ std::string_view describe_failover_after_stop(const Node_Status& standby, bool i
   if (standby.notes.repmgrd_paused == true) {
     return "Stop PostgreSQL on {node} in immediate mode. repmgrd is paused, so clients cannot "
            "write until you promote a standby with the command that primgr --status then shows.";
+  }
+  if (promotion.obstacle && promotion.by.empty()) {
+    return "Stop PostgreSQL on {node} in immediate mode. Do not wait for repmgrd, but promote a "
+           "standby with the command that primgr --status then shows.";
   }
   if (!standby.conf.max_loss)
     return "Stop PostgreSQL on {node} in immediate mode. repmgrd can then promote a standby.";
@@ -125,26 +130,34 @@ Advices lift_veto(const Cluster_View& view, const Node_Status& winner) {
                  restart_cut_off_primary(view));
 }
 
-// What --validate-failover finds on the winner while view.last has no quorum. None also if the end
-// of that veto would change nothing, because of another promotion, a pause or --max-loss.
-std::optional<Standing_Veto> find_veto_for_last_primary(const Cluster_View& view) {
-  const Node_Status* vetoed = find_vetoed_standby(view.all, Veto_Cause::primary_in_use);
-  if (!vetoed || !view.last || !view.primaries.empty() || !view.promotion.veto.empty())
-    return std::nullopt;
+// What --validate-failover finds on the winner while view.last has no quorum, as a sentence. Empty:
+// no veto stands or is about to begin, or its end would change nothing, because of another
+// promotion, a pause or --max-loss.
+std::string describe_veto_for_last_primary(const Cluster_View& view) {
+  if (!view.last || !view.primaries.empty() || !view.promotion.veto.empty()) return {};
   const auto takes_over = [&](const Node_Status& node) {
     return &node != view.last && (node.writes() || node.is_promoting());
   };
-  if (std::ranges::any_of(view.all, takes_over)) return std::nullopt;
+  if (std::ranges::any_of(view.all, takes_over)) return {};
   const Node_Status* elected = view.find(view.promotion.by);
-  const Node_Status& winner = elected ? *elected : *vetoed;
-  if (winner.notes.repmgrd_paused == true) return std::nullopt;
-  const Repmgrd_State state{.name = winner.row.name,
-                            .primary = view.last->row.name,
-                            .received = winner.position.value_or(0)};
-  Repmgrd_Times times = winner.conf.times;
-  times.connect_timeout = from_seconds(winner.row.connect_timeout.value_or(0));
-  times.user_timeout = from_seconds(winner.row.user_timeout.value_or(0));
-  return find_standing_veto({.self = state, .reports = view.all}, times);
+  const Node_Status* winner =
+      elected ? elected : find_vetoed_standby(view.all, Veto_Cause::primary_in_use);
+  if (!winner || winner->notes.repmgrd_paused == true) return {};
+  const Repmgrd_State state{
+      .name = winner->row.name,
+      .primary = view.last->row.name,
+      .received = std::max(winner->position, winner->replication.received).value_or(0)};
+  const Election_Evidence evidence{.self = state, .reports = view.all};
+  const Repmgrd_Times times = with_limits_of(winner->row, winner->conf.times);
+  if (const std::optional<Standing_Veto> veto = find_standing_veto(evidence, times)) {
+    return "primgr vetoes the failover for another " + describe_duration(veto->time_left) +
+           ", because " + veto->reason + ".";
+  }
+  // The standby's report can be older than the last WAL of an ordinary shutdown.
+  const bool is_settled = view.last->time_in_state >= 3s;
+  if (!times.asks_primgr || !is_settled || !shutdown_begins_veto(evidence, times)) return {};
+  return state.name + " lacks transactions of " + state.primary +
+         ", so primgr will veto a failover for more than a minute, unless they arrive.";
 }
 
 }  // namespace
@@ -167,14 +180,15 @@ Advices with_veto(const Cluster_View& view, Advices steps) {
   return or_else(
       steps, to_fail_over,
       {Advice(can_confirm_cut(primary, *winner) ? Repair::stop : Repair::by_hand, primary, *winner,
-              describe_failover_after_stop(*winner, !next_veto.empty()))
+              describe_failover_after_stop(view.promotion, *winner, !next_veto.empty()))
            .with_value(next_veto)
            .with_warning(loses_unsent_commits)});
 }
 
 Advices start_or_overrule_veto(const Cluster_View& view, const Advices& start,
                                const Node_Status& best) {
-  if (start.empty() || view.last->server != Server::stopped || !find_veto_for_last_primary(view))
+  if (start.empty() || view.last->server != Server::stopped ||
+      describe_veto_for_last_primary(view).empty())
     return {};
   return or_else(
       start, to_fail_over,
@@ -183,11 +197,9 @@ Advices start_or_overrule_veto(const Cluster_View& view, const Advices& start,
 }
 
 Advices with_deadline_of_veto(const Cluster_View& view, Advices steps) {
-  const std::optional<Standing_Veto> veto = find_veto_for_last_primary(view);
-  if (!veto || steps.empty()) return steps;
-  steps.front().remark = "primgr vetoes the failover for another " +
-                         describe_duration(veto->time_left) + ", because " + veto->reason +
-                         ". After that, repmgrd can promote a standby.";
+  const std::string veto = describe_veto_for_last_primary(view);
+  if (veto.empty() || steps.empty()) return steps;
+  steps.front().remark = veto;
   if (!view.last->answered || view.last->server == Server::stopped) return steps;
   return or_else(
       steps, to_fail_over,

@@ -66,12 +66,7 @@ Time replay_time(const std::vector<Node_Status>& nodes,
 Repmgrd_Times deciding_times(const std::vector<Node_Status>& nodes,
                              const std::vector<const Node_Status*>& attached, const Node& primary,
                              const Node_Status& chosen) {
-  const auto with_limits = [&](Repmgrd_Times times) {
-    times.connect_timeout = from_seconds(primary.connect_timeout.value_or(0));
-    times.user_timeout = from_seconds(primary.user_timeout.value_or(0));
-    return times;
-  };
-  Repmgrd_Times times = with_limits(chosen.conf.times);
+  Repmgrd_Times times = with_limits_of(primary, chosen.conf.times);
   times.standbys = 0;
   // A standby stops its attempts when the winner notifies it, but finishes its election first.
   for (const Node_Status* member : attached) {
@@ -95,7 +90,7 @@ Repmgrd_Times deciding_times(const std::vector<Node_Status>& nodes,
   for (const Node_Status* member : attached) {
     if (!needs_all_votes || !member->is_witness() || member->conf.user.empty()) continue;
     const Repmgrd_Times& own = member->conf.times;
-    Repmgrd_Times witness = with_limits({own.attempts, own.interval, own.monitor});
+    Repmgrd_Times witness = with_limits_of(primary, {own.attempts, own.interval, own.monitor});
     witness.promote_sleep = 0;
     witness.commands = times.unknowns();
     if (longest(witness) > longest(times)) times = witness;
@@ -157,6 +152,23 @@ Electorate find_electorate(const std::vector<Node_Status>& nodes, const Node& pr
   return found;
 }
 
+// A repmgrd that meets a pause while it lacks the primary goes into degraded monitoring, and holds
+// no election until it has seen that primary again. Each election against a primary with a quorum
+// renews the record of a veto, so that state shows as a record that grows old, and then expires.
+bool have_elections_ended(const std::vector<Node_Status>& nodes, const Node& primary,
+                          const Node_Status& chosen) {
+  const Node_Status* status = find_status(nodes, primary.name);
+  if (!status || !status->is_primary() || !chosen.conf.times.asks_primgr) return false;
+  const Time since_sight = chosen.time_without_upstream();
+  Time since_election = since_sight;
+  for (const Node_Status& node : nodes) {
+    if (node.veto) since_election = std::min(since_election, node.veto->ago);
+  }
+  const bool has_had_veto = since_election < since_sight || since_sight > veto_lifetime;
+  return has_had_veto && std::min(since_election, status->time_in_state) >
+                             with_limits_of(primary, chosen.conf.times).longest_failover();
+}
+
 // What keeps repmgrd from promoting the winner of its election.
 std::optional<Promotion_Obstacle> find_election_obstacle(const std::vector<Node_Status>& nodes,
                                                          const Node& primary,
@@ -175,10 +187,17 @@ std::optional<Promotion_Obstacle> find_election_obstacle(const std::vector<Node_
                               .visible = electorate.visible.size(),
                               .attached = electorate.attached};
   }
+  if (have_elections_ended(nodes, primary, chosen)) return obstacle(Kind::winner_holds_no_election);
   return std::nullopt;
 }
 
 }  // namespace
+
+Repmgrd_Times with_limits_of(const Node& row, Repmgrd_Times times) {
+  times.connect_timeout = from_seconds(row.connect_timeout.value_or(0));
+  times.user_timeout = from_seconds(row.user_timeout.value_or(0));
+  return times;
+}
 
 bool is_waited_for(const Node_Status& primary, const std::string& standby) {
   return synchronous_of(primary).has(standby);

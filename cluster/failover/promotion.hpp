@@ -20,6 +20,7 @@ struct Promotion_Obstacle {
     winner_lacks_repmgrd,
     winner_hangs,
     winner_is_paused,
+    winner_holds_no_election,
     empty_location,  // `subject` is the primary's
     too_few_visible,
     commits_would_wait,
@@ -58,6 +59,9 @@ struct Promotion {
 };
 // `nodes`: all nodes of the cluster.
 Promotion foresee_promotion(const std::vector<Node_Status>& nodes, const Node& primary);
+
+// `times` with the timeouts of that row's conninfo, which the nodes do not report with their times.
+Repmgrd_Times with_limits_of(const Node& row, Repmgrd_Times times);
 
 // Whether commits on this node wait for a synchronous standby that does not stream.
 bool commits_wait(const Node_Status& primary);

@@ -165,6 +165,8 @@ std::string describe_obstacle(const Promotion_Obstacle& obstacle) {
       return "repmgrd hangs on " + winner;
     case Kind::winner_is_paused:
       return "repmgrd is paused on " + winner;
+    case Kind::winner_holds_no_election:
+      return "repmgrd on " + subject + " has lost the primary, and has held no election lately";
     case Kind::empty_location:
       return "repmgrd would see no node in the primary's location, " + subject +
              ": add a witness there";

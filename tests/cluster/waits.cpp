@@ -189,6 +189,46 @@ TEST_CASE("the way out of a veto does not promise a promotion that --max-loss wo
   CHECK(count(way_out(), "--max-loss is 1MB") == 1);
 }
 
+TEST_CASE("no promotion is promised once the record of a veto is no longer renewed") {
+  Nodes nodes = behind_firewall(false);
+  Json& repmgr = nodes.at(2)["repmgr"];
+  repmgr["primarySeenSeconds"] = 700;
+  repmgr["veto"] = veto_of("primaryInUse", "n1 still has a quorum");
+  // The forecast's winner, and the way out.
+  const auto promises = [&] {
+    std::vector<Node_Status> told = nodes.told();
+    told.at(1).conf.times.asks_primgr = true;
+    const Cluster_View view(told);
+    return std::pair(view.promotion.by, make_step(diagnose(view).at(1)).why);
+  };
+  CHECK(promises().first == "n2");
+  CHECK(count(promises().second, "repmgrd can then") == 1);
+  repmgr["veto"]["agoSeconds"] = 60;
+  CHECK(promises().first == "");
+  CHECK(count(promises().second, "Do not wait for repmgrd") == 1);
+  repmgr.erase("veto");
+  CHECK(promises().first == "");
+}
+
+TEST_CASE("no prompt failover is promised after a shutdown that will begin a veto") {
+  Nodes nodes;
+  nodes.down(1, "stopped");
+  nodes.at(1)["shutDown"] = true;
+  nodes.at(1)["stateSeconds"] = 5;
+  nodes.at(1)["lastPosition"] = "0/3800000";
+  nodes.at(1)["transactions"] = {{"xmin", 705}, {"xmax", 705}};
+  nodes.at(2)["transactions"] = {{"xmin", 700}, {"xmax", 700}};
+  const auto first_step = [&] {
+    std::vector<Node_Status> told = nodes.told();
+    told.at(1).conf.times.asks_primgr = true;
+    return make_step(diagnose(Cluster_View(told)).at(0));
+  };
+  CHECK(first_step().command == "primgr --repair start");
+  CHECK(count(first_step().why, "primgr will veto") == 1);
+  nodes.at(2)["replication"]["receivedPosition"] = "0/3800000";
+  CHECK(count(first_step().why, "veto") == 0);
+}
+
 TEST_CASE("a veto for a primary that admits no new clients is named, with its repair and way out") {
   for (const char* cause : {"notListening", "connections"}) {
     CAPTURE(cause);
