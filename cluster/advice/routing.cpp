@@ -29,14 +29,16 @@ Write_Routes find_write_routes(const Cluster_View& view) {
     return {};
   const Node_Status& primary = *view.primary;
   Write_Routes routes;
-  // To the primary, a section that rejects its 200 looks like one for reads. The other nodes know.
-  std::set<std::string> for_writes, with_server, without_server, with_other_server;
+  // To the primary, a section that rejects its 200 looks like one for reads, and one that accepts
+  // any node looks like one for writes. The other nodes know.
+  std::set<std::string> for_writes, for_reads, with_server, without_server, with_other_server;
   for (const Node_Status& node : view.all) {
     // Another site may have a load balancer for a primary of its own.
     const bool is_near = have_same_voters(view.all, primary, node);
     for (const Load_Balancer& check : node.balancers) {
       if (&node == &primary || !check.state || !check.is_recent()) continue;
       if (check.state->up) with_other_server.insert(section_of(check));
+      if (check.state->up && !check.for_writes) for_reads.insert(section_of(check));
       if (!check.for_writes) continue;
       for_writes.insert(section_of(check));
       if (check.state->total_weight > 0) with_server.insert(section_of(check));
@@ -50,7 +52,8 @@ Write_Routes find_write_routes(const Cluster_View& view) {
       continue;
     }
     const std::string section = section_of(check);
-    if (!check.for_writes && !for_writes.contains(section)) continue;
+    const bool seems_for_writes = check.for_writes && !for_reads.contains(section);
+    if (!seems_for_writes && !for_writes.contains(section)) continue;
     with_server.erase(section);
     without_server.erase(section);
     if (check.state->up && !check.state->is_drained()) {

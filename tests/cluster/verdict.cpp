@@ -279,6 +279,17 @@ TEST_CASE("verdict: clients cannot write if no load balancer routes to the prima
   SUBCASE("only the section for reads checks it") {
     at_primary["server"] = "read/n1";
   }
+  SUBCASE("a section for reads from any node uses it") {
+    for (const int id : {1, 2}) {
+      nodes.at(id)["loadBalancers"].push_back({{"name", "lb1"},
+                                               {"server", "any/n" + std::to_string(id)},
+                                               {"up", true},
+                                               {"weight", 1},
+                                               {"totalWeight", 2},
+                                               {"forWrites", id == 1},
+                                               {"ageSeconds", 0.1}});
+    }
+  }
   SUBCASE("the other load balancer has stopped") {
     nodes.checked_by("lb2", true, 30);
   }
