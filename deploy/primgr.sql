@@ -215,9 +215,12 @@ END $promotion$;
 
 -- What goes wrong unnoticed: WAL waits for an archiver that fails or hangs; postgresql.auto.conf has
 -- a value that repmgr would corrupt, or has corrupted; failover slots cannot be synchronized.
+--
+-- pg_file_settings logs each file of include_if_exists that is missing. A daemon without this schema
+-- runs the body alone, so the body turns that off itself. The SET clause confines it to this call.
 CREATE OR REPLACE FUNCTION primgr.faults(
   OUT archiver_fails boolean, OUT quoted_setting text, OUT lacks_dbname boolean)
-LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET log_min_messages = fatal AS $$
   SELECT
     CASE WHEN current_setting('archive_mode') = 'always'
            OR current_setting('archive_mode') = 'on' AND NOT pg_is_in_recovery() THEN EXISTS (
@@ -226,7 +229,8 @@ LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
         OR greatest(modification, last_archived_time, pg_postmaster_start_time()) < now() - interval '1 min'))
     END,
     (SELECT min(coalesce(name, 'line ' || sourceline)) FROM pg_file_settings
-     WHERE sourcefile LIKE '%/postgresql.auto.conf' AND (name IS NULL
+     WHERE (SELECT set_config('log_min_messages', 'fatal', true)) IS NOT NULL
+       AND sourcefile LIKE '%/postgresql.auto.conf' AND (name IS NULL
        OR name <> 'primary_conninfo' AND translate(setting, chr(39) || chr(92), '') <> setting)),
     pg_is_in_recovery() AND current_setting('sync_replication_slots', true) = 'on'
       AND current_setting('primary_conninfo') !~ 'dbname *=|^postgres(ql)?://[^/]*/[^?]'

@@ -13,7 +13,8 @@ constexpr const char* role_script =
 #include "primgr.sql.inc"
     ;
 
-// Whether the role and the schema are as deploy/primgr.sql leaves them.
+// Whether the role and the schema are as deploy/primgr.sql leaves them. A standby, which is
+// upgraded first, can do with an older primgr.faults().
 constexpr const char* role_is_complete_sql = R"(
 SELECT r.rolcanlogin AND obj_description(n.oid, 'pg_namespace') = 'primgr schema version 1'
   AND has_database_privilege(r.oid, current_database(), 'CONNECT')
@@ -27,6 +28,7 @@ SELECT r.rolcanlogin AND obj_description(n.oid, 'pg_namespace') = 'primgr schema
            (SELECT relowner FROM pg_class WHERE oid = 'repmgr.nodes'::regclass AND relname = p.proname),
            n.nspowner))
          AND bool_or(p.proname = 'get_new_primary')
+         AND (pg_is_in_recovery() OR bool_or('log_min_messages=fatal' = ANY (p.proconfig)))
        FROM pg_proc AS p WHERE p.pronamespace = n.oid AND p.prosecdef)
   AND (SELECT count(*) = 2 FROM pg_class AS c WHERE c.relnamespace = n.oid AND c.relispopulated
        AND c.relname IN ('cluster_keys', 'settings') AND has_table_privilege(r.oid, c.oid, 'SELECT'))

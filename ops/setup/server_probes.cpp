@@ -22,11 +22,15 @@ namespace {
 
 // What the server would use after a restart, for the settings that need one, those of TLS and the
 // log's path, and a locale.
+//
+// pg_file_settings would log each file of include_if_exists that is missing. PostgreSQL evaluates
+// the subquery with set_config() once, before it reads that view.
 constexpr const char* next_settings_sql = R"(
 SELECT s.name, CASE WHEN s.source IN ('command line', 'environment variable') THEN s.setting
                     ELSE coalesce(f.setting, s.boot_val) END
 FROM pg_settings AS s LEFT JOIN (
   SELECT DISTINCT ON (lower(name)) lower(name) AS name, setting FROM pg_file_settings
+  WHERE (SELECT set_config('log_min_messages', 'fatal', true)) IS NOT NULL
   ORDER BY lower(name), seqno DESC) AS f USING (name)
 WHERE s.context = 'postmaster' OR s.name LIKE 'ssl%'
   OR s.name IN ('log_directory', 'log_filename', 'lc_monetary'))";
@@ -39,7 +43,7 @@ constexpr const char* own_server_sql = R"(
 WITH errors AS (
   SELECT f.sourcefile, f.sourceline, f.seqno, s.name, s.source FROM pg_file_settings AS f
   LEFT JOIN pg_settings AS s ON s.name = lower(f.name) AND context = 'postmaster'
-  WHERE error IS NOT NULL)
+  WHERE (SELECT set_config('log_min_messages', 'fatal', true)) IS NOT NULL AND error IS NOT NULL)
 SELECT
   (SELECT coalesce(sourcefile || ':' || sourceline, 'postgresql.conf') FROM errors
    WHERE name IS NULL ORDER BY seqno LIMIT 1),

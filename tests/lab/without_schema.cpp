@@ -78,7 +78,11 @@ TEST_CASE("without the schema, a daemon misses only what the manual lists") {
   if (!lab_possible("without the schema")) return;
   const Lab lab(
       "--nodes 2 --no-haproxy --postgres-set 'archive_mode = on'"
-      " --postgres-set 'archive_command = false'");
+      " --postgres-set 'archive_command = false' --postgres-set 'include_if_exists = absent'");
+  const auto count_skipped_includes = [&] {
+    return count(primgr::read_file(lab.conf("n1", "log")), "skipping missing configuration file");
+  };
+  const auto skipped_at_start = count_skipped_includes();
   lab.sql("n1", "ALTER SYSTEM SET archive_command = 'false ''quoted'''");
   lab.sql("n1", "SELECT primgr.create_key(), pg_switch_wal()");
   REQUIRE(reports_archiver(lab));
@@ -101,6 +105,8 @@ TEST_CASE("without the schema, a daemon misses only what the manual lists") {
   log_in_as(lab, "postgres");
   check_missing_fields(lab, with_schema, listed_rows("any role |"));
   CHECK(reports_archiver(lab));
+  // Neither primgr.faults() nor its body alone may log anything for a read of the configuration.
+  CHECK(count_skipped_includes() == skipped_at_start);
 }
 
 }  // namespace without_schema
