@@ -8,6 +8,7 @@
 // - The steps of --status make the cluster HEALTHY.
 // - No commit is lost beyond the guarantee or --max-loss, and primgr has counted those that are
 // lost.
+// - A clean restart loses no commit, although the standbys lag or cannot replicate.
 // - The next crash of the primary ends in a failover.
 
 #include <doctest/doctest.h>
@@ -445,6 +446,8 @@ class Player {
     story.push_back(text + (has_accepted_loss ? ", with the operator's consent" : ""));
     if (!has_accepted_loss && !lost->is_within_guarantee())
       failures.emplace_back("commits are lost beyond the guarantee");
+    if (round_.fault.loses_nothing && lost->count > 0)
+      failures.emplace_back("a clean restart has lost commits");
     return lost->count;
   }
 

@@ -201,11 +201,57 @@ First_Fault hanging_disk() {
       .clean_up = thaw};
 }
 
+// Each row is 64 bytes of WAL.
+std::string load_rows(int count) {
+  return std::string("write 'CREATE TABLE ") + bulk_table + " AS SELECT generate_series(1, " +
+         std::to_string(count) + ")'";
+}
+
+Prelude let_standbys_lag() {
+  return {"the standbys lag by half a minute",
+          {"throttle n1 200", load_rows(100000), pause_of(2)},
+          {"throttle n1 off"}};
+}
+
+// The shutdown sends WAL for longer than the veto waits for a restart.
+First_Fault draw_restart_with_backlog(Dice& dice) {
+  First_Fault fault{.name = "n1 restarts",
+                    .actions = {"root@n1# " + control_server("restart"), "throttle n1 off"},
+                    .last_step = Failover_Step::checks,
+                    .loses_nothing = true};
+  if (dice.one_in(2)) return fault;
+  fault.name += " while its primgr is stopped, as in a reboot";
+  fault.actions.insert(fault.actions.begin(), "root@n1# systemctl stop primgr");
+  fault.actions.emplace_back("root@n1# systemctl start primgr");
+  return fault;
+}
+
+std::string edit_hba_file(const std::string& script) {
+  return "postgres@n1$ sed -i '" + script + "' $(psql -XAtc 'SHOW hba_file')";
+}
+
+// repmgrd still reaches n1, so no veto stands.
+Prelude refuse_replication() {
+  return {"n1 has refused replication for 10 s",
+          {edit_hba_file("1i host replication all all reject"),
+           "postgres@n1$ psql -Xc 'SELECT pg_reload_conf(), pg_sleep(1)' "
+           "-c 'SELECT pg_terminate_backend(pid) FROM pg_stat_replication'",
+           load_rows(50000), pause_of(10)}};
+}
+
+First_Fault draw_restart_that_admits_replication(Dice& dice) {
+  const int seconds = dice.one_of({20, 45});
+  return {.name = "pg_hba.conf is corrected, and n1 is stopped" + lasting(seconds),
+          .actions = {edit_hba_file("1d"), "root@n1# " + control_server("stop"), pause_of(seconds),
+                      "root@n1# " + control_server("start")},
+          .last_step = Failover_Step::checks,
+          .loses_nothing = true};
+}
+
 // After a minute, wal_sender_timeout has passed, and n1 no longer lists the standby. Without the
 // veto, a broken link would cause a failover before the fault.
 Prelude draw_cut_off_standby(Dice& dice, bool has_setup) {
-  const std::string load =
-      std::string("write 'CREATE TABLE ") + bulk_table + " AS SELECT generate_series(1, 50000)'";
+  const std::string load = load_rows(50000);
   if (has_setup && !dice.one_in(3)) {
     return {
         "n2 has had no link to n1 for a minute", {"cut n1 n2", load, pause_of(60)}, {"heal n1 n2"}};
@@ -351,16 +397,29 @@ enum class Kind {
   shutdown,
   disk,
   cut_off_standby,
+  backlog,
+  refused_replication,
   rejoin,
   registration
 };
 
 // The seeds take the kinds in turn, so that a short campaign leaves none to chance.
-constexpr Kind kinds[] = {
-    Kind::failure, Kind::listen_address, Kind::restart,      Kind::firewall,
-    Kind::failure, Kind::postmaster,     Kind::link,         Kind::registration,
-    Kind::failure, Kind::shutdown,       Kind::restart,      Kind::cut_off_standby,
-    Kind::failure, Kind::disk,           Kind::interruption, Kind::rejoin};
+constexpr Kind kinds[] = {Kind::failure,
+                          Kind::listen_address,
+                          Kind::restart,
+                          Kind::firewall,
+                          Kind::failure,
+                          Kind::postmaster,
+                          Kind::link,
+                          Kind::registration,
+                          Kind::backlog,
+                          Kind::shutdown,
+                          Kind::restart,
+                          Kind::cut_off_standby,
+                          Kind::refused_replication,
+                          Kind::disk,
+                          Kind::interruption,
+                          Kind::rejoin};
 
 First_Fault draw_first_fault(Dice& dice, Kind kind, bool has_setup) {
   switch (kind) {
@@ -384,6 +443,10 @@ First_Fault draw_first_fault(Dice& dice, Kind kind, bool has_setup) {
       return hanging_disk();
     case Kind::cut_off_standby:
       return dice.one_in(4) ? draw_restart(dice, has_setup) : draw_failure(dice);
+    case Kind::backlog:
+      return draw_restart_with_backlog(dice);
+    case Kind::refused_replication:
+      return draw_restart_that_admits_replication(dice);
     case Kind::rejoin:
     case Kind::registration:
       break;
@@ -401,8 +464,13 @@ Round draw_round(unsigned seed) {
       dice.one_of({three, three, witness, witness, {"five nodes", "--nodes 5", true}});
   Round round;
   round.setup = draw_setup(dice, layout);
-  const bool has_setup = !round.setup.empty();
   const Kind kind = kinds[seed % std::size(kinds)];
+  // These need the veto, and commits that do not wait for a standby.
+  if (kind == Kind::backlog || kind == Kind::refused_replication) {
+    round.setup = dice.one_in(3) ? "--outage 15s --max-loss 1MB" : "--outage 15s";
+    round.prelude = kind == Kind::backlog ? let_standbys_lag() : refuse_replication();
+  }
+  const bool has_setup = !round.setup.empty();
   if (kind == Kind::disk) round.prelude = move_data_to_own_disk();
   if (kind == Kind::cut_off_standby) round.prelude = draw_cut_off_standby(dice, has_setup);
   if (kind == Kind::rejoin) round.rejoin = draw_rejoin_moment(dice);
@@ -421,6 +489,8 @@ Round draw_round(unsigned seed) {
       !dice.one_in(4)) {
     round.event = draw_event_on_primary_in_use(dice);
   }
+  // Other events make n1 look like a lost host to the winner.
+  if (round.fault.loses_nothing) round.event = draw_service_restart(dice);
 
   round.scene.name = "seed " + std::to_string(seed);
   round.scene.description =

@@ -46,6 +46,8 @@ struct First_Fault {
   bool is_veto_overruled = false;
   // Clients reach n1, although the standbys cannot.
   bool is_in_use = false;
+  // n1 is shut down cleanly, and gets the time to deliver every commit.
+  bool loses_nothing = false;
   // The session that stays open commits nothing.
   bool is_session_idle = false;
   // A verb of lab/lab that lets the lab come down, however the round has ended.
