@@ -190,6 +190,10 @@ void read_repair(Options& options, int argc, char** argv) {
   if (repair->targets == Targets::one && options.repair_target.empty()) {
     throw Input_Error("--repair " + options.repair + " needs a NODE: " + repair->summary);
   }
+  if (makes_standby(repair->repair) && optind < argc) {
+    with_context("--repair " + options.repair + ": ",
+                 [&] { options.repair_address = parse_server_address(argv[optind++]); });
+  }
 }
 
 // Outside the shipped unit, the state is in ~/.primgr. Of several daemons on a host, each has a

@@ -53,6 +53,7 @@ struct Options {
   int followed_node = 0;                 // of --prepare-follow: a node_id
   std::string repair;                    // of --repair: its name; empty: whichever is due
   std::string repair_target;             // the node that the repair names; empty: none
+  Address repair_address;                // of that node's server; without a host: none
   bool auto_rejoin = false;              // with --setup
   bool yes = false, unattended = false;  // with --repair
 

@@ -161,7 +161,16 @@ class Repair_Command : Reporter {
 
   Evidence gather_evidence_for(const Advice& advice, const ops::Host& host) const {
     if (!consults_servers(advice.repair)) return {};
-    return ops::gather_evidence(host, options_.repair_target);
+    return ops::gather_evidence(host, target_);
+  }
+
+  // The command of that repair, with the address that the operator has typed.
+  std::string command_of(const Advice& advice) const {
+    Step step = make_step(advice);
+    if (!options_.repair_address.host.empty())
+      step.address = print_address(options_.repair_address);
+    rebuild_command(step);
+    return step.command;
   }
 
   int plan_and_run(const Advice& advice) {
@@ -169,6 +178,15 @@ class Repair_Command : Reporter {
     if (options_.unattended && !is_for_repmgrd()) {
       const std::string doubt = find_doubt(evidence, advice.repair, advice.other->row.name);
       if (!doubt.empty()) return stand_still(doubt);
+    }
+    if (makes_standby(advice.repair)) {
+      const Server_Evidence* upstream = evidence.find(advice.other->row.name);
+      if (upstream) target_ = upstream->node;
+      if (!invocation_.named && evidence.others.empty()) {
+        return refuse(
+            "while its server is down, this host contacts only a node that you name. Run: " +
+            command_of(advice));
+      }
     }
     const ops::Plan plan = ops::plan_repair({now_->host, *now_->view, advice, evidence});
     report_.show_plan(advice, plan);
@@ -193,7 +211,7 @@ class Repair_Command : Reporter {
   // Names the command that would run the plan. A bare --repair and a dry run only make an offer.
   int end_without_consent(Advice advice, const ops::Plan& plan) {
     advice.with_yes = judge_consent({advice.repair}, plan.loss, false) != Consent::given;
-    const std::string command = make_step(advice).command;
+    const std::string command = command_of(advice);
     if (options_.dry_run || !invocation_.named) {
       return report_.finish(Outcome::planned, "Nothing was changed. To run this: " + command);
     }
@@ -228,7 +246,7 @@ class Repair_Command : Reporter {
   void begin_action(const ops::Plan& plan, std::size_t number) override {
     if (number == 1) {
       began_ = boottime();
-      const std::string command = make_step(advice_.value()).command;
+      const std::string command = command_of(advice_.value());
       log_command(plan.warnings.empty() ? command : command + ": " + joined(plan.warnings, " "));
     }
     report_.begin_action(plan, number);
@@ -271,6 +289,10 @@ class Repair_Command : Reporter {
   std::unique_ptr<Snapshot> now_;
   // The terminal is looked at once: it may be lost while the repair runs.
   Invocation invocation_{{}, options_.yes, options_.unattended, is_interactive(), can_ask()};
+  // As typed, and later as found: a fallback needs the address after the server was stopped.
+  Node target_{.name = options_.repair_target,
+               .host = options_.repair_address.host,
+               .port = options_.repair_address.port};
   std::optional<Evidence> gathered_;  // for repmgrd: that on which the decision rests
   std::optional<Advice> advice_;      // the repair that is being planned or run
   Repair attempted_{};                // the last such repair

@@ -84,13 +84,8 @@ bool has_just_failed(const Advice& advice) {
 Advices report_failure(const Advice& advice) {
   const Failed_Repair& failed = *advice.on->failed_repair;
   const std::string event = describe_duration(failed.ago) + " ago: " + failed.cause;
-  Advice report = failed.needs_yes
-                      ? Advice(Repair::by_hand, *advice.on, "On {node}, the repair {value}")
-                            .with_value(failed.name + " was refused " + event)
-                      : Advice(Repair::by_hand, *advice.on,
-                               "On {node}, the repair {value} When that is corrected, run primgr "
-                               "--repair there again.")
-                            .with_value(failed.name + " failed " + event);
+  Advice report(Repair::by_hand, *advice.on, "On {node}, the repair {value}");
+  report.value = failed.name + (failed.needs_yes ? " was refused " : " failed ") + event;
   report.when = advice.when;
   if (!failed.needs_yes) return {report};
   Advice insist = advice;
@@ -101,11 +96,15 @@ Advices report_failure(const Advice& advice) {
 }  // namespace
 
 Advices diagnose(const Cluster_View& view) {
-  Advices advices;
+  Advices advices, retries;
   for (const Advice& advice : with_cause_first(most_urgent(view))) {
     const Advices shown = has_just_failed(advice) ? report_failure(advice) : Advices{advice};
     advices.insert(advices.end(), shown.begin(), shown.end());
+    if (has_just_failed(advice) && !advice.on->failed_repair->needs_yes)
+      retries.emplace_back(advice).when = "When the cause of that failure on {node} is corrected";
   }
+  // These come last, so that the first command is one that can help now.
+  advices.insert(advices.end(), retries.begin(), retries.end());
   return situations::with_deadline_of_veto(view, advices);
 }
 

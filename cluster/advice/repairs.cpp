@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/error.hpp"
 #include "base/text.hpp"
 
 namespace primgr {
@@ -44,14 +45,30 @@ bool is_system_config(std::string_view path) {
          path.find("..") == std::string_view::npos;
 }
 
+Address parse_server_address(const std::string& text) {
+  Address address = parse_address(text, false);
+  if (is_word(address.host, "_-.:") && address.host.front() != '-') return address;
+  throw Input_Error("\"" + text + "\" is not one host name or IP address");
+}
+
+bool is_server_address(const std::string& text) try {
+  parse_server_address(text);
+  return true;
+} catch (const Input_Error&) {
+  return false;
+}
+
 std::string build_command(const Repair_Definition& repair, const std::vector<std::string>& targets,
-                          const std::string& config) {
+                          const std::string& address, const std::string& config) {
   if (!accepts_count(repair.targets, targets.size())) return {};
   if (!std::ranges::all_of(targets, is_plain_name)) return {};
+  if (!address.empty() && !(makes_standby(repair.repair) && is_server_address(address))) return {};
   if (!config.empty() && !is_system_config(config)) return {};
   std::string command =
       repair.is_planned_on_host() ? std::string("primgr --repair ") + repair.name : repair.command;
   for (const std::string& target : targets) command += " " + target;
+  // To a shell, the brackets of an IPv6 address are a pattern.
+  if (!address.empty()) command += address.starts_with('[') ? " '" + address + "'" : " " + address;
   return config.empty() ? command : command + " --config " + config;
 }
 

@@ -1,7 +1,7 @@
 // The fixed list of what an operator can be advised to do, and the command line of each entry.
 //
 // A command is always built from this list by the program that shows it. Other hosts contribute
-// only node names and the path of a configuration file, and both must match a strict pattern.
+// only node names, an address and the path of a configuration file, each in a strict pattern.
 
 #pragma once
 
@@ -9,6 +9,8 @@
 #include <string>
 #include <string_view>
 #include <vector>
+
+#include "base/address.hpp"
 
 namespace primgr {
 
@@ -175,9 +177,15 @@ bool is_plain_name(std::string_view name);
 // a file in a directory of such a name.
 bool is_system_config(std::string_view path);
 
-// The command line of a repair. `config`: for --config; empty: the default file. Returns an empty
-// string if the arguments do not fit the repair or their patterns.
+// The HOST[:PORT] that may follow the node of a repair that makes_standby(): one plain host name or
+// IP address. Throws Input_Error for any other text.
+Address parse_server_address(const std::string& text);
+bool is_server_address(const std::string& text);
+
+// The command line of a repair. `address`: of its target; empty: none. `config`: for --config;
+// empty: the default file. Returns an empty string if the arguments do not fit the repair or their
+// patterns.
 std::string build_command(const Repair_Definition& repair, const std::vector<std::string>& targets,
-                          const std::string& config);
+                          const std::string& address, const std::string& config);
 
 }  // namespace primgr

@@ -1,6 +1,7 @@
 #include "cluster/advice/steps.hpp"
 
 #include "base/text.hpp"
+#include "node/database/conninfo.hpp"
 
 namespace primgr {
 
@@ -10,15 +11,34 @@ namespace {
 bool add_command(Step& step) {
   const Repair_Definition* repair = find_repair(step.repair);
   const bool has_prompt = is_plain_name(step.node) && is_word(step.user, "_-");
-  step.command = repair && has_prompt ? build_command(*repair, step.targets, step.config) : "";
+  step.command =
+      repair && has_prompt ? build_command(*repair, step.targets, step.address, step.config) : "";
   if (!step.command.empty()) {
     if (step.yes && repair->is_planned_on_host()) step.command += " --yes";
     return true;
   }
   step.yes = false;
-  step.node = step.user = step.repair = step.config = "";
+  step.node = step.user = step.repair = step.address = step.config = "";
   step.targets.clear();
   return false;
+}
+
+// Without --setup, a host has no addresses while its server is stopped. A rejoin or a clone stops
+// the server, and the same command must work again after an interruption.
+bool may_need_address(const Advice& advice) {
+  return (advice.repair == Repair::rejoin || advice.repair == Repair::clone) &&
+         advice.on->lacks_setup && advice.on->repair_takes_address;
+}
+
+// The address of the target's server. Empty: the repair finds it by the target's name and this
+// node's port. None: it is not known, or cannot stand in a command.
+std::optional<std::string> find_needed_address(const Advice& advice) {
+  const Node own = conninfo_host(advice.on->row.reached_by);
+  const Node target = conninfo_host(advice.other->row.reached_by);
+  const std::string host = split(target.host, ',').front();
+  if (host == advice.other->row.name && target.port == own.port) return "";
+  const std::string address = print_address({host, target.port});
+  return is_server_address(address) ? std::optional(address) : std::nullopt;
 }
 
 }  // namespace
@@ -49,6 +69,11 @@ Step make_step(const Advice& advice) {
   step.user = "root";  // for systemd, the record of a failure, and the TLS key
   step.repair = repair->name;
   step.targets = advice.targets();
+  if (may_need_address(advice)) {
+    const std::optional<std::string> address = find_needed_address(advice);
+    step.address = address.value_or("");
+    if (!address) add_sentence("Add the HOST:PORT of PostgreSQL on {other} after its name.");
+  }
   step.yes = advice.with_yes;
   if (is_system_config(node.config_file)) {
     step.config = node.config_file;

@@ -20,6 +20,7 @@ struct Step {
   std::string node, user, command;
   std::string repair;                // the name of a Repair_Definition
   std::vector<std::string> targets;  // the node names that follow the command
+  std::string address;               // HOST[:PORT] of the target's server; empty: none
   bool yes = false;                  // the command has --yes
   std::string config;                // the argument of --config; empty: none
 

@@ -268,6 +268,7 @@ void fields(Fields& f, Node_Status& status) {
   f("consensus", status.consensus)("version", status.version)("uptimeSeconds", status.uptime);
   f("slotDetails", notes.slot_details).object("repair", status.can_repair, [&](Fields& r) {
     r("config", status.config_file)("failed", status.failed_repair);
+    r("takesAddress", status.repair_takes_address);
   });
   f("discarded", status.repairs.discarded)("archiveGap", status.repairs.archive_gap);
   f("abandonedHistory", status.repairs.abandoned_history);

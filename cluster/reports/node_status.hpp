@@ -92,6 +92,8 @@ struct Node_Status : Report {
   std::optional<Time> certificate_left;
   bool can_repair = false;  // its version has --repair
   std::string config_file;  // of its primgr; empty: the default one
+  // Its version accepts an address after the node that a repair names.
+  bool repair_takes_address = false;
   std::optional<Failed_Repair> failed_repair;
   std::optional<Veto_Record> veto;  // the last one, if it is recent
   Repair_Record repairs;

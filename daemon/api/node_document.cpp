@@ -207,7 +207,7 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   status.uptime = now - process.started;
   if (const auto expiry = process.tls.expiry())
     status.certificate_left = from_seconds(*expiry - static_cast<double>(time(nullptr)));
-  status.can_repair = true;
+  status.can_repair = status.repair_takes_address = true;
   status.lacks_setup = !has_been_set_up(config.file);
   if (config.file != "/etc/primgr.conf") status.config_file = absolute(config.file);
   status.failed_repair =

@@ -158,6 +158,31 @@ std::vector<Node> ask_upstream_for_nodes(const Host& host) {
   return ask_servers(host, {upstream}).front().rows;
 }
 
+// Replaces what an earlier attempt has found at another address.
+void add_server(Server_Evidence server, Evidence& evidence) {
+  std::erase_if(evidence.others, [&](const Server_Evidence& asked) {
+    return names_equal(asked.node.name, server.node.name);
+  });
+  evidence.others.push_back(std::move(server));
+}
+
+// Asks these nodes, and then those that they list.
+void add_servers(const Host& host, std::vector<Node> nodes, Evidence& evidence) {
+  std::erase_if(nodes, [&](const Node& node) { return names_equal(node.name, host.name()); });
+  for (Server_Evidence& server : ask_servers(host, nodes)) add_server(std::move(server), evidence);
+  for (Server_Evidence& server : ask_servers(host, find_new_addresses(evidence)))
+    add_server(std::move(server), evidence);
+}
+
+// A typed address may be that of another node than the named one, so its server is only asked for
+// repmgr.nodes. If it gives none, the evidence keeps the reason.
+void add_servers_listed_by(const Host& host, Node typed, Evidence& evidence) {
+  if (typed.port == 0) typed.port = conninfo_host(host.repmgr.conf.conninfo).port;
+  Server_Evidence server = ask_servers(host, {typed}).front();
+  if (server.rows.empty()) return add_server(std::move(server), evidence);
+  add_servers(host, server.rows, evidence);
+}
+
 // A server in recovery, or one that is stopped, shows the timeline of its WAL only in pg_wal.
 void read_own_files(const Host& host, Server_Evidence& self) {
   const std::optional<Control_Data>& control = host.postgres.data.control;
@@ -206,7 +231,7 @@ void read_own_server(const Host& host, Server_Evidence& self) {
 
 }  // namespace
 
-Evidence gather_evidence(const Host& host, const std::string& typed_name) {
+Evidence gather_evidence(const Host& host, const Node& typed) {
   const Postgres& postgres = host.postgres;
   Evidence evidence{.self = {{.name = host.name()}},
                     .has_standby_signal = postgres.has_standby_signal,
@@ -218,28 +243,22 @@ Evidence gather_evidence(const Host& host, const std::string& typed_name) {
                     .has_files_aside = postgres.data.has_files_aside};
   std::vector<Node> nodes = find_known_nodes(host);
   const std::vector<Node> saved = read_saved_nodes(host);
-  if (const Node* typed = find_node(saved, typed_name); typed && !find_node(nodes, typed_name)) {
-    nodes.push_back(*typed);
+  if (const Node* row = find_node(saved, typed.name); row && !find_node(nodes, typed.name)) {
+    nodes.push_back(*row);
   }
-  if (nodes.empty() && !typed_name.empty()) {
-    nodes.push_back({.name = typed_name, .port = conninfo_host(host.repmgr.conf.conninfo).port});
-  }
-  if (nodes.empty()) nodes = ask_upstream_for_nodes(host);
-  std::erase_if(nodes, [&](const Node& node) { return names_equal(node.name, host.name()); });
-  evidence.others = ask_servers(host, nodes);
-  for (Server_Evidence& server : ask_servers(host, find_new_addresses(evidence))) {
-    std::erase_if(evidence.others, [&](const Server_Evidence& asked) {
-      return names_equal(asked.node.name, server.node.name);
-    });
-    evidence.others.push_back(std::move(server));
-  }
+  if (nodes.empty() && typed.name.empty()) nodes = ask_upstream_for_nodes(host);
+  add_servers(host, nodes, evidence);
+  const Server_Evidence* named = evidence.find(typed.name);
+  const bool is_reached = named && named->role != Server_Evidence::Role::silent;
+  const bool has_address = !typed.host.empty() || (nodes.empty() && !typed.name.empty());
+  if (has_address && !is_reached) add_servers_listed_by(host, typed, evidence);
   // This server comes last, so that a standby which keeps up with it does not seem to be ahead.
   read_own_server(host, evidence.self);
   return evidence;
 }
 
 Evidence gather_evidence_after_replay(const Host& host) {
-  Evidence evidence = gather_evidence(host, "");
+  Evidence evidence = gather_evidence(host);
   const Server_Evidence* writer = find_only_writer(evidence);
   const Server_Evidence& self = evidence.self;
   if (writer && self.role == Server_Evidence::Role::standby && !self.is_held_back &&

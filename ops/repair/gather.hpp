@@ -10,10 +10,12 @@
 namespace primgr::ops {
 
 // Asks this host's server, the servers of find_known_nodes(), and those that they list in turn. No
-// address comes from a daemon. `typed_name`: a node that the operator has named; empty: none. If
-// this host knows no node at all, that name is tried as a host name. Takes a few seconds if a host
-// does not answer.
-Evidence gather_evidence(const Host& host, const std::string& typed_name);
+// address comes from a daemon. Takes a few seconds if a host does not answer.
+//
+// `typed`: the node that the operator has named, if any. If it is not reached in that way, the
+// server at its host is asked for the nodes. Without a host, its name is tried as one, but only if
+// this host knows no node at all. The port 0 stands for that of this node's conninfo.
+Evidence gather_evidence(const Host& host, const Node& typed = {});
 
 // The same, once this standby has replayed what it has or finds in the archive, up to the promotion
 // of the only server that accepts writes.

@@ -3,8 +3,8 @@
 #include <filesystem>
 
 #include "base/text.hpp"
+#include "cluster/advice/steps.hpp"
 #include "ops/host/inspection/logins.hpp"
-#include "ops/host/inspection/saved_nodes.hpp"
 #include "ops/repair/basebackup_options.hpp"
 
 namespace primgr::ops {
@@ -44,6 +44,14 @@ std::string local_wal_directory(const Host& host) {
   return read_basebackup_options(host.repmgr.conf).wal_directory;
 }
 
+// The sentence that tells the operator how to give that repair the address of its target.
+std::string ask_for_address(const Advice& advice) {
+  const Step step = make_step(advice);
+  if (!step.address.empty()) return "Run `" + step.command + "`.";
+  return advice.fill("Name {other} and the HOST:PORT of its PostgreSQL after --repair ") +
+         find_repair(advice.repair)->name + ".";
+}
+
 }  // namespace
 
 std::string user_of(const Login& login) {
@@ -56,10 +64,11 @@ Login login_to(const Repair_Context& context, const Node_Status& node) {
   if (const Server_Evidence* server = context.evidence.find(node.row.name)) {
     return login_at(host, server->node);
   }
+  const Advice& advice = context.advice;
+  const bool takes_address = makes_standby(advice.repair) && &node == advice.other;
   throw Plan_Error("No server that " + host.name() + " can reach lists " + node.row.name +
-                   " in repmgr.nodes, so its address is not known. If that node is right, add "
-                   "it to " +
-                   saved_nodes_path(host.agent) + ".");
+                   " in repmgr.nodes, so its address is not known." +
+                   (takes_address ? " " + ask_for_address(advice) : ""));
 }
 
 Upstream connect_upstream(const Repair_Context& context, Plan& plan) {
@@ -71,8 +80,10 @@ Upstream connect_upstream(const Repair_Context& context, Plan& plan) {
 
   const Query_Result role = host.try_query({upstream.login, "SELECT pg_is_in_recovery()"});
   if (!role.error.empty()) {
+    const bool is_guess = context.evidence.find(name)->node.host.empty() &&
+                          !make_step(context.advice).address.empty();
     throw Plan_Error("Cannot log in to " + name + " as " + user_of(upstream.login) + ": " +
-                     role.error + ".");
+                     role.error + "." + (is_guess ? " " + ask_for_address(context.advice) : ""));
   }
   if (role.rows != Rows{{"f"}}) throw Plan_Error("The server of " + name + " is a standby.");
   const Rows rows = host.query({upstream.login,

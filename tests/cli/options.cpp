@@ -30,6 +30,15 @@ Options parse(std::vector<std::string> words) {
 
 }  // namespace
 
+TEST_CASE("a repair that makes a standby takes one plain address after the node") {
+  for (const std::string address : {"db-2.example", "10.0.0.2:5433", "[fd00::2]:5433"})
+    CHECK(print_address(parse({"--repair", "rejoin", "n2", address}).repair_address) == address);
+  for (const char* address : {"", "a,b", "/tmp", "a user=b", "a:0", "a:b", "fd00::2", "$(id)"})
+    CHECK_THROWS_AS(parse({"--repair", "clone", "n2", address}), Input_Error);
+  CHECK_THROWS_AS(parse({"--repair", "unregister", "n2", "db2"}), Input_Error);
+  CHECK_THROWS_AS(parse({"--repair", "follow", "n2", "db2", "--unattended"}), Input_Error);
+}
+
 TEST_CASE("the command line") {
   CHECK(parse({}).mode == Options::Mode::daemon);
   CHECK(parse({"--prepare-follow", "2"}).followed_node == 2);

@@ -384,7 +384,9 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
   Cluster_Status with_alternative = read_cluster_status(Json::parse(situations.ask("/cluster")));
   Node_Status primary;
   primary.row.name = "n2";
+  primary.row.reached_by = "host=db2";
   told.row.name = "n1";
+  told.lacks_setup = true;
   Site_Failover& failover = with_alternative.sites.at(0).failover;
   failover.loss = failover.veto = failover.caveat = "n2 lacks WAL";
   failover.loss_bytes = 1;

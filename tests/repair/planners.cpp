@@ -677,7 +677,8 @@ TEST_CASE("the primary's history is known although repmgr's role may not read it
     for (const ops::Query& query : queries) results.push_back(scene.answer(query));
     return results;
   };
-  CHECK(find_fork(ops::gather_evidence(scene.host, "n2"), "n2") == Timeline_End{1, 0x5000});
+  CHECK(find_fork(ops::gather_evidence(scene.host, {.name = "n2"}), "n2") ==
+        Timeline_End{1, 0x5000});
 }
 
 TEST_CASE("a stopped standby without saved addresses learns them from its upstream") {
@@ -695,9 +696,41 @@ TEST_CASE("a stopped standby without saved addresses learns them from its upstre
     }
     return results;
   };
-  const Evidence evidence = ops::gather_evidence(scene.host, "");
+  const Evidence evidence = ops::gather_evidence(scene.host);
   const Server_Evidence* writer = find_only_writer(evidence);
   CHECK((writer && writer->node.name == "n2"));
+}
+
+TEST_CASE("a stopped node without saved addresses first contacts only what was typed") {
+  Repair_Scene scene(1);
+  scene.example.files.erase("/var/lib/primgr-nodes");
+  scene.example.set_repmgr_key("conninfo", "host=db1 port=5433 user=manager");
+  scene.answers = {{"SELECT pg_is_in_recovery(), system", {{"f", "7", "1", "0/9000", "f", "", ""}}},
+                   {"SELECT node_id", {{"2", "n2", "primary", "a", "host=db2 port=5434", "t"}}}};
+  ops::Strings logins;
+  scene.host.queries = [&](const std::vector<ops::Query>& queries, Time /*limit*/) {
+    std::vector<ops::Query_Result> results;
+    for (const ops::Query& query : queries) {
+      const Conninfo_Values& to = query.login.conninfo;
+      const std::string login = to.at("user") + "@" + to.at("host") + ":" + to.at("port");
+      if (logins.empty() || logins.back() != login) logins.push_back(login);
+      results.push_back(scene.answer(query));
+    }
+    return results;
+  };
+  CHECK(ops::gather_evidence(scene.host).others.empty());
+  // That is the address of another node.
+  const Evidence evidence =
+      ops::gather_evidence(scene.host, {.name = "n2", .host = "db3", .port = 0});
+  CHECK(joined(logins) == "manager@db3:5433, manager@db2:5434");
+  REQUIRE(evidence.others.size() == 1);
+  CHECK(evidence.others.front().node.host == "db2");
+}
+
+TEST_CASE("a repair that lacks an address asks for it, and not for root's copy of the nodes") {
+  Repair_Scene scene(1);
+  scene.servers.erase("n2");
+  CHECK(scene.outcome(Repair::rejoin, "n2").find("HOST:PORT") != std::string::npos);
 }
 
 TEST_CASE("a plan says what it destroys") {

@@ -26,6 +26,35 @@ TEST_CASE("a command is built from the fixed list, whatever the answer holds") {
   CHECK(command({{"node", "n1# reboot"}}).empty());
   CHECK(command({{"targets", {"n2; reboot"}}}).empty());
   CHECK(command({{"targets", {"--yes"}}}).empty());
+  CHECK(command({{"address", "db2:5433"}}) == "primgr --repair rejoin n2 db2:5433");
+  for (const char* address : {"db2;reboot", "--yes", "[::1'$(reboot)']:1", "db2,db3:5432"})
+    CHECK(command({{"address", address}}).empty());
+  CHECK(command({{"repair", "lost"}, {"address", "n3"}}).empty());
+}
+
+TEST_CASE("a rejoin has the primary's address where its name would not do") {
+  std::vector<Node_Status> nodes = Nodes().told();
+  Node_Status &old_primary = nodes[0], &primary = nodes[1];
+  old_primary.lacks_setup = old_primary.repair_takes_address = true;
+  const auto step = [&](const char* conninfo) {
+    primary.row.reached_by = conninfo;
+    return make_step({Repair::rejoin, old_primary, primary, "Rejoin it."});
+  };
+  CHECK(step("host=n2").command == "primgr --repair rejoin n2");
+  CHECK(step("host=n2 port=5433").command == "primgr --repair rejoin n2 n2:5433");
+  CHECK(step("host=10.0.0.2,10.0.1.2").command == "primgr --repair rejoin n2 10.0.0.2:5432");
+  CHECK(step("host=fd00::2").command == "primgr --repair rejoin n2 '[fd00::2]:5432'");
+  for (const char* unusable : {"", "host=db2;reboot", "host=-y"}) {
+    CHECK(step(unusable).command == "primgr --repair rejoin n2");
+    CHECK(step(unusable).why.find("Add the HOST:PORT") != std::string::npos);
+  }
+  SUBCASE("a managed node has the addresses") {
+    old_primary.lacks_setup = false;
+  }
+  SUBCASE("an older version would refuse the command") {
+    old_primary.repair_takes_address = false;
+  }
+  CHECK(step("host=10.0.0.2").command == "primgr --repair rejoin n2");
 }
 
 TEST_CASE("the page knows every command that is no --repair") {
@@ -51,13 +80,14 @@ TEST_CASE("doc/repair.md lists every repair of --repair, with its argument") {
   }
 }
 
-TEST_CASE("a repair is not suggested after it has failed, nor to an older version") {
+TEST_CASE("a repair is suggested last after it has failed, and not to an older version") {
   Nodes nodes;
   nodes.down(3, "stopped");
   REQUIRE(nodes.next() == "root@n3 primgr --repair start");
   nodes.at(3)["repair"]["failed"] = {{"name", "start"}, {"cause", "No disk."}, {"agoSeconds", 5}};
   CHECK(nodes.steps().at(0).find("No disk.") != std::string::npos);
   CHECK(nodes.alternative() == "root@n3 primgr --repair clone n1");
+  CHECK(nodes.steps().back() == "root@n3 primgr --repair start");
   nodes.at(3).erase("repair");
   CHECK(nodes.next().ends_with("run primgr --status there."));
 }
