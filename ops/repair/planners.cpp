@@ -17,6 +17,7 @@
 #include "ops/host/repmgrd/election.hpp"
 #include "ops/repair/server_steps.hpp"
 #include "ops/repair/standby_goal.hpp"
+#include "ops/setup/repmgrd_service.hpp"
 
 namespace primgr::ops {
 
@@ -264,6 +265,7 @@ void plan_restart_repmgrd(const Repair_Context& context, Plan& plan) {
     throw Plan_Error("repmgrd has no systemd unit on " + host.name() +
                      ". Restart repmgrd by hand, or let primgr --setup create the unit.");
   }
+  turn_repmgrd_service_on(host, plan);
   plan.restart_repmgrd(true);
   plan.result = "repmgrd is running on " + host.name();
 }

@@ -8,6 +8,7 @@
 #include "ops/host/inspection/logins.hpp"
 #include "ops/host/inspection/server_settings.hpp"
 #include "ops/repair/server_steps.hpp"
+#include "ops/setup/repmgrd_service.hpp"
 
 namespace primgr::ops {
 
@@ -226,7 +227,8 @@ void ensure_no_stale_slots(const Standby_Goal& goal, Plan& plan) {
 void ensure_repmgrd(const Standby_Goal& goal, Plan& plan) {
   const Host& host = goal.context.host;
   const bool is_in_use = goal.context.advice.other->notes.repmgrd_runs == true;
-  if (!is_in_use || !host.repmgrd.unit.enabled || !host.is_root) return;
+  const bool has_service = host.repmgrd.unit.enabled && !is_repmgrd_service_off(host);
+  if (!is_in_use || !has_service || !host.is_root) return;
   if (!delays_replay(goal.context)) return plan.restart_repmgrd(true);
   // It takes its upstream from this node's copy of repmgr.nodes, and ends if that one is down.
   plan.note("repmgrd cannot run here until " + host.name() +

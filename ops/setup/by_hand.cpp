@@ -1,6 +1,7 @@
 #include "ops/setup/by_hand.hpp"
 
 #include "ops/host/actions/plan_output.hpp"
+#include "ops/setup/repmgrd_service.hpp"
 
 namespace primgr::ops {
 
@@ -8,8 +9,10 @@ std::string print_changes_by_hand(Plan plan) {
   const Host& host = plan.host();
   plan.reload_systemd();
   plan.reload_postgres();
-  if (host.repmgrd.pid && plan.is_due(Follow_Up::restart_repmgrd))
+  if (host.repmgrd.pid && plan.is_due(Follow_Up::restart_repmgrd)) {
+    turn_repmgrd_service_on(host, plan);
     plan.restart_repmgrd(host.repmgrd.unit.exists);
+  }
   std::string text;
   std::size_t number = 0;
   for (const Action& action : plan.actions()) {

@@ -283,6 +283,20 @@ void compare_repmgrd_service(const Inputs& inputs, Plan& plan) {
   if (repmgrd.pid ? needs_restart : is_wanted) plan.restart_repmgrd(has_unit);
 }
 
+// The part of the row repmgrd-service that the daemons cannot report, for --check-cluster.
+void compare_repmgrd_boot(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  const Unit& unit = host.repmgrd.unit;
+  if (!is_repmgrd_wanted(plan)) return plan.skip("failover is not automatic");
+  if (!host.has_systemd) return plan.skip("this host has no systemd");
+  if (!inputs.database().preloads_repmgr()) return plan.skip("the server has not loaded repmgr");
+  if (unit.is_unknown) return plan.add(Unchecked{"only root can inspect its unit on this host"});
+  if (has_action(plan, "repmgrd-service") ||
+      std::ranges::count(plan.tasks(), "repmgrd-service", &Task::requirement) > 0)
+    return;
+  if (!unit.enabled || is_repmgrd_service_off(host)) compare_repmgrd_service(inputs, plan);
+}
+
 // The commands of repmgr.conf that fail for one reason.
 Task describe_failed_commands(const Inputs& inputs, const Strings& keys,
                               const std::string& reason) {
@@ -399,6 +413,9 @@ Requirements repmgr_requirements() {
        Severity::warning, compare_repmgrd_restart},
       {"repmgrd-service", "repmgrd is running, and starts at boot", "no standby would be promoted",
        Severity::none, compare_repmgrd_service},
+      {"repmgrd-boot", "a service starts repmgrd at boot",
+       "repmgrd will not start at boot, because its service is missing or turned off",
+       Severity::warning, compare_repmgrd_boot},
       {"repmgrd-watch", "a service keeps repmgrd ready for the next failover",
        "the service that watches repmgrd is missing or stopped, so an election that was called off "
        "could break the next failover",

@@ -1,5 +1,6 @@
 #include "ops/setup/repmgrd_service.hpp"
 
+#include <algorithm>
 #include <filesystem>
 
 #include "ops/host/system/shell_words.hpp"
@@ -9,6 +10,7 @@ namespace primgr::ops {
 namespace {
 
 const std::string unit_directory = "/etc/systemd/system/";
+const std::string debian_defaults = "/etc/default/repmgrd";
 
 // The manual and --status call the service repmgrd, so PGDG's unit gets that name, too.
 bool plan_pgdg_unit(const Host& host, Plan& plan) {
@@ -42,9 +44,8 @@ bool plan_pgdg_unit(const Host& host, Plan& plan) {
 }
 
 bool plan_debian_defaults(const Host& host, Plan& plan) {
-  const std::string path = "/etc/default/repmgrd";
-  const std::string text = host.file({}, path).text.value_or("");
-  Set_Keys set{path, Syntax::shell, {}};
+  const std::string text = host.file({}, debian_defaults).text.value_or("");
+  Set_Keys set{debian_defaults, Syntax::shell, {}};
   // A value that only a shell can work out is the administrator's.
   const auto want = [&](const std::string& name, const std::string& value) {
     if (shell_variable(text, name).value_or(value) != value) set.settings.emplace_back(name, value);
@@ -88,6 +89,23 @@ bool plan_new_unit(const Host& host, Plan& plan) {
 }
 
 }  // namespace
+
+bool is_repmgrd_service_off(const Host& host) {
+  if (host.repmgrd.origin != Repmgrd::Origin::debian) return false;
+  const File_State file = host.file({}, debian_defaults);
+  if (!file.error.empty()) return false;
+  const std::string text = file.text.value_or("");
+  // The init script looks only at the first letter.
+  const std::string enabled = shell_variable(text, "REPMGRD_ENABLED").value_or("yes");
+  return enabled.find_first_of("Yy") != 0 || shell_variable(text, "REPMGRD_CONF") == "";
+}
+
+void turn_repmgrd_service_on(const Host& host, Plan& plan) {
+  const bool is_planned = std::ranges::any_of(plan.actions(), [](const Action& action) {
+    return summarize(action.operation).file == debian_defaults;
+  });
+  if (!is_planned && is_repmgrd_service_off(host)) plan_debian_defaults(host, plan);
+}
 
 void plan_repmgrd_restart(const Host& host, Plan& plan) {
   const Repmgrd& repmgrd = host.repmgrd;

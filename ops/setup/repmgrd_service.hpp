@@ -10,6 +10,13 @@ namespace primgr::ops {
 // be such a unit. `is_wanted`: repmgrd is to run, so a unit is created or switched on for it.
 bool plan_repmgrd_unit(const Host& host, Plan& plan, bool is_wanted);
 
+// Whether /etc/default/repmgrd keeps Debian's service from starting repmgrd, as it does until
+// somebody edits it. systemd then reports success for a start that does nothing.
+bool is_repmgrd_service_off(const Host& host);
+
+// Adds the change of that file, if the service is off and the plan does not have it yet.
+void turn_repmgrd_service_on(const Host& host, Plan& plan);
+
 // Makes systemd start repmgrd again. It exits if its own server or the primary does not answer when
 // it starts, as after a power failure.
 void plan_repmgrd_restart(const Host& host, Plan& plan);

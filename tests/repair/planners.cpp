@@ -733,6 +733,19 @@ TEST_CASE("a repair that lacks an address asks for it, and not for root's copy o
   CHECK(scene.outcome(Repair::rejoin, "n2").find("HOST:PORT") != std::string::npos);
 }
 
+TEST_CASE("no repair relies on Debian's repmgrd service while that is turned off") {
+  Repair_Scene scene(3);
+  scene.nodes.at(2)["repmgr"]["running"] = true;
+  const auto has = [&](Repair repair, const char* target, const char* text) {
+    return scene.outcome(repair, target).find(text) != std::string::npos;
+  };
+  REQUIRE(has(Repair::follow, "n2", "restart repmgrd"));
+  REQUIRE(!has(Repair::restart_repmgrd, "", "REPMGRD_ENABLED"));
+  scene.example.files["/etc/default/repmgrd"].text = "REPMGRD_ENABLED=no\n";
+  CHECK(!has(Repair::follow, "n2", "restart repmgrd"));
+  CHECK(has(Repair::restart_repmgrd, "", "REPMGRD_ENABLED"));
+}
+
 TEST_CASE("a plan says what it destroys") {
   CHECK(Repair_Scene(3).plan(Repair::follow, "n2").loss == Loss::none);
   Repair_Scene old_primary(1);
