@@ -147,21 +147,28 @@ void ensure_slot_in_row(const Standby_Goal& goal, Plan& plan) {
                                       is_own_slot(host) + lacks_slot}}});
 }
 
-// A standby does not start with a limit below the primary's.
-void ensure_limits(const Standby_Goal& goal, Plan& plan) {
+// A standby does not start with a limit below the primary's. A restore leaves its recovery target
+// in the configuration, where it has no effect until the primary becomes a standby.
+void ensure_standby_settings(const Standby_Goal& goal, Plan& plan) {
   const Host& host = goal.context.host;
   if (keeps_running(goal)) return;
   const Settings needed = query_standby_limits(host, goal.upstream.login);
   if (!has_own_configuration(host)) {
-    plan.add(Action{"Raise any limit that is lower than on " + goal.upstream.name,
-                    host.postgres.owner, Raise_Limits{needed}});
+    plan.add(Action{"Raise any limit that is lower than on " + goal.upstream.name +
+                        ", and remove any recovery target",
+                    host.postgres.owner, Fit_Standby_Settings{needed}});
     return;
   }
-  const Settings raised = find_low_limits(host, needed);
-  if (raised.empty()) return;
-  plan.add(Action{"Raise the limits that are lower than on " + goal.upstream.name,
-                  host.postgres.owner,
-                  Set_Keys{auto_conf_path(host.postgres.data_directory), Syntax::repmgr, raised}});
+  const auto set = [&](const std::string& description, const Settings& settings) {
+    if (settings.empty()) return;
+    plan.add(
+        Action{description, host.postgres.owner,
+               Set_Keys{auto_conf_path(host.postgres.data_directory), Syntax::repmgr, settings}});
+  };
+  set("Raise the limits that are lower than on " + goal.upstream.name,
+      find_low_limits(host, needed));
+  set("Remove the recovery target, with which it could not follow " + goal.upstream.name,
+      find_target_resets(host));
 }
 
 void ensure_replication_settings(const Standby_Goal& goal, Plan& plan) {
@@ -243,7 +250,7 @@ constexpr Standby_Row standby_rows[] = {
     ensure_data_fit,              // its data fit the upstream's history
     ensure_no_partial_record,     // it does not wait for WAL that nobody would write
     ensure_own_files,             // its own configuration and certificates are in place
-    ensure_limits,                // max_connections and the like are not below the upstream's
+    ensure_standby_settings,      // its limits are not below the upstream's, and it has no target
     ensure_listed,                // repmgr.nodes has a row for it
     ensure_slot_in_row,           // that row names its slot
     ensure_replication_settings,  // they lead to the upstream

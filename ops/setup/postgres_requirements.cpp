@@ -5,6 +5,7 @@
 #include "base/text.hpp"
 #include "ops/host/actions/abandoned_timeline.hpp"
 #include "ops/host/actions/auto_conf.hpp"
+#include "ops/host/inspection/server_settings.hpp"
 #include "ops/host/system/shell_words.hpp"
 #include "ops/setup/automatic_updates.hpp"
 #include "ops/setup/database_needs.hpp"
@@ -275,6 +276,20 @@ void compare_timelines(const Inputs& inputs, Plan& plan) {
                 .subject = probes.abandoned_history});
 }
 
+// A primary restarts before it is a standby, so only its files count, and it needs no restart now.
+void compare_recovery_target(const Inputs& inputs, Plan& plan) {
+  if (inputs.is_witness()) return plan.skip("it is a witness");
+  if (inputs.database().in_recovery) return plan.skip("--status reports that of a standby");
+  if (!inputs.probes.settings_error_place.empty())
+    return plan.add(Unchecked{"the configuration has an error"});
+  const auto& next = inputs.probes.next_settings;
+  const auto value_of = [&](const std::string& name) {
+    return next.contains(name) ? next.at(name) : "";
+  };
+  for (const auto& [name, value] : find_target_resets(value_of))
+    plan.set_server_setting("Reset " + name + ", which a restore may have left", name, value);
+}
+
 void compare_disk(const Inputs& inputs, Plan& plan) {
   if (inputs.probes.disk_error.empty()) return;
   plan.add(Task{"PostgreSQL could not write new WAL: " + inputs.probes.disk_error + "."});
@@ -342,6 +357,10 @@ Requirements postgres_requirements() {
        "an interrupted repair still hides a history file from restore_command, so a promotion "
        "could choose a timeline that the archive has already",
        Severity::problem, compare_timelines},
+      {"recovery-target", "the primary has no recovery target",
+       "recovery_target_timeline is not latest, or another recovery target is set, so this primary "
+       "could not follow its successor, and a switchover could stop writes for a minute",
+       Severity::warning, compare_recovery_target},
       {"locales", "this host has the locale of each database",
        "logins to that database would fail after a failover", Severity::problem, compare_locales},
       {"extensions", "this host has the library of each extension",

@@ -154,7 +154,7 @@ Operation_Summary describe(const Remove_Pid_File& remove) {
 Operation_Summary describe(
     const One_Of<Stop_Server, Wait_For_Streaming, End_Replay_Conflicts, Restore_Own_Files,
                  Delete_Old_Data, Install_Copy, Archive_Wal, Edit_Primary_Conninfo,
-                 Record_Diverged_Wal, Archive_Kept_Wal, Raise_Limits, Skip_Partial_Record,
+                 Record_Diverged_Wal, Archive_Kept_Wal, Fit_Standby_Settings, Skip_Partial_Record,
                  Unshare_Kept_Wal, Hide_Timeline, Resume_Restore_Command,
                  Move_Kept_Wal> auto& /*procedure*/) {
   return {"procedure"};

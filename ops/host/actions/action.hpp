@@ -146,8 +146,9 @@ struct Start_Server {
   bool was_rewound = false;  // if it does not start, a clone can help
 };
 
-// For a configuration that cannot be read until earlier actions have put it in place.
-struct Raise_Limits {
+// Raises the limits that are below `needed`, and removes any recovery target, in a configuration
+// that cannot be read until earlier actions have put it in place.
+struct Fit_Standby_Settings {
   Settings needed;
 };
 
@@ -269,7 +270,7 @@ using Operation =
                  End_Replay_Conflicts, Recover_Server, Rewind_Data, Restore_Own_Files,
                  Delete_Old_Data, Take_Base_Backup, Install_Copy, Archive_Wal, Rewrite_Auto_Conf,
                  Edit_Primary_Conninfo, Append_Line, Record_Diverged_Wal, Archive_Kept_Wal,
-                 Raise_Limits, Skip_Partial_Record, Unshare_Kept_Wal, Hide_Timeline,
+                 Fit_Standby_Settings, Skip_Partial_Record, Unshare_Kept_Wal, Hide_Timeline,
                  Resume_Restore_Command, Move_Kept_Wal>;
 
 template <class Type, class... Types>

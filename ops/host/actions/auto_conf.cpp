@@ -96,13 +96,14 @@ void perform(const Host& host, const Edit_Primary_Conninfo& edit) {
   });
 }
 
-void perform(const Host& host, const Raise_Limits& raise) {
+void perform(const Host& host, const Fit_Standby_Settings& fit) {
   Host restored = host;
   Postgres& postgres = restored.postgres;
   if (postgres.config_file.empty())
     postgres.config_file = postgres.data_directory + "/postgresql.conf";
-  const Set_Keys set{auto_conf_path(postgres.data_directory), Syntax::repmgr,
-                     find_low_limits(restored, raise.needed)};
+  Set_Keys set{auto_conf_path(postgres.data_directory), Syntax::repmgr,
+               find_low_limits(restored, fit.needed)};
+  for (const auto& reset : find_target_resets(restored)) set.settings.push_back(reset);
   if (!set.settings.empty()) replace_file(postgres.owner, set.path, edit_of(set));
 }
 

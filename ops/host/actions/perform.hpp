@@ -31,7 +31,7 @@ void perform(const Host& host, const Resume_Restore_Command& resume);
 // ---- auto_conf.cpp
 void perform(const Host& host, const Rewrite_Auto_Conf& rewrite);
 void perform(const Host& host, const Edit_Primary_Conninfo& edit);
-void perform(const Host& host, const Raise_Limits& raise);
+void perform(const Host& host, const Fit_Standby_Settings& fit);
 
 // ---- replay_conflict.cpp
 void perform(const Host& host, const End_Replay_Conflicts& end);

@@ -3,6 +3,7 @@
 
 #pragma once
 
+#include <functional>
 #include <string>
 
 #include "ops/host/inspection/host.hpp"
@@ -25,5 +26,11 @@ Settings query_standby_limits(const Host& host, const Login& login);
 
 // Those of `needed` whose value is higher than in the files.
 Settings find_low_limits(const Host& host, Settings needed);
+
+// The recovery targets that would keep a standby from following its primary, each with the value
+// that removes it. `value_of` gives the value of a setting; empty: it has none.
+Settings find_target_resets(const std::function<std::string(const std::string& name)>& value_of);
+// The same for the files.
+Settings find_target_resets(const Host& host);
 
 }  // namespace primgr::ops
