@@ -95,17 +95,36 @@ std::string find_obstacle_to_own_user(const Inputs& inputs) {
 
 // The health check runs as the server's owner, and votes. It must not be replaced by a daemon that
 // cannot. Returns whether the unit has to stay as it is for now.
-bool postpone_change_of_user(const Inputs& inputs, const std::string& present_unit, Plan& plan) {
+bool postpone_change_of_user(const Inputs& inputs, Plan& plan) {
   const std::string& owner = inputs.host.postgres.owner.name;
-  if (!inputs.host.agent.unit.active ||
-      present_unit.find("\nUser=" + owner + "\n") == present_unit.npos)
-    return false;
+  const Unit& unit = inputs.host.agent.unit;
+  if (!unit.active || unit.user != owner) return false;
   const std::string obstacle = find_obstacle_to_own_user(inputs);
   if (obstacle.empty()) return false;
   plan.add(Task{.description = "primgr keeps running as " + owner + ", because " + obstacle +
                                " Then run --setup here again.",
                 .commands = {setup_command(inputs)}});
   return true;
+}
+
+// With a package, a drop-in makes the health check run as the server's owner.
+void remove_owner_from_drop_ins(const Host& host, const Follow_Ups& restart, Plan& plan) {
+  const std::string& owner = host.postgres.owner.name;
+  const auto names_owner = [&](std::string line) {
+    std::erase(line, ' ');
+    return line == "User=" + owner || line == "Group=" + owner;
+  };
+  if (host.agent.unit.user != owner) return;
+  for (const std::string& path : host.agent.unit.drop_ins) {
+    if (!path.starts_with("/etc/systemd/system/primgr")) continue;
+    Strings lines = split(host.file({}, path).text.value_or(""), '\n');
+    if (std::erase_if(lines, names_owner) == 0) continue;
+    const std::string rest = joined(lines, "\n");
+    const Operation change =
+        one_line(rest) == "[Service]" ? Operation(Remove_Path{path}) : Write_File{path, rest};
+    plan.add(Action{
+        "Remove User=" + owner + ", so that primgr runs as its own user", {}, change, restart});
+  }
 }
 
 void compare_unit(const Inputs& inputs, Plan& plan) {
@@ -115,7 +134,8 @@ void compare_unit(const Inputs& inputs, Plan& plan) {
   const Follow_Ups restart = {Follow_Up::reload_systemd, Follow_Up::restart_primgr};
   const std::string path = unit_path(agent), drop_ins = drop_in_directory(agent);
   const std::string present = host.file({}, path).text.value_or("");
-  if (postpone_change_of_user(inputs, present, plan)) return;
+  if (postpone_change_of_user(inputs, plan)) return;
+  remove_owner_from_drop_ins(host, restart, plan);
   if (!agent.is_packaged) {
     plan.add(Action{"Install the systemd unit of this version",
                     {},

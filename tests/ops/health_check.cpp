@@ -15,6 +15,7 @@ namespace {
 void install_health_check(Example_Host& example) {
   example.inputs.lacks_setup = true;
   example.host.agent.unit = {"primgr", true, true, true};
+  example.host.agent.unit.user = "postgres";
   example.files["/etc/systemd/system/primgr.service"] = {.exists = true,
                                                          .text = "[Service]\nUser=postgres\n"};
   example.probes.daemon_login = {true, "postgres"};
@@ -105,6 +106,23 @@ TEST_CASE("--setup changes the user of the health check only if the node would k
   const Printed_Plan plan = example.print_row("unit");
   CHECK(plan.actions.empty());
   CHECK_MESSAGE(count(plan.tasks, obstacle) == 1, plan.tasks);
+}
+
+TEST_CASE("--setup takes the server's owner out of a drop-in of the package's unit") {
+  Example_Host example(2);
+  install_health_check(example);
+  example.files.erase("/etc/systemd/system/primgr.service");
+  const std::string path = "/etc/systemd/system/primgr.service.d/override.conf";
+  example.host.agent.is_packaged = true;
+  example.host.agent.unit.drop_ins = {path};
+  example.files[path] = {.exists = true, .text = "[Service]\nUser=postgres\n"};
+  CHECK(count(example.print_row("unit").tasks, "Set the primary up first") == 1);
+  example.probes.has_role = true;
+  CHECK(count(example.print_row("unit").actions, "rm -r " + path) == 1);
+
+  example.files[path].text = "[Service]\nUser = postgres\nNice=-5\n";
+  example.write_files(example.plan());
+  CHECK(example.files[path].text == "[Service]\nNice=-5\n");
 }
 
 TEST_SUITE_END();

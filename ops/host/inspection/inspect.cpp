@@ -92,9 +92,10 @@ bool daemon_can_read(const Host& host) {
   for (const char* hidden : {"/home/", "/root/", "/tmp/", "/var/tmp/"}) {
     if (host.has_systemd && path.starts_with(hidden)) return false;
   }
-  // The first --setup replaces the unit of the health check, and with it the daemon's user.
+  // --setup moves the daemon of the health check to its own user.
   const Agent& agent = host.agent;
-  const bool keeps_user = !agent.unit.exists || has_been_set_up(agent.config_path);
+  const bool keeps_user = !agent.unit.exists || (has_been_set_up(agent.config_path) &&
+                                                 agent.unit.user != host.postgres.owner.name);
   const User reader =
       (keeps_user ? agent.daemon_user : find_user(primgr_name)).value_or(user_with_id(nobody));
   return call_all({{reader, [&] { return Strings{read_repmgr_conf(path).node_name}; }}})

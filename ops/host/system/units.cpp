@@ -59,10 +59,10 @@ std::string full_unit_name(const std::string& name) {
 Unit inspect_unit(const std::string& name) {
   if (!is_safe_unit_name(name)) return {};
   if (!has_systemd()) return {name};
-  const Program_Result shown = ask_system(
-      {"systemctl", "show",
-       "--property=LoadState,ActiveState,UnitFileState,MainPID,User,ExecStart,Restart,Job",
-       full_unit_name(name)});
+  const Program_Result shown = ask_system({"systemctl", "show",
+                                           "--property=LoadState,ActiveState,UnitFileState,MainPID,"
+                                           "User,ExecStart,Restart,Job,DropInPaths",
+                                           full_unit_name(name)});
   if (!shown.succeeded()) {
     if (geteuid() != 0) return {.name = name, .is_unknown = true};
     throw std::runtime_error("systemctl cannot show the unit " + name + ": " + shown.error + ": " +
@@ -74,6 +74,7 @@ Unit inspect_unit(const std::string& name) {
     if (equals != line.npos) properties[line.substr(0, equals)] = line.substr(equals + 1);
   }
   const std::string& state = properties["UnitFileState"];
+  const std::string& drop_ins = properties["DropInPaths"];
   return {.name = name,
           .exists = properties["LoadState"] != "not-found",
           .active = properties["ActiveState"] == "active",
@@ -87,7 +88,8 @@ Unit inspect_unit(const std::string& name) {
           .is_failing =
               properties["ActiveState"] == "failed" || properties["ActiveState"] == "activating",
           .is_pending = whole_number(properties["Job"]).value_or(0) != 0 ||
-                        properties["ActiveState"] == "activating"};
+                        properties["ActiveState"] == "activating",
+          .drop_ins = drop_ins.empty() ? Strings() : split(drop_ins, ' ')};
 }
 
 Unit unit_of_process(int pid) {

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 namespace primgr::ops {
 
@@ -19,6 +20,7 @@ struct Unit {
   bool is_failing = false;  // it has failed, or waits for its next start; nobody has stopped it
   // systemd has a job for it, as at boot, or is about to restart it. So it may start at any moment.
   bool is_pending = false;
+  std::vector<std::string> drop_ins = {};  // their paths
 };
 
 // Whether systemd runs this host.
