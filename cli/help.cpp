@@ -26,7 +26,8 @@ Commands that change this host (run them as root):
                             [--outage TIME] [--max-loss LIMIT] [--auto-rejoin]
                             [--keep FILE] [--dry-run] [--remove]
   -r, --repair            run a repair that --status suggests
-                            [NAME [NODE]] [--yes] [--dry-run] [--unattended]
+                            [NAME [NODE [HOST[:PORT]]]] [--yes] [--dry-run]
+                            [--unattended]
 
 Commands that control this host's daemon:
   -d, --drain [REASON...] stop reads on this standby
@@ -131,11 +132,14 @@ shows each step before it applies it. Run it as root on every node.
   -j, --json              print the steps as JSON
 )";
 
-constexpr const char* repair_help = R"(usage: primgr --repair [NAME [NODE]] [OPTION]...
+constexpr const char* repair_help =
+    R"(usage: primgr --repair [NAME [NODE [HOST[:PORT]]]] [OPTION]...
 
 Checks, shows and runs a repair on this host. Without NAME, it offers the one
 that this host needs. follow, rejoin and clone can make any other node a standby
-of the primary. The other repairs are refused unless --status suggests them.
+of the primary. They take the address of its PostgreSQL after NODE, for a host
+that does not know it. The other repairs are refused unless --status suggests
+them.
 
   -y, --yes               agree to every loss, without a question
   -N, --dry-run           only test the preconditions, and show the steps

@@ -3,6 +3,11 @@
 
 _primgr() {
   local word=${COMP_WORDS[COMP_CWORD]} before=${COMP_WORDS[COMP_CWORD - 1]} words
+  # The address after the node of a repair.
+  if ((COMP_CWORD > 3)) && [[ $word != -* && ${COMP_WORDS[COMP_CWORD - 2]} =~ ^(follow|rejoin|clone)$ && $before != -* ]]; then
+    mapfile -t COMPREPLY < <(compgen -A hostname -- "$word")
+    return
+  fi
   case $before in
     -c | --config | -K | --keep)
       compopt -o filenames
