@@ -57,7 +57,11 @@ if [ -d /run/systemd/system ]; then
   # The host's policy decides whether it is enabled: on most, the administrator does that.
   [ "$1" -gt 1 ] || systemctl --quiet preset primgr.service
 fi
-[ "$1" -gt 1 ] || echo 'primgr: to set up this repmgr node, run as root: primgr --setup'
+if [ "$1" -eq 1 ]; then
+  echo 'primgr: for the health check alone, set User=postgres below [Service] with: systemctl edit primgr'
+  echo 'primgr: then run: systemctl enable --now primgr'
+  echo 'primgr: for a managed node, with automatic failover, run as root instead: primgr --setup'
+fi
 
 %preun
 if [ "$1" -eq 0 ] && [ -d /run/systemd/system ]; then

@@ -56,6 +56,29 @@ bool is_guessed_login_refused(const Node_Status& node) {
          (cause == Cause::login || (cause == Cause::right && !node.guesses.has_connected));
 }
 
+// A package starts the daemon as the user primgr, which tries only the role of its own name. Until
+// --setup, that role does not exist, and repmgr.conf with the server's port may be unreadable.
+bool has_unprepared_user(const Node_Status& node) {
+  const Guesses& guesses = node.guesses;
+  if (!node.lacks_setup || guesses.has_connected || !guesses.conninfo.ends_with(" user=primgr"))
+    return false;
+  const bool misses_server = node.server == Server::stopped || node.server == Server::refuses;
+  return is_guessed_login_refused(node) || (misses_server && node.conf_path.empty());
+}
+
+Advices name_user(const Node_Status& node) {
+  return or_else(
+      {{Repair::by_hand, node,
+        "primgr on {node} runs as the user primgr, and has never logged in to PostgreSQL. Do not "
+        "promote another node. For the health check alone, let it run as the server's owner: set "
+        "`User=postgres` below `[Service]` in a drop-in of primgr's unit (systemctl edit), and "
+        "restart primgr."}},
+      "If primgr is to keep its own user",
+      {{Repair::by_hand, node,
+        "Create and admit its role as in doc/health-check.md#log-in-without-superuser-privileges. "
+        "Or run `primgr --setup` on each node, which also turns on automatic failover."}});
+}
+
 Advices name_socket(const Node_Status& node) {
   return or_else(
       {{Repair::by_hand, node,
@@ -70,6 +93,7 @@ Advices name_socket(const Node_Status& node) {
 }
 
 Advices name_login(const Node_Status& node) {
+  if (has_unprepared_user(node)) return name_user(node);
   std::string text =
       "PostgreSQL on " + node.row.name +
       " is running, but refuses the logins that primgr has guessed. Do not promote another node.";
@@ -118,7 +142,7 @@ Guess find_failed_guess(const Node_Status& node) {
   if (!node.answered) return Guess::none;
   if (node.decision.reason.cause() == Cause::other_socket) return Guess::socket;
   if (may_have_wrong_repmgr_conf(node)) return Guess::repmgr_conf;
-  if (is_guessed_login_refused(node)) return Guess::login;
+  if (is_guessed_login_refused(node) || has_unprepared_user(node)) return Guess::login;
   return node.guesses.peer_port != 0 ? Guess::peer_port : Guess::none;
 }
 
