@@ -25,10 +25,27 @@ namespace primgr {
 
 namespace {
 
+// A primary that has lost WAL must be stopped before it writes more, because its standbys would
+// overwrite their copy of the lost commits. The daemon's word is enough for that: the server has no
+// quorum, and its stop discards nothing.
+ops::Host inspect_for_repair(const Options& options) {
+  const bool may_stop = options.repair.empty() || options.repair == find_repair(Repair::stop)->name;
+  if (may_stop && !options.unattended) {
+    const Cluster_Status cluster =
+        ask_unauthenticated(ops::inspect_config(options.config_file)).value_or(Cluster_Status());
+    const std::vector<Node_Status> nodes = cluster.diagnosed_nodes();
+    const Cluster_View view(nodes);
+    const Node_Status* self = view.find(cluster.from);
+    if (self && self == view.lacks_wal && self->writes() && !view.primary)
+      return ops::inspect_host_without_login(options.config_file);
+  }
+  return ops::inspect_host(options.config_file);
+}
+
 // This host and its cluster at one moment. Advice and plans refer to it.
 struct Snapshot {
   // Throws std::runtime_error.
-  explicit Snapshot(const Options& options) : host(ops::inspect_host(options.config_file)) {
+  explicit Snapshot(const Options& options) : host(inspect_for_repair(options)) {
     Cluster_Answer answer = ask_authenticated(host);
     if (answer.nodes.empty()) {
       throw std::runtime_error(

@@ -165,11 +165,13 @@ Advices primary_lost_wal(const Cluster_View& view) {
   if (view.primary) return accept;
   const Node_Status* best = view.best_standby();
   if (!lost->writes() || !best) return {};
-  return or_else({stop_in_favour_of(*lost, *best,
-                                    "{node} has lost commits that {other} still has, as after a "
-                                    "restore from a snapshot or a lost disk cache. Stop {node}, so "
-                                    "that {other} can be promoted.")},
-                 if_on_purpose, accept);
+  return or_else(
+      {Advice(Repair::stop, *lost, *best,
+              "{node} has lost commits that {other} still has, as after a restore from a snapshot "
+              "or a lost disk cache. Stop {node} at once, so that {other} can be promoted.")
+           .with_warning("Run no query on {node}, and do not shut it down in any other way: the "
+                         "WAL that it would write can overwrite those commits on the standbys.")},
+      if_on_purpose, accept);
 }
 
 Advices two_writers(const Cluster_View& view) {

@@ -206,6 +206,9 @@ void read_own_files(const Host& host, Server_Evidence& self) {
 void read_own_server(const Host& host, Server_Evidence& self) {
   if (host.postgres.pid == 0) {
     self.role = Server_Evidence::Role::stopped;
+  } else if (host.avoids_own_server) {
+    self.role = Server_Evidence::Role::silent;
+    self.error = host.postgres.database_error;
   } else {
     const Login login = local_login(host);
     std::vector<Query> queries;

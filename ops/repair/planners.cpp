@@ -86,7 +86,9 @@ void plan_stop(const Repair_Context& context, Plan& plan) {
   // So is one whose operator fails over in spite of the veto.
   const bool lifts_veto = context.advice.on == context.view.primary &&
                           context.advice.other == situations::find_vetoed_successor(context.view);
-  if (!is_stalled && !lifts_veto) add_pause_if_replaceable(context, true, plan);
+  // And so is one that has lost WAL, and with it its quorum.
+  const bool has_lost_wal = context.host.avoids_own_server;
+  if (!is_stalled && !lifts_veto && !has_lost_wal) add_pause_if_replaceable(context, true, plan);
   // With archive_mode, a clean shutdown fills the current segment with zeros, and archives it with
   // the commits that the cluster has left behind. If the server has lost WAL, its standbys also
   // receive those zeros, which destroy the commits that only they have.

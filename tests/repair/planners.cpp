@@ -288,6 +288,14 @@ std::vector<Plan_Case> server_cases() {
       {Repair::stop, 1, "", lose_wal_of_n1, "Stop PostgreSQL immediately"},
       {Repair::stop, 2, "",
        [](S& s) {
+         s.host.avoids_own_server = true;
+         s.servers["n2"].role = Server_Evidence::Role::silent;
+         s.nodes.follows(3, "n2");
+         s.nodes.at(3)["repmgr"]["running"] = true;
+       },
+       "Stop PostgreSQL immediately", "Pause"},
+      {Repair::stop, 2, "",
+       [](S& s) {
          s.servers["n2"].role = Server_Evidence::Role::silent;
          s.nodes.at(2).update(
              {{"clientsBlocked", "commits hang"}, {"clientsBlockedCause", "walStalled"}});

@@ -165,9 +165,10 @@ struct Host {
 
   // Of this process:
   bool is_root = false;
-  bool is_rehearsal = false;   // it runs every minute, so its cost must be small and fixed
-  Environment passwords = {};  // PGPASSWORD and PGPASSFILE
-  std::string stamp = {};      // the time of the inspection, for file names: 20261225T215153
+  bool is_rehearsal = false;       // it runs every minute, so its cost must be small and fixed
+  bool avoids_own_server = false;  // see inspect_host_without_login()
+  Environment passwords = {};      // PGPASSWORD and PGPASSFILE
+  std::string stamp = {};          // the time of the inspection, for file names: 20261225T215153
 
   // All I/O of planners goes through these, and changes nothing. Tests replace them.
   std::function<File_State(const User&, const std::string& path)> file = inspect_file;
@@ -210,6 +211,10 @@ struct Host {
 // owner. Throws Input_Error if the configuration names no usable repmgr.conf, and
 // std::runtime_error for other failures.
 Host inspect_host(const std::string& config_file, bool is_rehearsal = false);
+
+// The same for a server that must write no WAL, which then counts as one that does not answer. With
+// wal_log_hints or data checksums, any query of the catalog can write WAL by setting hint bits.
+Host inspect_host_without_login(const std::string& config_file);
 
 // The first part of inspect_host(): only primgr.conf, repmgr.conf, and the server's owner and data
 // directory. It does not wait for the server. Throws Input_Error.

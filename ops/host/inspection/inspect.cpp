@@ -103,6 +103,25 @@ bool daemon_can_read(const Host& host) {
       .error.empty();
 }
 
+void inspect_beyond_configuration(Host& host) {
+  host.stamp = make_stamp();
+  host.has_systemd = has_systemd();
+  host.systemctl = find_program("systemctl", true);
+  host.has_sudo = !find_program("sudo", true).empty() && !find_program("visudo", true).empty();
+  host.has_dpkg = !find_program("dpkg", true).empty();
+  inspect_postgres(host);
+  inspect_data_directory(host);
+  inspect_repmgr_programs(host);
+  inspect_agent(host);
+  inspect_repmgrd(host);
+  // While repmgrd is stopped, the password of its role may be only in its unit.
+  if (host.postgres.refuses_repmgr && repmgr_environment(host) != host.passwords) {
+    host.postgres.refuses_repmgr = false;
+    inspect_postgres(host);
+    inspect_repmgrd(host);
+  }
+}
+
 }  // namespace
 
 Config inspect_config(const std::string& config_file) {
@@ -172,22 +191,14 @@ Host inspect_configuration(const std::string& config_file) {
 Host inspect_host(const std::string& config_file, bool is_rehearsal) {
   Host host = inspect_configuration(config_file);
   host.is_rehearsal = is_rehearsal;
-  host.stamp = make_stamp();
-  host.has_systemd = has_systemd();
-  host.systemctl = find_program("systemctl", true);
-  host.has_sudo = !find_program("sudo", true).empty() && !find_program("visudo", true).empty();
-  host.has_dpkg = !find_program("dpkg", true).empty();
-  inspect_postgres(host);
-  inspect_data_directory(host);
-  inspect_repmgr_programs(host);
-  inspect_agent(host);
-  inspect_repmgrd(host);
-  // While repmgrd is stopped, the password of its role may be only in its unit.
-  if (host.postgres.refuses_repmgr && repmgr_environment(host) != host.passwords) {
-    host.postgres.refuses_repmgr = false;
-    inspect_postgres(host);
-    inspect_repmgrd(host);
-  }
+  inspect_beyond_configuration(host);
+  return host;
+}
+
+Host inspect_host_without_login(const std::string& config_file) {
+  Host host = inspect_configuration(config_file);
+  host.avoids_own_server = true;
+  inspect_beyond_configuration(host);
   return host;
 }
 

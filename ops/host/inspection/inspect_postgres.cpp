@@ -232,6 +232,8 @@ void inspect_postgres(Host& host) {
   } else if (postgres.pid == 0) {
     postgres.database_error = "no PostgreSQL runs in the data_directory of " +
                               host.repmgr.conf_path + " (" + postgres.data_directory + ")";
+  } else if (host.avoids_own_server) {
+    postgres.database_error = "PostgreSQL is not queried, because it must write no WAL";
   } else if (postgres.socket.empty()) {
     postgres.database_error = "PostgreSQL has no Unix socket: set unix_socket_directories";
   } else {
