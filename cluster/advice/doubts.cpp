@@ -4,6 +4,7 @@
 #include <map>
 
 #include "base/text.hpp"
+#include "cluster/advice/guesses.hpp"
 #include "cluster/advice/situations.hpp"
 #include "cluster/failover/following.hpp"
 
@@ -93,13 +94,33 @@ std::string find_failover_doubt(const std::vector<Node_Status>& nodes, const Nod
 }
 
 std::string describe_needed_fallbacks(const std::vector<Node_Status>& nodes) {
-  const std::vector<std::string> names = find_needed_fallbacks(nodes);
+  std::vector<std::string> names = find_needed_fallbacks(nodes);
+  std::string hidden = describe_hidden_confs(nodes);
+  if (names.empty()) return hidden;
+  std::string text =
+      "If the primary fails in the middle of a WAL record, as during a bulk load, writes stay "
+      "down until an operator acts.";
+  // These may have the calls already.
+  for (const Node_Status& node : nodes) {
+    if (node.conf.is_hidden_from_commands) std::erase(names, node.row.name);
+  }
+  if (!names.empty()) {
+    text += " To prevent that, follow_command on " + listed(names) +
+            " needs two calls of primgr, --prepare-follow and --repair follow. `primgr "
+            "--check-cluster` there prints the exact line.";
+  }
+  return hidden.empty() ? text : text + " " + hidden;
+}
+
+std::string describe_follow_scripts(const std::vector<Node_Status>& nodes) {
+  std::vector<std::string> names;
+  for (const Node_Status& node : nodes) {
+    if (node.conf.has_fallback_around_script && node.promotes_itself() && !node.is_witness())
+      names.push_back(node.row.name);
+  }
   if (names.empty()) return {};
-  return "If the primary fails in the middle of a WAL record, as during a bulk load, writes stay "
-         "down until an operator acts. To prevent that, follow_command on " +
-         listed(names) +
-         " needs two calls of primgr, --prepare-follow and --repair follow. `primgr "
-         "--check-cluster` there prints the exact line.";
+  return "On " + listed(names) +
+         ", the fallback of follow_command relies on your script to pass on repmgr's exit status.";
 }
 
 std::string describe_unrehearsed(const std::vector<Node_Status>& nodes) {
@@ -121,6 +142,8 @@ std::string describe_unrehearsed(const std::vector<Node_Status>& nodes) {
   }
   for (const auto& [check, on] : unchecked)
     sentences.push_back("On " + listed(on) + ", the rehearsal could not check " + check + ".");
+  if (const std::string scripts = describe_follow_scripts(nodes); !scripts.empty())
+    sentences.push_back(scripts);
   return joined(sentences, " ");
 }
 

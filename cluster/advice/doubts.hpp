@@ -28,8 +28,12 @@ std::vector<Left_Out_Node> find_left_out(const std::vector<Node_Status>& nodes);
 // Why a failover from that primary may not work, as a clause. Empty: nothing speaks against it.
 std::string find_failover_doubt(const std::vector<Node_Status>& nodes, const Node_Status& primary);
 
-// Sentences that ask for the fallback of follow_command. Empty: no failover depends on it.
+// Sentences that ask for the fallback of follow_command where a failover depends on it, and for
+// repmgr_conf where its calls would not find that file. Empty: neither is needed.
 std::string describe_needed_fallbacks(const std::vector<Node_Status>& nodes);
+
+// A sentence on the nodes whose fallback runs only if a script fails. Empty: there are none.
+std::string describe_follow_scripts(const std::vector<Node_Status>& nodes);
 
 // Sentences on what has not been tried. Empty: all was.
 std::string describe_unrehearsed(const std::vector<Node_Status>& nodes);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <map>
 
 #include "base/text.hpp"
 #include "cluster/advice/situations.hpp"
@@ -172,6 +173,23 @@ void qualify_by_guess(Node_Status& own) {
     own.problems.emplace_back(text);
     own.failover.reset();
   }
+}
+
+std::string describe_hidden_confs(const std::vector<Node_Status>& nodes) {
+  std::map<std::string, std::vector<std::string>> names_by_file;
+  for (const Node_Status& node : nodes) {
+    if (node.conf.is_hidden_from_commands)
+      names_by_file[config_file_of(node)].push_back(node.row.name);
+  }
+  std::vector<std::string> sentences;
+  for (const auto& [file, names] : names_by_file) {
+    sentences.push_back("On " + listed(names) +
+                        ", only the daemon finds repmgr.conf, so repairs and the calls of primgr "
+                        "in follow_command fail.");
+    sentences.push_back("Set repmgr_conf in " + file +
+                        " there to the file that repmgrd uses, and restart primgr.");
+  }
+  return joined(sentences, " ");
 }
 
 Advice name_repmgr_conf(const Node_Status& node) {

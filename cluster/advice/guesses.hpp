@@ -6,6 +6,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "cluster/advice/advice.hpp"
 
@@ -21,6 +22,9 @@ void qualify_by_guess(Node_Status& own);
 
 // What a node reports while Guesses::peer_port is in doubt.
 std::string describe_port_guess(int port);
+
+// Sentences that ask for repmgr_conf where only the daemon finds the file. Empty: nowhere.
+std::string describe_hidden_confs(const std::vector<Node_Status>& nodes);
 
 // Says that the node has no repmgr.conf, or perhaps the wrong one, and lists the candidates.
 Advice name_repmgr_conf(const Node_Status& node);

@@ -33,7 +33,9 @@ struct Conf_Notes {
   bool lacks_pg_ctl = false;               // repmgr needs it to follow, and does not find it
   std::string stale_pid_file;              // as Repmgr_Conf::stale_pid_file()
   Loss_Limit max_loss;
-  bool lacks_follow_fallback = false;  // its follow_command runs only `repmgr standby follow`
+  bool is_hidden_from_commands = false;  // only repmgr.nodes has its path, which no command trusts
+  bool lacks_follow_fallback = false;    // for that reason, or follow_command runs only repmgr
+  bool has_fallback_around_script = false;
 };
 
 // The last `primgr --repair` on its host, if that has failed recently.

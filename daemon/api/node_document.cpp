@@ -50,6 +50,7 @@ Conf_Notes read_notes(const std::string& path, const Repmgr_Conf& conf) {
   notes.lacks_pg_ctl = conf.follows_with_pg_ctl() && !finds("pg_ctl");
   const std::string follow = conf.value("follow_command");
   notes.lacks_follow_fallback = is_plain_follow(follow) && !has_follow_fallback(follow);
+  notes.has_fallback_around_script = !is_plain_follow(follow) && has_follow_fallback(follow);
   struct stat status {};
   stat(path.c_str(), &status);
   const std::chrono::duration<double> changed =
@@ -66,13 +67,28 @@ Conf_Notes read_notes(const std::string& path, const Repmgr_Conf& conf) {
   return notes;
 }
 
+// Whether a command without repmgr_conf finds this file, a link to it, or a copy.
+bool is_in_usual_place(const std::string& path, const Repmgr_Conf& conf) {
+  return std::ranges::any_of(find_repmgr_confs(), [&](const std::string& place) {
+    if (place == path) return true;
+    try {
+      const Repmgr_Conf found = read_repmgr_conf(place);
+      return found.node_name == conf.node_name && found.data_directory == conf.data_directory;
+    } catch (const Input_Error&) {
+      return false;
+    }
+  });
+}
+
 }  // namespace
 
 Conf_Notes look_up_conf(Look_Ups<Conf_Notes>& known, const std::string& path, Time now) {
   const auto read = [](const std::string& file) {
     Conf_Notes notes;
     try {
-      notes = read_notes(file, read_repmgr_conf(file));
+      const Repmgr_Conf conf = read_repmgr_conf(file);
+      notes = read_notes(file, conf);
+      notes.is_hidden_from_commands = !is_in_usual_place(file, conf);
     } catch (const std::exception&) {
       // This user may not read it, or there is no memory.
     }
@@ -89,6 +105,8 @@ std::string conf_path(const Report& report, const Process& process) {
 
 Conf_Notes find_conf_notes(const Report& report, const Process& process, Time now) try {
   Conf_Notes notes = look_up_conf(process.repmgr_confs, conf_path(report, process), now);
+  if (!process.config.repmgr_conf.empty()) notes.is_hidden_from_commands = false;
+  if (notes.is_hidden_from_commands) notes.lacks_follow_fallback = true;
   if (!notes.user.empty()) return notes;
   const std::string& name = report.self ? report.self->name : report.name;
   const Json file = parse_json(read_file(conf_notes_path(name, process.config.listen.port)));

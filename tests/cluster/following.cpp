@@ -197,4 +197,30 @@ TEST_CASE("a missing fallback is a warning, and only where a standby's vote is n
   CHECK(count(cluster.screen() + findings(), "--prepare-follow") == 0);
 }
 
+TEST_CASE("--status asks for repmgr_conf if only the daemon finds the file") {
+  for (const bool needs_vote : {true, false}) {
+    Followers cluster(needs_vote ? 3 : 5);
+    cluster.at(3).conf.is_hidden_from_commands = cluster.at(3).conf.lacks_follow_fallback = true;
+    const std::string screen = cluster.screen();
+    CHECK(count(screen, "On n3, only the daemon finds repmgr.conf") == 1);
+    CHECK(count(screen, "Set repmgr_conf in /etc/primgr.conf") == 1);
+    CHECK(count(screen, "writes stay down") == (needs_vote ? 1 : 0));
+    CHECK(count(screen, "needs two calls") == 0);
+  }
+}
+
+TEST_CASE("the forecast says that a fallback around a script relies on its exit status") {
+  Followers cluster;
+  const auto warnings = [&] {
+    return checks::count_level(checks::check_answers(cluster.status(), cluster.status(), true),
+                               checks::Level::warning);
+  };
+  const auto before = warnings();
+  CHECK(count(cluster.screen(), "exit status") == 0);
+  cluster.at(3).conf.has_fallback_around_script = true;
+  CHECK(cluster.screen().starts_with("HEALTHY"));
+  CHECK(count(cluster.screen(), "On n3, the fallback of follow_command relies on") == 1);
+  CHECK(warnings() == before);
+}
+
 TEST_SUITE_END();

@@ -1,12 +1,15 @@
-// A daemon whose `listen` has another port than the default, and which may ask another cluster.
+// What a daemon and its commands guess: the port of the peers, the node's name, and repmgr.conf.
 
 #include "daemon/api/own_guesses.hpp"
 
 #include <doctest/doctest.h>
 
+#include <fstream>
 #include <nlohmann/json.hpp>
 
+#include "cli/client.hpp"
 #include "tests/served.hpp"
+#include "tests/state_folder.hpp"
 
 TEST_SUITE_BEGIN("guesses");
 
@@ -116,6 +119,40 @@ TEST_CASE("a peer that has another name because it has found no repmgr.conf is t
   CHECK(why.cause() == Cause::guessed_name);
   parse_node_document("n1", {200, R"({"name":"db1"})", ""}, why);
   CHECK(why.cause() == Cause::another_node);
+}
+
+TEST_CASE("a command rejects the local daemon for a name that it knows, but not for a guess") {
+  World world;
+  const Served served(world);
+  Config config;
+  config.listen = {"127.0.0.1", served.port};
+  config.node.node_name = "its-host";
+  CHECK(ask_own_node(without_guessed_name(config), served.tls).node.is_null());
+  config.name_doubt = "/etc/repmgr.conf: cannot read it";
+  CHECK(ask_own_node(without_guessed_name(config), served.tls).node.is_object());
+}
+
+TEST_CASE("a repmgr.conf that only repmgr.nodes names leaves the node without the fallback") {
+  const State_Folder folder;
+  Node self = make_node(1, "n1");
+  self.conf = folder.path("repmgr.conf");
+  std::ofstream(self.conf) << "node_name=n1\nfollow_command='"
+                           << with_follow_fallback("follow.sh", "primgr") << "'\n";
+  World world{World::named("n1")};
+  world.look(make_facts({self, make_node(2, "n2", "primary")}, true));
+  for (const bool is_configured : {false, true}) {
+    Config config;
+    if (is_configured) config.repmgr_conf = self.conf;
+    const Served served(world, config);
+    Conf_Notes notes;
+    REQUIRE(eventually(10, [&] {
+      notes = read_node_status({}, Json::parse(served.ask("GET", "/node").body)).conf;
+      return !notes.user.empty();
+    }));
+    CHECK(notes.is_hidden_from_commands != is_configured);
+    CHECK(notes.lacks_follow_fallback != is_configured);
+    CHECK(notes.has_fallback_around_script);
+  }
 }
 
 TEST_SUITE_END();

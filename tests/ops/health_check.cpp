@@ -57,6 +57,29 @@ TEST_CASE("--check-cluster gives the line of the fallback where a failover depen
               "|| /usr/local/bin/primgr --repair follow --unattended'") == 1);
 }
 
+TEST_CASE("the line of the fallback does not show a password in follow_command") {
+  Example_Host example(2);
+  install_health_check(example);
+  example.inputs.needs_follow_fallback = true;
+  example.set_repmgr_key("follow_command", "PGPASSWORD=\"open sesame\" repmgr standby follow");
+  const std::string text = checks::print_findings(checks::check_requirements(example.inputs), {});
+  CHECK(count(text, "--prepare-follow %n; PGPASSWORD=******** repmgr standby follow ||") == 1);
+  CHECK(count(text, "sesame") == 0);
+}
+
+TEST_CASE("a managed node is not asked for the fallback if its script has both calls") {
+  Example_Host example(2);
+  example.set_repmgr_key("follow_command", "bash /opt/follow %n");
+  const auto requests_with = [&](const std::string& script) {
+    example.files["/opt/follow"] = {.exists = true, .text = script};
+    return count(checks::print_findings(checks::check_requirements(example.inputs), {}),
+                 "inside the script");
+  };
+  const std::string half = "primgr --prepare-follow $1\nrepmgr standby follow";
+  CHECK(requests_with(half) == 1);
+  CHECK(requests_with(half + " || primgr --repair follow --unattended") == 0);
+}
+
 TEST_CASE("no finding sends a host with only the health check to --setup") {
   Example_Host example(2);
   install_health_check(example);
