@@ -160,6 +160,17 @@ std::string describe_veto_for_last_primary(const Cluster_View& view) {
          ", so primgr will veto a failover for more than a minute, unless they arrive.";
 }
 
+// The veto against a standby that still streams from a shutdown. It has no deadline, and the
+// primary's daemon may be stopped, so only its record shows it. Empty: there is none.
+std::string describe_veto_while_streaming(const Cluster_View& view) {
+  const Node_Status* winner = find_vetoed_standby(view.all, Veto_Cause::other);
+  if (!winner || !winner->lag.streaming || !view.last || !view.primaries.empty() ||
+      !view.writers.empty())
+    return {};
+  return "primgr vetoed the promotion of " + winner->row.name + " " +
+         describe_duration(winner->veto->ago) + " ago, because " + winner->veto->reason + ".";
+}
+
 }  // namespace
 
 const Node_Status* find_vetoed_successor(const Cluster_View& view) {
@@ -197,7 +208,8 @@ Advices start_or_overrule_veto(const Cluster_View& view, const Advices& start,
 }
 
 Advices with_deadline_of_veto(const Cluster_View& view, Advices steps) {
-  const std::string veto = describe_veto_for_last_primary(view);
+  std::string veto = describe_veto_for_last_primary(view);
+  if (veto.empty()) veto = describe_veto_while_streaming(view);
   if (veto.empty() || steps.empty()) return steps;
   steps.front().remark = veto;
   if (!view.last->answered || view.last->server == Server::stopped) return steps;

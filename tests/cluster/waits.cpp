@@ -210,6 +210,16 @@ TEST_CASE("no promotion is promised once the record of a veto is no longer renew
   CHECK(promises().first == "");
 }
 
+TEST_CASE("the veto for a shutdown that sends WAL is shown without the primary's daemon") {
+  Nodes nodes;
+  nodes.gone(1, Cause::refused);
+  nodes.follows(2, "n1");
+  nodes.at(2)["repmgr"]["primarySeenSeconds"] = 20;
+  nodes.at(2)["repmgr"]["veto"] = veto_of("other", "n1 is still sending WAL to n2");
+  const std::vector<Node_Status> told = nodes.told();
+  CHECK(make_step(diagnose(Cluster_View(told)).at(0)).why.ends_with("sending WAL to n2."));
+}
+
 TEST_CASE("no prompt failover is promised after a shutdown that will begin a veto") {
   Nodes nodes;
   nodes.down(1, "stopped");

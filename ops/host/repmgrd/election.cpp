@@ -67,15 +67,21 @@ std::optional<Standby_Wal> read_standby_wal(const std::string& name, const Rows&
 // the sender between the last advance of its WAL and that message. While this standby lags, every
 // message brings WAL.
 //
-// A sender that shuts down also puts keepalives between its WAL, and these hide the backlog until
-// the next message. An idle connection has a keepalive only after half of either timeout.
+// A sender that shuts down also puts keepalives between its WAL, and these set latest_end_lsn back
+// until the next message. An idle connection has a keepalive only after half of either timeout. The
+// backlog then shows in where the WAL ends: a sender that has more cuts its messages at a page. The
+// end of a segment does not count, because a shutdown may switch segments before a long checkpoint.
 constexpr const char* wal_arrival_sql = R"(
 SELECT (1000 * extract(epoch FROM clock_timestamp() - last_msg_receipt_time +
-  CASE WHEN has_backlog OR quiet < timeout / 2 THEN '0' ELSE quiet END))::bigint, has_backlog
+    CASE WHEN lags OR quiet < timeout / 2 THEN '0' ELSE quiet END))::bigint,
+  lags OR quiet > '0' AND quiet < timeout / 2 AND is_cut
 FROM pg_stat_wal_receiver, LATERAL (
-  SELECT flushed_lsn < latest_end_lsn AS has_backlog, last_msg_send_time - latest_end_time AS quiet,
+  SELECT flushed_lsn < latest_end_lsn AS lags, last_msg_send_time - latest_end_time AS quiet,
     least(nullif(current_setting('wal_receiver_timeout')::interval, '0'),
-          nullif(current_setting('wal_sender_timeout')::interval, '0'), '1 min') AS timeout) AS stream
+          nullif(current_setting('wal_sender_timeout')::interval, '0'), '1 min') AS timeout,
+    (flushed_lsn - '0/0'::pg_lsn) % current_setting('wal_block_size')::int = 0 AND
+    (flushed_lsn - '0/0'::pg_lsn) % pg_size_bytes(current_setting('wal_segment_size')) <> 0 AS is_cut
+  ) AS stream
 WHERE status = 'streaming')";
 
 void read_wal_arrival(const Host& host, const Login& own, Election_Evidence& evidence) {
