@@ -7,6 +7,7 @@
 
 #include "cli/client.hpp"
 #include "cli/state_access.hpp"
+#include "cluster/advice/cluster_view.hpp"
 #include "config/key_file.hpp"
 #include "daemon/state/file_texts.hpp"
 #include "daemon/state/state_directory.hpp"
@@ -132,6 +133,13 @@ Cluster_Answer ask_authenticated(const ops::Host& host) {
 
 std::optional<Cluster_Status> ask_unauthenticated(const Config& config) {
   return ask_for_repair(config, cluster_request(config));
+}
+
+std::string find_primary_with_lost_wal(const Cluster_Status& cluster) {
+  const std::vector<Node_Status> nodes = cluster.diagnosed_nodes();
+  const Cluster_View view(nodes);
+  const Node_Status* lost = view.lacks_wal;
+  return lost && lost->writes() && !view.primary ? lost->row.name : "";
 }
 
 }  // namespace primgr

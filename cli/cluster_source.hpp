@@ -4,6 +4,7 @@
 #pragma once
 
 #include <optional>
+#include <string>
 
 #include "cluster/status/cluster_status.hpp"
 #include "ops/host/inspection/host.hpp"
@@ -24,5 +25,9 @@ Cluster_Answer ask_authenticated(const ops::Host& host);
 // The answer of whoever listens on this host's port, if there is one. It may justify doing
 // nothing, and no more.
 std::optional<Cluster_Status> ask_unauthenticated(const Config& config);
+
+// A running primary that has lost WAL, and with it its quorum; empty: there is none. It must get no
+// query, because its standbys would overwrite their copy of the lost commits with any new WAL.
+std::string find_primary_with_lost_wal(const Cluster_Status& cluster);
 
 }  // namespace primgr

@@ -13,6 +13,7 @@
 #include "base/file.hpp"
 #include "base/text.hpp"
 #include "cli/client.hpp"
+#include "cli/cluster_source.hpp"
 #include "cli/terminal.hpp"
 #include "cluster/failover/following.hpp"
 #include "daemon/api/node_document.hpp"
@@ -53,11 +54,13 @@ std::optional<Cluster_Status> ask_daemon(const ops::Host& host) try {
   return std::nullopt;
 }
 
-// None: the server is stopped, starting or stopping, which the daemon reports itself.
-std::optional<Attempt> try_host(const std::string& config_file) {
+// None: the server is stopped, starting or stopping, or the primary must get no query. The daemon
+// reports both itself.
+std::optional<Attempt> try_host(const ops::Host& configured, const std::string& config_file) {
   const Time began = boottime();
+  const std::optional<Cluster_Status> before = ask_daemon(configured);
+  if (before && !find_primary_with_lost_wal(*before).empty()) return std::nullopt;
   ops::Host host = ops::inspect_host(config_file, true);
-  const std::optional<Cluster_Status> before = ask_daemon(host);
   const auto is_up_here = [&](const Cluster_Node* node) {
     return names_equal(node->row.name, host.name()) && node->is_up();
   };
@@ -73,7 +76,7 @@ std::optional<Attempt> try_host(const std::string& config_file) {
 // In a child process of the server's owner, so that it cannot hang, and root gets the same result.
 std::optional<Attempt> make_attempt(const ops::Host& host, const std::string& config_file) {
   const auto call = [&] {
-    const std::optional<Attempt> attempt = try_host(config_file);
+    const std::optional<Attempt> attempt = try_host(host, config_file);
     if (!attempt) return ops::Strings();
     return ops::Strings{print_rehearsal(attempt->published, 0s),
                         print_rehearsal(attempt->on_host, 0s), attempt->upstream_mark};
@@ -199,7 +202,11 @@ int run_rehearse(const Options& options) {
     std::cout << terminal.paragraph("", printable(text), 2);
   };
   if (!attempt) {
-    print("Nothing was rehearsed, because PostgreSQL is not running on " + host.name() + ".");
+    const std::optional<Cluster_Status> cluster = ask_daemon(host);
+    const std::string lost = cluster ? find_primary_with_lost_wal(*cluster) : "";
+    print("Nothing was rehearsed, because " +
+          (lost.empty() ? "PostgreSQL is not running on " + host.name() + "."
+                        : lost + " has lost WAL, and must get no query. See primgr --status."));
     return 2;
   }
   const Rehearsal& result = attempt->on_host;

@@ -25,18 +25,13 @@ namespace primgr {
 
 namespace {
 
-// A primary that has lost WAL must be stopped before it writes more, because its standbys would
-// overwrite their copy of the lost commits. The daemon's word is enough for that: the server has no
-// quorum, and its stop discards nothing.
+// A primary that has lost WAL is stopped on its daemon's word, without a query. That is safe,
+// because the server has no quorum, and its stop discards nothing.
 ops::Host inspect_for_repair(const Options& options) {
   const bool may_stop = options.repair.empty() || options.repair == find_repair(Repair::stop)->name;
   if (may_stop && !options.unattended) {
-    const Cluster_Status cluster =
-        ask_unauthenticated(ops::inspect_config(options.config_file)).value_or(Cluster_Status());
-    const std::vector<Node_Status> nodes = cluster.diagnosed_nodes();
-    const Cluster_View view(nodes);
-    const Node_Status* self = view.find(cluster.from);
-    if (self && self == view.lacks_wal && self->writes() && !view.primary)
+    const auto cluster = ask_unauthenticated(ops::inspect_config(options.config_file));
+    if (cluster && names_equal(find_primary_with_lost_wal(*cluster), cluster->from))
       return ops::inspect_host_without_login(options.config_file);
   }
   return ops::inspect_host(options.config_file);

@@ -165,13 +165,18 @@ Advices primary_lost_wal(const Cluster_View& view) {
   if (view.primary) return accept;
   const Node_Status* best = view.best_standby();
   if (!lost->writes() || !best) return {};
-  return or_else(
-      {Advice(Repair::stop, *lost, *best,
+  Advice stop(Repair::stop, *lost, *best,
               "{node} has lost commits that {other} still has, as after a restore from a snapshot "
-              "or a lost disk cache. Stop {node} at once, so that {other} can be promoted.")
-           .with_warning("Run no query on {node}, and do not shut it down in any other way: the "
-                         "WAL that it would write can overwrite those commits on the standbys.")},
-      if_on_purpose, accept);
+              "or a lost disk cache. Stop {node}, so that {other} can be promoted.");
+  stop.warning =
+      "Run no query on {node}, and do not shut it down in any other way: its new WAL can overwrite "
+      "those commits on the standbys. Anything written on {node} since the loss is not kept.";
+  if (best->position && lost->position >= best->position) {
+    stop.remark = stop.fill(
+        "{node} has already written past the WAL of {other}, which may therefore crash when it is "
+        "promoted. Before the stop, save the data of {other} with pg_dump.");
+  }
+  return or_else({stop}, if_on_purpose, accept);
 }
 
 Advices two_writers(const Cluster_View& view) {

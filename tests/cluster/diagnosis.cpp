@@ -697,6 +697,13 @@ TEST_CASE("a primary that lacks rows of its standbys is stopped, and cloned from
   REQUIRE(steps.size() == 2);
   CHECK(steps[0] == "root@n1 primgr --repair stop");
   CHECK(steps[1] == "root@n2 primgr --forget-timeline");
+  for (const bool has_passed : {true, false}) {
+    nodes.at(1)["position"] = has_passed ? "0/3000200" : "0/3000000";
+    const std::vector<Node_Status> told = nodes.told();
+    const Step stop = make_step(diagnose(Cluster_View(told)).at(0));
+    CHECK(stop.risk.starts_with("Run no query on n1"));
+    CHECK((count(stop.why, "pg_dump") == 1) == has_passed);
+  }
   nodes.down(1, "stopped");
   nodes.at(1)["history"] = {{{"from", "Primary"}, {"to", "Down"}, {"agoSeconds", 100}}};
   CHECK(nodes.next() == "root@n3 primgr --repair promote");
