@@ -162,11 +162,10 @@ std::string describe_late_loss(const Node_Status& old, const Node_Status& primar
     return "the failover lost the WAL that " + old.row.name + " wrote as the primary until " +
            describe_duration(*time) + " after the promotion of " + primary.row.name;
   }
-  const std::optional<Lsn>& fork = primary.notes.promoted_at;
-  if (!fork || old.last_position <= fork) return {};
+  const Lsn lost = count_lost_wal(primary.notes, old.last_position);
+  if (lost == 0) return {};
   return "the failover may have lost commits: " + old.row.name + " has " +
-         describe_size(static_cast<double>(*old.last_position - *fork)) + " of WAL that " +
-         primary.row.name + " lacks";
+         describe_size(static_cast<double>(lost)) + " of WAL that " + primary.row.name + " lacks";
 }
 
 }  // namespace

@@ -207,6 +207,7 @@ void fields(Fields& f, Node_Status& status) {
   f("synchronousCommit", notes.synchronous_commit)("synchronousOptOut", notes.opted_out);
   f("standbyLimits", notes.limits);
   f.position("promotedAt", notes.promoted_at).position("oldestWal", notes.oldest_wal);
+  f.position("receivedAtPromotion", notes.received_at_promotion);
   f("slot", notes.slot)("slots", notes.slots)("readOnlyDatabase", notes.read_only_database);
   f.object("repmgr", [&](Fields& r) {  // what commands need, and how repmgrd would fail over
     r("conf", status.conf_path)("running", notes.repmgrd_runs)("paused", notes.repmgrd_paused);

@@ -531,7 +531,9 @@ State_Report Core::state_report(Now at) const {
   report.promoting = is_promoting();
   report.absentees = absentees(at);
   const Time paused_for = now - reads.paused_since.value_or(now);
-  const Lag lag = report.state == State::standby ? measure_lag(facts, reads.replay) : Lag();
+  const Lag lag = report.state == State::standby
+                      ? without_partial_record(measure_lag(facts, reads.replay), r)
+                      : Lag();
   if (lag.delay) report.late = std::max({*lag.delay, r.apply_delay, paused_for});
   if (!facts.blocked.empty()) {
     report.late = std::max(report.late.value_or(Time::zero()), now - facts.nodes_read_at);

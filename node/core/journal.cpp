@@ -206,11 +206,11 @@ void Journal::note_primary_position(const Core& core, Now now) {
 
 // The point of the promotion may be read only after the node has become the primary.
 void Journal::note_lost_wal(const Core& core) {
-  const std::optional<Lsn>& fork = core.facts.notes.promoted_at;
-  if (!predecessor_ || !fork) return;
+  if (!predecessor_ || !core.facts.notes.promoted_at) return;
   const Primary_Position former = *std::exchange(predecessor_, std::nullopt);
-  if (former.position <= fork || names_equal(former.name, core.settings.node_name)) return;
-  changes_.back().lost = Lost_Wal{former.name, *former.position - *fork};
+  const Lsn lost = count_lost_wal(core.facts.notes, former.position);
+  if (lost == 0 || names_equal(former.name, core.settings.node_name)) return;
+  changes_.back().lost = Lost_Wal{former.name, lost};
   state_lines.emplace_back(Log_Level::warning, describe_loss(*changes_.back().lost));
 }
 
@@ -376,9 +376,7 @@ Failover_Votes Journal::failover_votes(const Core& core, Now now) const {
     }
     // If this node is promoted, it need not learn that.
     if (!self && report.late > max_late_vote) {
-      return Reason("it would see a promotion " + describe_duration(*report.late) +
-                    " late (recovery_min_apply_delay, paused replay, a query that blocks replay, "
-                    "or a lock on repmgr.nodes)");
+      return Reason("it would see a promotion " + describe_duration(*report.late) + " late");
     }
     // The Primary asks for each vote once a second. A voter that is bound by no promise has given
     // it none, so it would give none to another node either.
@@ -438,7 +436,7 @@ Report Journal::report(const Core& core, Now at) const {
   }
   report.nodes = core.nodes;
   report.ignored_rows = core.ignored_rows;
-  if (report.in_recovery) report.lag = core.lag_at(now);
+  if (report.in_recovery) report.lag = without_partial_record(core.lag_at(now), facts.replication);
   if (report.decision.state == State::standby) report.failover = failover_votes(core, at);
   for (const Node& node : core.nodes) {
     Reason error = state_error(core, node.id);

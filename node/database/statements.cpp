@@ -115,11 +115,7 @@ constexpr Notes_Column notes_columns[] = {
      "concat_ws(' ', current_setting('max_connections'), current_setting('max_worker_processes'),"
      " current_setting('max_wal_senders'), current_setting('max_prepared_transactions'),"
      " current_setting('max_locks_per_transaction'))"},
-    // Not from pg_settings, which formats every setting each time that it is read.
-    {into<&Notes_Row::recovery_target>,
-     "CASE WHEN pg_is_in_recovery() THEN (SELECT min('recovery_target' || kind)"
-     " FROM unnest(ARRAY['', '_lsn', '_name', '_time', '_xid']) AS kind"
-     " WHERE current_setting('recovery_target' || kind) <> '') END"},
+    {into<&Notes_Row::recovery_target>, "CASE WHEN pg_is_in_recovery() THEN target END"},
     {into<&Notes_Row::replay_blocked>, "pg_is_in_recovery() AND waits_for_query"},
     {into<&Notes_Row::started>,
      "extract(epoch FROM clock_timestamp() - pg_postmaster_start_time())"},
@@ -170,6 +166,8 @@ constexpr Notes_Column notes_columns[] = {
      "CASE WHEN pg_is_in_recovery() THEN"
      " nullif(current_setting('recovery_target_timeline'), 'latest') END"},
     {into<&Notes_Row::replay_awaits_wal>, "replay_awaits_wal"},
+    {into<&Notes_Row::received_at_promotion>,
+     "CASE WHEN NOT pg_is_in_recovery() AND target IS NULL THEN pg_last_wal_receive_lsn() END"},
 };
 
 std::string notes_sql() {
@@ -187,6 +185,10 @@ std::string notes_sql() {
          " FROM pg_stat_activity)"
          " AS activity (clients, waits_for_wal, waits_for_delay, replay_awaits_wal,"
          " waits_for_query, repmgr_login),"
+         // Not from pg_settings, which formats every setting each time that it is read.
+         " (SELECT min('recovery_target' || kind)"
+         " FROM unnest(ARRAY['', '_lsn', '_name', '_time', '_xid']) AS kind"
+         " WHERE current_setting('recovery_target' || kind) <> '') AS recovery (target),"
          " CAST(current_setting('recovery_min_apply_delay') AS interval) AS delay";
 }
 
@@ -330,6 +332,9 @@ const Database::Statement Database::statements[] = {
          database.facts_.system = 0;
          database.due_[system] = {};
        }
+       // The wait event alone comes and goes, as with each run of restore_command.
+       if (read.position == known.position && read.received == known.received)
+         read.has_awaited_wal = known.has_awaited_wal;
        // The standbys stay as they are until they are read by a later statement.
        read.standbys = std::move(known.standbys);
        read.standbys_asked_at = known.standbys_asked_at;
@@ -400,6 +405,7 @@ const Database::Statement Database::statements[] = {
          read.slots =
              row.slot_names.empty() ? std::vector<std::string>() : split(row.slot_names, ' ');
        }
+       if (read.replay_awaits_wal) database.facts_.replication.has_awaited_wal = true;
        // These are read by later statements.
        const Server_Notes& known = database.facts_.notes;
        read.oldest_wal = known.oldest_wal;

@@ -146,6 +146,8 @@ struct Replication {
   std::optional<Time> since_commit;  // since the last transaction replayed, by the primary's clock
   bool paused = false;
   Time apply_delay{};  // recovery_min_apply_delay
+  // Replay has been seen to wait for more WAL since `position` and `received` last changed.
+  bool has_awaited_wal = false;
 
   // The end of the WAL, as far as this standby knows. REQUIRES: sender_lsn.
   Lsn end() const { return std::max(*sender_lsn, received.value_or(0)); }
@@ -231,6 +233,9 @@ struct Server_Notes {
   // PostgreSQL starts no WAL receiver as long as it finds such WAL in pg_wal or in the archive.
   bool replay_on_schedule = false;
   bool has_restore_command = false;
+  // Where the WAL ended that it had received at its promotion. What follows `promoted_at` is a
+  // partial record. None: not known, or a recovery target may have left complete records there.
+  std::optional<Lsn> received_at_promotion = {};
   // Another repmgrd has told this one to follow a node, or to repeat the election.
   bool repmgrd_has_notice = false;
   // recovery_target_timeline of a standby, which keeps it from following a promotion. Empty: it is

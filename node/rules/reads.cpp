@@ -25,6 +25,12 @@ void add_sample(std::deque<Wal_Sample>& samples, Time& min_interval, const Wal_S
   min_interval = (sample.at - samples[kept - 1].at) / 512;
 }
 
+// PostgreSQL flushes and sends WAL up to the end of a record or of a page.
+bool may_be_within_record(std::optional<Lsn> received) {
+  constexpr Lsn smallest_page = 1024;
+  return received && *received % smallest_page == 0;
+}
+
 // The values of pg_stat_replication.sync_state.
 constexpr std::string_view sync_states[] = {"sync", "quorum", "potential", "async"};
 
@@ -191,6 +197,23 @@ Lag measure_lag(const Facts& facts, const Replay_History& history) {
   // Assumes that nothing was replayed since `asked_at`.
   if (lag.delay) *lag.delay += std::max(facts.asked_at - r.asked_at, Time::zero());
   return lag;
+}
+
+Lag without_partial_record(Lag lag, const Replication& replication) {
+  const bool has_replayed_all = replication.has_awaited_wal && lag.receive.value_or(0) == 0;
+  if (lag.replay > 0U && has_replayed_all && may_be_within_record(replication.received)) {
+    lag.replay = 0;
+    lag.delay = lag.catch_up = Time::zero();
+  }
+  return lag;
+}
+
+Lsn count_lost_wal(const Server_Notes& promoted, std::optional<Lsn> end) {
+  if (!promoted.promoted_at || !end) return 0;
+  Lsn received = *promoted.promoted_at;
+  if (may_be_within_record(promoted.received_at_promotion))
+    received = std::max(received, *promoted.received_at_promotion);
+  return *end - std::min(*end, received);
 }
 
 std::string lag_problem(const Lag& lag, std::optional<Lsn> max_bytes, std::optional<Time> max_delay,

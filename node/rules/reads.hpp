@@ -174,6 +174,14 @@ struct Lag {
 // REQUIRES: the facts are of a standby.
 Lag measure_lag(const Facts& facts, const Replay_History& history);
 
+// The lag as it is reported to people. A standby that has replayed every complete record has none,
+// although a part of the next record may have been there for long. Health checks count that part.
+Lag without_partial_record(Lag lag, const Replication& replication);
+
+// How much of the old primary's WAL, which ends at `end`, a promoted server lacks at the least. A
+// partial record that it has received holds no commit, and does not count. 0: none, or not known.
+Lsn count_lost_wal(const Server_Notes& promoted, std::optional<Lsn> end);
+
 // Why clients must not read from a standby; empty: they may. It may have at most `max_bytes` of WAL
 // to replay, and that may have waited for `max_delay` at most. `stale` may be at most `max_delay`,
 // or 10 s without one, or `recent` if that is longer: the information about the

@@ -208,7 +208,7 @@ class Encoder {
     // `stored` is `position` here.
     const auto& [read_at, known, trouble, position, stored, timeline, transactions, server_started,
                  standbys, standbys_asked_at, receiving, status, from, sender_lsn, received,
-                 since_commit, paused, apply_delay] = replication;
+                 since_commit, paused, apply_delay, has_awaited_wal] = replication;
     since(read_at);
     flag(known), flag(receiving), text(status);
     number(static_cast<std::int64_t>(position.value_or(0)));

@@ -241,6 +241,7 @@ struct Situations {
     primary.replication.standbys = {{"n2", "10.0.0.2", "streaming", "async", Lsn{0x800}, 20ms, 3s},
                                     {"n3", "", "", "", std::nullopt, std::nullopt}};
     primary.notes = {true, false, 1.0, false, "n2, n3", 1, 1, "100 8 10 0 64"};
+    primary.notes.received_at_promotion = 1;
     primary.notes.started = primary.notes.configured = 9;
     primary.notes.repmgrd_connected = 1;
     primary.notes.rewindable = primary.notes.repmgrd_registered = true;

@@ -51,6 +51,33 @@ TEST_CASE("lag: the time to catch up comes from the speed of replay while it was
   CHECK(history.time_to_replay(0) == 0s);
 }
 
+TEST_CASE("lag: a partial record counts for health checks, but makes no voter late") {
+  Facts facts = standby_facts(0x2000, 0x2000, 0x1F80);
+  facts.replication.has_awaited_wal = true;
+  bool is_late = true;
+  SUBCASE("every complete record is replayed") {
+    is_late = false;
+  }
+  SUBCASE("replay waits for something else") {
+    facts.replication.has_awaited_wal = false;
+  }
+  SUBCASE("the sender has more") {
+    facts.replication.sender_lsn = 0x9000;
+  }
+  SUBCASE("the last record is complete") {
+    facts.replication.sender_lsn = facts.replication.received = 0x2028;
+  }
+  World world{World::named("n2")};
+  world.look(standby_facts(0x1F80, 0x1F80, 0x1F80));
+  for (int i = 0; i < 15; ++i) {
+    world.pass(1s);
+    world.look(facts);
+  }
+  CHECK((report_of(world.node).late > max_late_vote) == is_late);
+  CHECK((world.node.get_report().lag.replay > 0U) == is_late);
+  CHECK(lag_of(world.node).value().delay > 10s);
+}
+
 TEST_CASE("lag: what is not known is unbounded, never zero") {
   Replay_History history;
   history.add(0s, 100, 100);

@@ -29,4 +29,16 @@ TEST_CASE("lost WAL is recorded even if the point of the promotion is read after
   CHECK(world.logged("the failover lost at least") == 1);
 }
 
+TEST_CASE("a partial record that the promotion has dropped is no lost WAL") {
+  Server_Notes promoted;
+  promoted.promoted_at = 0x1F80;
+  CHECK(count_lost_wal(promoted, 0x2000) == 0x80);
+  promoted.received_at_promotion = 0x2000;
+  CHECK(count_lost_wal(promoted, 0x2000) == 0);
+  CHECK(count_lost_wal(promoted, 0x2300) == 0x300);
+  // This is the end of a record, which replay has not reached.
+  promoted.received_at_promotion = 0x2028;
+  CHECK(count_lost_wal(promoted, 0x2028) == 0xA8);
+}
+
 TEST_SUITE_END();
