@@ -73,9 +73,16 @@ Cluster_Request cluster_request(const Config& config, const std::string& url) {
 
 Cluster_Reply fetch_cluster(const Config& config, const Cluster_Request& request) {
   const auto ask = [&] { return request_cluster(config, request); };
+  const Time began = boottime();
   const ops::Strings answer = request.user ? ops::call_as(*request.user, ask, 30s) : ask();
   Cluster_Reply reply{parse_cluster_status(answer.at(0)), answer.at(0), {}};
-  if (reply.cluster) return reply;
+  if (reply.cluster) {
+    Cluster_Status& cluster = *reply.cluster;
+    cluster.fetched_at = boottime();
+    // An older version does not report it.
+    if (!cluster.collection_time) cluster.collection_time = cluster.fetched_at - began;
+    return reply;
+  }
   reply.problem = std::string("no answer to /cluster from ") +
                   (request.url.tls ? "https://" : "http://") + print_address(request.url.address) +
                   ": " + answer.at(1) + (request.is_own ? " (--url asks another node)" : "");

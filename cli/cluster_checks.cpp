@@ -1,11 +1,10 @@
 #include "cli/cluster_checks.hpp"
 
-#include <cmath>
-#include <cstdio>
-#include <map>
+#include <iterator>
 #include <set>
 
 #include "base/text.hpp"
+#include "cli/clock_check.hpp"
 #include "cli/shared_texts.hpp"
 #include "cluster/advice/diagnosis.hpp"
 #include "cluster/advice/doubts.hpp"
@@ -67,7 +66,8 @@ void check_verdict(const Cluster_Status& before, const Cluster_Status& after, Fi
     return;
   }
   const Cluster_Verdict& verdict = *after.verdict;
-  if (verdict.health == Health::healthy || is_explained(after, verdict)) return;
+  if (verdict.health == Health::healthy) return;
+  if (is_explained(after, verdict)) return;
   const bool is_outage = verdict.cannot_write && before.verdict && before.verdict->cannot_write;
   const std::string step = after.steps.empty() ? "" : " " + after.steps.front().why;
   findings.push_back({is_outage ? Level::problem : Level::warning, "verdict",
@@ -194,44 +194,6 @@ void check_balancers(const Cluster_Status& before, const Cluster_Status& cluster
             problems);
 }
 
-// How long each node's primgr has run, in seconds by its clock.
-std::map<std::string, double> uptimes(const Cluster_Status& cluster) {
-  std::map<std::string, double> found;
-  for (const Cluster_Node* node : cluster.nodes()) {
-    if (node->has_uptime) found[node->row.name] = in_seconds(node->uptime);
-  }
-  return found;
-}
-
-// A vote counts for 1 % less than it is promised, since clocks tick at different rates.
-void check_clocks(const Cluster_Status& before, const Cluster_Status& after, Findings& findings) {
-  constexpr double most = 0.01;
-  std::map<std::string, double> passed;  // between the answers, by the clock of each node
-  auto to = uptimes(after);
-  for (const auto& [name, from] : uptimes(before)) {
-    if (to[name] > from) passed[name] = to[name] - from;  // else it was restarted, or is silent now
-  }
-  const std::string self = after.from;
-  const auto own = passed.find(self);
-  if (own == passed.end()) {
-    findings.push_back({Level::unchecked, "clocks",
-                        "could not compare the clocks, because primgr on " + self +
-                            " was restarted during the check"});
-    return;
-  }
-  Texts problems;
-  for (const auto& [name, time] : passed) {
-    if (std::abs(time / own->second - 1) <= most) continue;
-    char rate[32];
-    std::snprintf(rate, sizeof rate, "%+.1f %%", 100 * (time / own->second - 1));
-    problems.push_back("the clock of " + name + " differs in rate from that of " + self + " by " +
-                       rate +
-                       ", but leases allow for only 1 %. Repeat the check while the hosts are "
-                       "idle. If the difference remains, check the clock source of that host.");
-  }
-  add_check(findings, "clocks", "the clocks of the nodes run at the same rate", problems);
-}
-
 void check_certificates(const Cluster_Status& cluster, Findings& findings) {
   constexpr std::chrono::days notice{14};  // as that of the alert PrimgrCertificateExpires
   Texts lasting;
@@ -279,7 +241,7 @@ Findings check_answers(const Cluster_Status& before, const Cluster_Status& after
     check_failover(site, sites.size() > 1, is_automatic, findings);
   check_authentication(after, findings);
   check_balancers(before, after, findings);
-  check_clocks(before, after, findings);
+  std::ranges::move(check_clocks(before, after), std::back_inserter(findings));
   return findings;
 }
 

@@ -13,7 +13,7 @@ namespace primgr::checks {
 
 enum class Level {
   ok,
-  skipped,    // it can only be checked on another host
+  skipped,    // it does not apply, or cannot be decided here and now
   unchecked,  // it should have been checked here, but could not be
   warning,
   problem,  // only this level changes the exit status

@@ -80,6 +80,7 @@ void cluster_fields(Fields& f, Cluster_Status& cluster) {
   verdict_fields(f, cluster.verdict);
   f("oldPrimaries", cluster.old_primaries)("authentication", cluster.authentication);
   f("loadBalancers", cluster.balancers)("steps", cluster.steps);
+  f("collectionSeconds", cluster.collection_time);
 }
 
 // `nextStep` has the same as `steps`, in the form of an older version.

@@ -54,6 +54,8 @@ struct Cluster_Status {
   std::vector<Balancer_Section> balancers;
   std::vector<Step> steps;
   std::vector<Site_Status> sites;
+  std::optional<Time> collection_time;  // within which all nodes have made their reports
+  Time fetched_at{};                    // by boottime() of the command that has asked for it
 
   // Those of all sites.
   std::vector<const Cluster_Node*> nodes() const;

@@ -2,12 +2,11 @@
 
 #include <algorithm>
 #include <exception>
-#include <future>
-#include <memory>
 #include <nlohmann/json.hpp>
 #include <utility>
 
 #include "cluster/status/assessment.hpp"
+#include "daemon/api/hedged_request.hpp"
 #include "node/rules/report.hpp"
 
 namespace primgr {
@@ -81,6 +80,35 @@ Answer Cluster::collect() {
   return {collected.knows_nodes ? 200 : 503, print_cluster_status(std::move(collected.status))};
 }
 
+std::vector<Http_Reply> Cluster::ask_peers(const std::vector<Node>& nodes,
+                                           const std::string& target) const {
+  constexpr int attempts = 3;
+  const Time timeout = this->timeout();
+  std::vector<Hedged_Request> requests(nodes.size());
+  std::vector<std::size_t> awaited, silent;
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    if (!get_ || names_equal(nodes[i].name, node_.name())) continue;
+    requests[i].send(get_, nodes[i], target, timeout);
+    const bool is_silent = node_.read([id = nodes[i].id](const Core& core, Now) {
+      return core.members[id].silent_since(Time::min());
+    });
+    (is_silent ? silent : awaited).push_back(i);
+  }
+  const Deadline asked_at = std::chrono::steady_clock::now();
+  for (int attempt = 1; attempt < attempts; ++attempt) {
+    const Time waited = timeout * attempt / attempts;
+    for (const std::size_t i : awaited) {
+      if (!requests[i].wait_until(asked_at + waited))
+        requests[i].send(get_, nodes[i], target, timeout - waited);
+    }
+  }
+  for (const std::size_t i : silent) requests[i].wait_until(asked_at + 150ms);
+  for (const std::size_t i : awaited) requests[i].wait_until(asked_at + timeout + 100ms);
+  std::vector<Http_Reply> replies;
+  for (Hedged_Request& request : requests) replies.push_back(request.take_reply());
+  return replies;
+}
+
 Cluster::Collected Cluster::assess() {
   const Time began = boottime();
   std::vector<Node> nodes = node_.get_all_nodes();
@@ -97,29 +125,7 @@ Cluster::Collected Cluster::assess() {
       std::clamp<std::size_t>(2000 / std::max<std::size_t>(nodes.size(), 1), 4, max_changes);
   const auto is_self = [self = node_.name()](const Node& n) { return names_equal(n.name, self); };
 
-  const Time timeout = this->timeout();
-  std::vector<std::future<Http_Reply>> asked(nodes.size());
-  for (std::size_t i = 0; i < nodes.size(); ++i) {
-    if (is_self(nodes[i]) || !get_) continue;
-    // A late reply may come when this has already ended.
-    const auto promise = std::make_shared<std::promise<Http_Reply>>();
-    asked[i] = promise->get_future();
-    get_(nodes[i], "/node?history=" + std::to_string(changes), timeout,
-         [promise](Http_Reply reply) { promise->set_value(std::move(reply)); });
-  }
-  const Deadline asked_at = std::chrono::steady_clock::now();
-  const std::vector<Missing_Vote> silent = node_.get_report().unanswered;
-  std::vector<Http_Reply> replies;
-  for (auto& reply : asked) {
-    const bool is_silent = std::ranges::any_of(silent, [&](const Missing_Vote& peer) {
-      const Cause cause = peer.why.cause();
-      return peer.name == nodes[replies.size()].name &&
-             (cause == Cause::timed_out || cause == Cause::unreachable);
-    });
-    const Deadline until = asked_at + (is_silent ? 150ms : timeout + 100ms);
-    const bool is_there = reply.valid() && reply.wait_until(until) == std::future_status::ready;
-    replies.push_back(is_there ? reply.get() : Http_Reply{0, {}, Cause::timed_out, {}});
-  }
+  std::vector<Http_Reply> replies = ask_peers(nodes, "/node?history=" + std::to_string(changes));
 
   // The daemons of another cluster may have the same names, and describe other servers.
   if (const Port_Guess port = process_.port_guess(); port.is_in_doubt(node_)) {
@@ -152,7 +158,9 @@ Cluster::Collected Cluster::assess() {
     members.push_back(make_cluster_node({0, node_.name(), "", "", false, ""},
                                         make_node_document(node_, process_), {}));
   }
+  const Time collection_time = boottime() - began;
   Cluster_Status cluster = assess_cluster(node_.name(), std::move(members), node_.get_all_nodes());
+  cluster.collection_time = collection_time;
   const Mutex_Lock lock(mutex_);
   // Two assessments may overlap, and the earlier one may end last.
   if (began >= verdict_asked_at_) {

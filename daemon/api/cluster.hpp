@@ -19,8 +19,9 @@ namespace primgr {
 
 // Answers `/cluster`. Requests `/node` from all peers in parallel, and waits for peer_timeout at
 // most, and for no longer than 3 s: a connection has 5 s for a request and its answer. It hardly
-// waits for a peer that has not answered its last request, because the veto of a failover needs
-// this answer while the primary's host is lost.
+// waits for a peer that has not answered its last two requests, because the veto of a failover
+// needs this answer while the primary's host is lost. Any other peer that is slow is asked again
+// meanwhile, because TCP repeats a lost SYN only after a second.
 //
 // Thread-safe. The mutex guards the last answer and whether a collection is running. It is not held
 // while the peers are asked. A request that comes during a collection, or within 200 ms after it,
@@ -52,6 +53,9 @@ class Cluster {
     Cluster_Status status;
     bool knows_nodes;
   };
+  // A reply for each of `nodes`. That for this node is empty.
+  std::vector<Http_Reply> ask_peers(const std::vector<Node>& nodes,
+                                    const std::string& target) const;
   // Asks the peers, and notes the verdict.
   Collected assess();
   Answer collect();

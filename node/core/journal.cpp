@@ -315,6 +315,8 @@ void Journal::settled_lists(const Core& core, Now now) {
   logged_other_primaries_ = std::move(primaries);
   std::erase_if(counts_,
                 [&](const auto& entry) { return !core.members.all.contains(entry.first.first); });
+  std::erase_if(last_states_,
+                [&](const auto& entry) { return !core.members.all.contains(entry.first); });
 }
 
 std::vector<std::string> Journal::other_primaries(const Core& core, Now now) const {
@@ -342,15 +344,30 @@ void Journal::replied(const Replied& reply, Time took) {
   ++(reply.answered ? count.replied : count.failed);
   count.total_time += took;
   count.error = reply.answered ? Reason() : reply.why;
+  const auto* state = std::get_if<State_Report>(&reply.says);
+  if (state && reply.answered) {
+    last_states_[reply.from] = *state;
+  } else if (state && (reply.something_answers || reply.why.cause() != Cause::timed_out)) {
+    last_states_.erase(reply.from);
+  }
 }
 
 // ---- the report ---------------------------------------------------------------------------------
 
-// Why a peer's last reply to the question for its state is missing; empty: it is there, or is still
-// awaited for the first time.
-Reason Journal::state_error(const Core& core, int peer) const {
+// One lost packet makes a request time out, because TCP repeats a SYN only after a second. So what
+// people are told rests on a peer's last reply while that is recent. Null: there is no such reply.
+const State_Report* Journal::recent_state(const Core& core, int peer, Time now) const {
   const Known_Node& member = core.members[peer];
-  if (member.reported || !member.poll(Question_Kind::state).answered) return {};
+  if (member.reported) return &member.reported->first;
+  const auto last = last_states_.find(peer);
+  const bool is_recent = member.something_answered > now - core.max_peer_age();
+  return last != last_states_.end() && is_recent ? &last->second : nullptr;
+}
+
+// Why a peer has no recent_state(); empty: it has one, or its first reply is still awaited.
+Reason Journal::state_error(const Core& core, int peer, Time now) const {
+  const Known_Node& member = core.members[peer];
+  if (recent_state(core, peer, now) || !member.poll(Question_Kind::state).answered) return {};
   const auto count = counts_.find({peer, Question_Kind::state});
   const bool is_known = count != counts_.end() && !count->second.error.empty();
   return is_known ? count->second.error : "it does not answer";
@@ -366,9 +383,11 @@ Failover_Votes Journal::failover_votes(const Core& core, Now now) const {
                      });
   const auto why_not = [&](const Node& voter) -> Reason {
     const bool self = voter.id == core.id;
-    Reason error = self ? Reason() : state_error(core, voter.id);
+    Reason error = self ? Reason() : state_error(core, voter.id, now.time);
     if (!error.empty()) return error;
-    const State_Report report = self ? core.state_report(now) : core.members[voter.id].report();
+    const State_Report* const recent = recent_state(core, voter.id, now.time);
+    if (!self && !recent) return "it has not answered yet";
+    const State_Report report = self ? core.state_report(now) : *recent;
     if (report.state == State::down) return "its PostgreSQL is down";
     if (report.state != State::standby && voter.type != "witness") {
       return Reason(std::string("it is ") + to_string(report.state) +
@@ -439,7 +458,7 @@ Report Journal::report(const Core& core, Now at) const {
   if (report.in_recovery) report.lag = without_partial_record(core.lag_at(now), facts.replication);
   if (report.decision.state == State::standby) report.failover = failover_votes(core, at);
   for (const Node& node : core.nodes) {
-    Reason error = state_error(core, node.id);
+    Reason error = state_error(core, node.id, now);
     if (!error.empty()) report.unanswered.push_back({node.name, std::move(error)});
     const Known_Node& member = core.members[node.id];
     if (renews_vote_unreached(member, core.max_peer_age(), now))

@@ -65,7 +65,8 @@ class Journal {
   void note_replay_progress(const Facts& facts);
   void note_primary_position(const Core& core, Now now);
   void note_lost_wal(const Core& core);
-  Reason state_error(const Core& core, int peer) const;
+  const State_Report* recent_state(const Core& core, int peer, Time now) const;
+  Reason state_error(const Core& core, int peer, Time now) const;
   Failover_Votes failover_votes(const Core& core, Now now) const;
 
   // The last decided state, and its start.
@@ -90,6 +91,9 @@ class Journal {
   std::optional<Wal_Sample> replay_;  // the start of Report::replay_idle, and the position then
   bool was_promoting_ = false;
   std::optional<Time> starting_since_;  // the start of Report::time_starting
+  // When the server last failed to answer, and when its notes last showed a running repmgrd.
+  std::optional<Time> unreachable_at_, repmgrd_seen_at_;
+  std::map<int, State_Report> last_states_;  // of each peer that has answered, by node_id
   // What was logged or waits for the log, so that each change is logged once.
   bool superuser_logged_ = false;
   Cause logged_block_ = Cause::none;

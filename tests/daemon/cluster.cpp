@@ -50,6 +50,11 @@ struct Two_Sites {
       }};
 };
 
+// With a long peer_timeout, the first request has 3 s, and a repeated one has what is left of them.
+bool is_repetition(Time timeout) {
+  return timeout < 3s;
+}
+
 }  // namespace
 
 TEST_CASE("/cluster: every node, those that do not answer with the reason") {
@@ -127,7 +132,8 @@ TEST_CASE("/cluster: however many ask, the peers are asked once") {
   config.node.peer_timeout = 20s;
   const Served served(
       world, config,
-      [&](const Node&, const std::string&, Time, std::function<void(Http_Reply)> done) {
+      [&](const Node&, const std::string&, Time timeout, std::function<void(Http_Reply)> done) {
+        if (is_repetition(timeout)) return;
         const std::lock_guard lock(mutex);
         held.push_back(std::move(done));
       });
@@ -161,6 +167,20 @@ TEST_CASE("/cluster: however many ask, the peers are asked once") {
   for (auto& client : clients) client.join();
 }
 
+TEST_CASE("/cluster: one lost request does not make a node unreachable") {
+  World world(World::named("n2"));
+  world.primary_reports(0x100);
+  world.look(make_facts(make_site(2), true));
+  std::atomic<int> asked = 0;
+  const Served served(world, {}, [&](const Node&, const std::string&, Time, const auto& done) {
+    if (++asked > 1) done({200, R"({"name":"n1","state":"Primary"})", "", {}});
+  });
+  const Json cluster = Json::parse(served.ask("GET", "/cluster").body);
+  CHECK(cluster["sites"][0]["nodes"][0]["reachable"] == true);
+  CHECK(cluster["collectionSeconds"] > 0.3);
+  CHECK(asked == 2);
+}
+
 TEST_CASE("/cluster: waits for no longer than a connection has, whatever peer_timeout is") {
   World world(World::named("n2"));
   world.look(make_facts(make_site(2), true));
@@ -185,10 +205,12 @@ TEST_CASE("/metrics has the last verdict, and its refresh delays no request") {
   config.node.peer_timeout = 20s;
   std::atomic<int> asked = 0;
   std::function<void(Http_Reply)> held;
-  const Served served(world, config, [&](const Node&, const std::string&, Time, const auto& done) {
-    if (asked == 0) held = done;
-    if (asked++ > 0) done({200, R"({"name":"n1","state":"Primary"})", "", {}});
-  });
+  const Served served(world, config,
+                      [&](const Node&, const std::string&, Time timeout, const auto& done) {
+                        if (is_repetition(timeout)) return;
+                        if (asked == 0) held = done;
+                        if (asked++ > 0) done({200, R"({"name":"n1","state":"Primary"})", "", {}});
+                      });
   const auto has = [&](const char* text) {
     return count(served.ask("GET", "/metrics").body, text) > 0;
   };

@@ -318,7 +318,7 @@ TEST_CASE("a failover or a clock that cannot be checked is not reported as fine"
       checks::print_findings(checks::check_answers(cluster, cluster, true), {});
   CHECK(count(text, "PROBLEM  repmgrd is not running on n2") == 1);
   CHECK(count(text, "UNKNOWN  could not check whether repmgrd would promote") == 1);
-  CHECK(count(text, "UNKNOWN  could not compare the clocks") == 1);
+  CHECK(count(text, "skipped  could not compare the clocks") == 1);
 }
 
 TEST_CASE("--nagios has the status of the worst finding, and --json counts them") {
