@@ -67,7 +67,7 @@ void check_verdict(const Cluster_Status& before, const Cluster_Status& after, Fi
   }
   const Cluster_Verdict& verdict = *after.verdict;
   if (verdict.health == Health::healthy) return;
-  if (is_explained(after, verdict)) return;
+  if (!verdict.is_settling && is_explained(after, verdict)) return;
   const bool is_outage = verdict.cannot_write && before.verdict && before.verdict->cannot_write;
   const std::string step = after.steps.empty() ? "" : " " + after.steps.front().why;
   findings.push_back({is_outage ? Level::problem : Level::warning, "verdict",
@@ -241,6 +241,9 @@ Findings check_answers(const Cluster_Status& before, const Cluster_Status& after
     check_failover(site, sites.size() > 1, is_automatic, findings);
   check_authentication(after, findings);
   check_balancers(before, after, findings);
+  if (after.verdict && after.verdict->is_settling) {
+    for (Finding& finding : findings) finding.level = std::min(finding.level, Level::warning);
+  }
   std::ranges::move(check_clocks(before, after), std::back_inserter(findings));
   return findings;
 }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/advice/diagnosis.hpp"
+#include "cluster/advice/settling.hpp"
 #include "cluster/advice/situations.hpp"
 #include "cluster/advice/steps.hpp"
 #include "cluster/advice/succession.hpp"
@@ -33,6 +34,12 @@ bool has_stale_notice(const Node_Status& node) {
          node.notes.upstream_seen.value_or(1e9) < node.conf.times.monitor + 4;
 }
 
+// After a long restart of a primary, its repmgrd occasionally reconnects without registering. In
+// the server, that looks like a repmgrd that was never started.
+bool may_run_unregistered(const Node_Status& node) {
+  return node.writes() && node.repmgrd_has_left() && !node.repmgrd_seen;
+}
+
 // Of two servers, the one that is left has nobody to follow.
 bool may_have_to_follow(const Node_Status& node) {
   const auto is_server = [](const Node& row) { return row.type != "witness"; };
@@ -60,8 +67,10 @@ constexpr Prerequisite prerequisites[] = {
      "PostgreSQL would not follow a new primary, because recovery_target_timeline is not latest on "
      "{node}.",
      false},
-    {[](const Node_Status& n) { return n.repmgrd_runs() == false; }, Repair::restart_repmgrd,
-     "repmgrd is not running on {node}."},
+    {[](const Node_Status& n) { return n.repmgrd_runs() == false && !may_run_unregistered(n); },
+     Repair::restart_repmgrd, "repmgrd is not running on {node}."},
+    {may_run_unregistered, Repair::restart_repmgrd,
+     "repmgrd has not registered with PostgreSQL on {node}, so repmgr takes it for stopped."},
     {[](const Node_Status& n) { return n.repmgrd_hangs(); }, Repair::restart_repmgrd,
      "repmgrd no longer watches the primary, because it waits for the result of an election or "
      "hangs on {node}."},
@@ -162,13 +171,17 @@ bool is_left_to_operator(const Prerequisite& prerequisite, const Node_Pointers& 
   return !prerequisite.by_hand.empty() && std::ranges::any_of(found, &Node_Status::lacks_setup);
 }
 
-// The problem of all these nodes, and its remedy.
-std::string describe_with_remedy(const Prerequisite& prerequisite, const Node_Pointers& found) {
+// The problem of all these nodes.
+std::string describe_problem(const Prerequisite& prerequisite, const Node_Pointers& found) {
   std::vector<std::string> names;
   for (const Node_Status* node : found) names.push_back(node->row.name);
   Node_Status all;
   all.row.name = listed(names);
-  std::string text = Advice(prerequisite.repair, all, "").fill(prerequisite.problem);
+  return Advice(prerequisite.repair, all, "").fill(prerequisite.problem);
+}
+
+std::string describe_with_remedy(const Prerequisite& prerequisite, const Node_Pointers& found) {
+  std::string text = describe_problem(prerequisite, found);
   if (is_left_to_operator(prerequisite, found))
     return text.append(" ").append(prerequisite.by_hand);
   text.pop_back();  // the full stop
@@ -177,9 +190,13 @@ std::string describe_with_remedy(const Prerequisite& prerequisite, const Node_Po
   return text;
 }
 
-void describe_lack(const Prerequisite& prerequisite, const Node_Pointers& found,
-                   std::vector<std::string>& texts) {
-  if (!found.empty()) texts.push_back(describe_with_remedy(prerequisite, found));
+void describe_lack(const Prerequisite& prerequisite, const std::vector<Node_Status>& nodes,
+                   bool has_primary, std::vector<std::string>& texts) {
+  const Node_Pointers found = find_nodes_lacking(prerequisite, nodes, has_primary);
+  if (found.empty()) return;
+  const bool may_pass = await_settling(nodes, prerequisite.repair).has_value();
+  texts.push_back(may_pass ? describe_problem(prerequisite, found)
+                           : describe_with_remedy(prerequisite, found));
 }
 
 }  // namespace
@@ -235,7 +252,7 @@ std::vector<std::string> describe_lacks(const std::vector<Node_Status>& nodes, b
   std::vector<std::string> texts;
   for (const Prerequisite& prerequisite : prerequisites) {
     if (!applies(prerequisite, nodes, has_primary)) continue;
-    describe_lack(prerequisite, find_nodes_lacking(prerequisite, nodes, has_primary), texts);
+    describe_lack(prerequisite, nodes, has_primary, texts);
   }
   return texts;
 }
@@ -244,7 +261,7 @@ std::vector<std::string> describe_repmgrd_lacks(const std::vector<Node_Status>& 
   std::vector<std::string> texts;
   for (const Prerequisite& prerequisite : prerequisites) {
     if (!prerequisite.only_for_repmgrd) continue;
-    describe_lack(prerequisite, find_nodes_lacking(prerequisite, nodes, true), texts);
+    describe_lack(prerequisite, nodes, true, texts);
   }
   return texts;
 }

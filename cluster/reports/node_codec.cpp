@@ -213,7 +213,7 @@ void fields(Fields& f, Node_Status& status) {
     r("conf", status.conf_path)("running", notes.repmgrd_runs)("paused", notes.repmgrd_paused);
     r("primarySeenSeconds", notes.upstream_seen)("connectedSeconds", notes.repmgrd_connected);
     r("registered", notes.repmgrd_registered)("hasNotice", notes.repmgrd_has_notice);
-    r("veto", status.veto);
+    r("seenSeconds", status.repmgrd_seen)("veto", status.veto);
     if (!r.writes() || !status.conf.user.empty()) fields(r, status.conf);
   });
   f("nodes", status.nodes)("claimants", status.claimants)("primary", status.primary);

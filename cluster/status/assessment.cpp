@@ -8,6 +8,7 @@
 #include "cluster/advice/diagnosis.hpp"
 #include "cluster/advice/doubts.hpp"
 #include "cluster/advice/guesses.hpp"
+#include "cluster/advice/settling.hpp"
 #include "cluster/advice/situations.hpp"
 #include "cluster/failover/failover_loss.hpp"
 #include "cluster/failover/following.hpp"
@@ -72,6 +73,15 @@ Outlook share_outlook(const Cluster_View& view, const Outlook& whole, const std:
   return part;
 }
 
+// After a boot, the timer waits for 30 s, and the rehearsal may take 50 s.
+constexpr Time first_rehearsal_limit = 80s;
+
+// A boot removes the last result, and starts both the daemon and the server.
+bool awaits_first_rehearsal(const Node_Status& node) {
+  return !node.rehearsal && node.uptime < first_rehearsal_limit &&
+         node.notes.started.value_or(1e9) < in_seconds(first_rehearsal_limit);
+}
+
 // The next step for a cluster that is not healthy, and is in none of the diagnosis's situations.
 Advice advise_without_situation(const Assessment& assessment) {
   const Cluster_View& view = assessment.view;
@@ -109,6 +119,12 @@ Advice advise_without_situation(const Assessment& assessment) {
     if (standby->conf.automatic)
       return {Repair::set_up, *standby,
               "primgr on {node} cannot tell whether repmgrd is running. Set the node up again."};
+    if (awaits_first_rehearsal(*standby)) {
+      return Advice(Repair::wait, *standby,
+                    "Wait: {node} has just started, and its first rehearsal will tell within "
+                    "{value} whether repmgrd would fail over.")
+          .with_value(describe_duration(first_rehearsal_limit - standby->uptime));
+    }
     return {Repair::by_hand, *standby,
             "primgr on {node} may not read repmgr.conf, so it does not know whether repmgrd would "
             "fail over. Run primgr --setup there, so that the rehearsal reads that file. If its "
@@ -196,7 +212,12 @@ Assessment::Assessment(const std::vector<Node_Status>& nodes)
     outlooks[view.primary->row.site].problems.push_back(loss);
 }
 
+std::optional<Advice> Assessment::settling_wait() const {
+  return await_settling(view.all, advices.empty() ? Repair::wait : advices.front().repair);
+}
+
 Advices Assessment::next_steps() const {
+  if (const auto wait = settling_wait(); wait && find_verdict(*this).is_settling) return {*wait};
   if (!advices.empty() || find_verdict(*this).health == Health::healthy) return advices;
   return {advise_without_situation(*this)};
 }

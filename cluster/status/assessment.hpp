@@ -24,7 +24,9 @@ struct Assessment {
 
   // What repmgrd would do in that site; nothing is known of one without the primary.
   Promotion promotion_in(const std::string& site) const;
-  // `advices`, but never empty unless the cluster is healthy.
+  // As await_settling(), for the most urgent fault.
+  std::optional<Advice> settling_wait() const;
+  // That wait, or else `advices`. Never empty unless the cluster is healthy.
   Advices next_steps() const;
 };
 

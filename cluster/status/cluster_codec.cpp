@@ -64,7 +64,7 @@ void verdict_fields(Fields& f, std::optional<Cluster_Verdict>& verdict) {
     Cluster_Verdict value = verdict.value_or(Cluster_Verdict());
     std::string word(verdict ? to_string(value.health) : "");
     v("health", word)("summary", value.summary)("cannotWrite", value.cannot_write);
-    v("mayBeIntended", value.may_be_intended);
+    v("mayBeIntended", value.may_be_intended)("settling", value.is_settling);
     for (const Health health :
          {Health::healthy, Health::degraded, Health::no_primary, Health::split_brain}) {
       value.health = health;

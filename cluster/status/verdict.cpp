@@ -218,7 +218,11 @@ Cluster_Verdict find_verdict(const Assessment& assessment) {
   }
   if (!view.primary) return {Health::no_primary, describe_missing_primary(view), true};
   Cluster_Verdict verdict = judge_with_primary(assessment);
-  if (verdict.health == Health::degraded) verdict.may_be_intended = may_be_intended(view);
+  if (verdict.health == Health::healthy) return verdict;
+  verdict.may_be_intended = may_be_intended(view);
+  verdict.is_settling = !verdict.cannot_write && !verdict.may_be_intended &&
+                        find_balancer_in_trouble(assessment.balancers).empty() &&
+                        assessment.settling_wait().has_value();
   return verdict;
 }
 

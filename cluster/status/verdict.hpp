@@ -33,6 +33,8 @@ struct Cluster_Verdict {
   // It is degraded only by what an operator may have chosen: a drain, a read-only database, a
   // delayed standby that is paused, an unexpected standby, or fewer than three voters.
   bool may_be_intended = false;
+  // It is degraded by what may pass by itself, seconds after a switchover or a restart.
+  bool is_settling = false;
 };
 
 Cluster_Verdict find_verdict(const Assessment& assessment);

@@ -161,6 +161,8 @@ struct Report {
   // request to promote starts this time anew.
   std::optional<Time> replay_idle;
   std::optional<Time> time_starting;  // since when its server has been starting without a break
+  // How long ago repmgrd was seen to run. None: not since the server has come up.
+  std::optional<Time> repmgrd_seen;
   Replication replication;
   Lag lag;
   // since the start of the database query that the cache rests on

@@ -179,4 +179,42 @@ TEST_CASE("an old list of nodes is a problem") {
   CHECK(texts_of(find_problems(report)) == std::vector<std::string>{"it refuses the login"});
 }
 
+TEST_CASE("a peer is reported as silent only when its last reply is no longer recent") {
+  World world{World::named("n2")};
+  const auto report_after = [&](Time time) {
+    for (const Time end = world.now + time; world.now < end;) {
+      world.pass(1s);
+      world.look(standby_facts(0x100, 0x100, 0x100));
+    }
+    return world.node.get_report();
+  };
+  world.primary_reports(0x100);
+  world.states["n3"] = {200, R"({"state":"Standby"})", {}};
+  const auto lacks_n3 = [](const primgr::Report& report) {
+    return std::ranges::count(report.failover.value().missing, "n3", &Missing_Vote::name) > 0;
+  };
+  REQUIRE_FALSE(lacks_n3(report_after(2s)));
+  world.states["n3"] = {0, {}, Cause::timed_out};
+  const primgr::Report early = report_after(2s);
+  CHECK(early.unanswered.empty());
+  CHECK_FALSE(lacks_n3(early));
+  const primgr::Report late = report_after(3s);
+  CHECK(late.unanswered.size() == 1);
+  CHECK(lacks_n3(late));
+}
+
+TEST_CASE("a repmgrd that ran before a restart of the server has not been seen since") {
+  World world;
+  Facts facts = make_facts(make_site(3));
+  facts.notes.repmgrd_runs = true;
+  facts.notes.read_at = world.now;
+  world.look(facts);
+  world.pass(1s);
+  CHECK(world.node.get_report().repmgrd_seen == 1s);
+  world.look({});
+  world.pass(1s);
+  world.look(facts);  // the notes are read later than the pulse
+  CHECK_FALSE(world.node.get_report().repmgrd_seen);
+}
+
 TEST_SUITE_END();

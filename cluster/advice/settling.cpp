@@ -1,0 +1,60 @@
+#include "cluster/advice/settling.hpp"
+
+#include <algorithm>
+
+#include "base/time.hpp"
+
+namespace primgr {
+
+namespace {
+
+bool is_within(const std::optional<double>& seconds_ago, Time limit) {
+  return seconds_ago && *seconds_ago < in_seconds(limit);
+}
+
+// Only the service that --setup installs withdraws a notice.
+bool keeps_notice(const Node_Status& node) {
+  return node.lacks_setup && node.notes.repmgrd_has_notice && !node.writes();
+}
+
+bool may_become_needless(Repair repair, const std::vector<Node_Status>& nodes,
+                         const Node_Status& writer) {
+  // A switchover pauses repmgrd until the old primary has rejoined and the standbys have followed.
+  if (repair == Repair::unpause_repmgrd) return is_within(writer.took_over(), 1min);
+  if (repair == Repair::restart_repmgrd) return std::ranges::none_of(nodes, keeps_notice);
+  return repair == Repair::wait || repair == Repair::follow || repair == Repair::register_node;
+}
+
+Advice wait_after(const Node_Status& node, std::string_view event, Time limit = time_to_settle) {
+  Advice advice(Repair::wait, node, event);
+  advice.remark = "The cluster should settle within " + describe_duration(limit) + ".";
+  return advice;
+}
+
+}  // namespace
+
+std::optional<Advice> await_settling(const std::vector<Node_Status>& nodes, Repair repair) {
+  const bool is_complete = std::ranges::all_of(nodes, &Node_Status::is_up) &&
+                           std::ranges::count_if(nodes, &Node_Status::writes) == 1;
+  if (!is_complete) return std::nullopt;
+  const Node_Status& writer = *std::ranges::find_if(nodes, &Node_Status::writes);
+  if (!may_become_needless(repair, nodes, writer)) return std::nullopt;
+  if (is_within(writer.took_over(), time_to_switch_over))
+    return wait_after(writer, "Wait: {node} has just become the primary.", time_to_switch_over);
+  for (const Node_Status& node : nodes) {
+    if (is_within(node.notes.started, time_to_settle))
+      return wait_after(node, "Wait: PostgreSQL on {node} has just started.");
+    // An older version reports no uptime.
+    if (node.uptime > 0s && node.uptime < time_to_settle)
+      return wait_after(node, "Wait: primgr on {node} has just started.");
+    if (node.repmgrd_has_left() && node.repmgrd_seen.value_or(1h) < time_to_settle) {
+      return Advice(
+                 Repair::wait, node,
+                 "Wait up to {value}: repmgrd on {node} has just stopped, and may be restarting.")
+          .with_value(describe_duration(time_to_settle));
+    }
+  }
+  return std::nullopt;
+}
+
+}  // namespace primgr

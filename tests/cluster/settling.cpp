@@ -1,0 +1,108 @@
+// What --status and --check-cluster say in the seconds after routine work.
+
+#include "cluster/advice/settling.hpp"
+
+#include "cluster/status/assessment.hpp"
+#include "tests/monitoring_rule.hpp"
+#include "tests/nodes.hpp"
+
+TEST_SUITE_BEGIN("settling");
+
+namespace {
+
+// Three healthy nodes that have run for an hour.
+struct Settled_Nodes : Nodes {
+  Settled_Nodes() {
+    for (const int id : {2, 3}) at(id)["failover"] = {{"counted", 2}, {"needed", 2}, {"of", 3}};
+    for (Json& document : documents) {
+      document["repmgr"]["user"] = "postgres";
+      document["uptimeSeconds"] = document["startedSeconds"] = 3600;
+    }
+  }
+
+  void switched_over(Time ago) {
+    at(1)["history"] = {{{"from", "Standby"}, {"to", "Primary"}, {"agoSeconds", in_seconds(ago)}}};
+  }
+
+  Cluster_Status status() const {
+    std::vector<Cluster_Node> members;
+    for (const Node_Status& node : told()) members.push_back({node, "{}", node.answered});
+    return assess_cluster("n1", members, {});
+  }
+  Step step() const { return status().steps.at(0); }
+};
+
+}  // namespace
+
+TEST_CASE("repmgrd that a switchover has paused gets a wait, and its repair after the deadline") {
+  Settled_Nodes nodes;
+  nodes.at(2)["repmgr"]["paused"] = true;
+  nodes.switched_over(3s);
+  CHECK(nodes.step().why.starts_with("Wait: n1 has just become the primary."));
+  CHECK(print_cluster_status(nodes.status()).find("--repair") == std::string::npos);
+  CHECK(worst_finding(nodes.status()) == checks::Level::warning);
+
+  nodes.switched_over(time_to_switch_over);
+  CHECK(nodes.step().repair == "unpause-repmgrd");
+  CHECK(worst_finding(nodes.status()) == checks::Level::problem);
+}
+
+TEST_CASE("a restart explains a missing vote for some seconds") {
+  for (const char* age : {"uptimeSeconds", "startedSeconds"}) {
+    CAPTURE(age);
+    Settled_Nodes nodes;
+    nodes.at(3)[age] = 1;
+    CHECK(nodes.status().steps.empty());
+    nodes.at(1)["problems"] = {"n3 is not voting"};
+    CHECK(nodes.step().why.starts_with("Wait: "));
+    nodes.at(3)[age] = in_seconds(time_to_settle);
+    CHECK(nodes.step().why.starts_with("Correct "));
+  }
+}
+
+TEST_CASE("a restart postpones no step for a fault that stays") {
+  Settled_Nodes nodes;
+  nodes.at(3)["uptimeSeconds"] = 1;
+  SUBCASE("repmgrd is paused without a switchover") {
+    nodes.at(2)["repmgr"]["paused"] = true;
+  }
+  SUBCASE("replay is paused") {
+    nodes.at(2)["replication"]["replayPaused"] = true;
+  }
+  SUBCASE("a server is down") {
+    nodes.down(2, "stopped");
+  }
+  SUBCASE("a second server accepts writes") {
+    nodes.writes(2, "Unknown", 0);
+  }
+  CHECK_FALSE(nodes.status().verdict->is_settling);
+  CHECK_FALSE(nodes.step().command.empty());
+}
+
+TEST_CASE("a standby that has just booted awaits its first rehearsal, and needs no --setup") {
+  Settled_Nodes nodes;
+  const auto step_after = [&](int seconds) {
+    for (const int id : {2, 3}) {
+      nodes.at(id)["repmgr"] = {{"running", true}, {"paused", false}};
+      nodes.at(id)["uptimeSeconds"] = nodes.at(id)["startedSeconds"] = seconds;
+    }
+    return nodes.step().why;
+  };
+  CHECK(step_after(20).starts_with("Wait: n2 has just started, and its first rehearsal"));
+  CHECK(step_after(90).find("Run primgr --setup") != std::string::npos);
+}
+
+TEST_CASE(
+    "a repmgrd that is restarting, one that has stopped and an unregistered one are told apart") {
+  Settled_Nodes nodes;
+  nodes.at(1)["repmgr"]["running"] = nodes.at(1)["repmgr"]["registered"] = false;
+  nodes.at(1)["repmgr"]["seenSeconds"] = 3;
+  CHECK(nodes.step().why.ends_with("may be restarting."));
+  nodes.at(1)["repmgr"]["seenSeconds"] = in_seconds(time_to_settle);
+  CHECK(nodes.step().why == "repmgrd is not running on n1.");
+  nodes.at(1)["repmgr"]["seenSeconds"] = nullptr;
+  CHECK(nodes.step().why.starts_with("repmgrd has not registered with PostgreSQL on n1"));
+  CHECK(nodes.step().repair == "restart-repmgrd");
+}
+
+TEST_SUITE_END();
