@@ -2,7 +2,7 @@
 # need, through sudo if necessary.
 
 .PHONY: need-root lab-deps test-deps check check-long check-manual check-alone $(CROSS:%=check-%) check-build check-httplib check-deploy check-ansible \
-        check-postgresql check-major-upgrade check-updates check-rehearsal check-health-check check-haproxy simulate prove faults robot repairs second-events lifetime forecasts harm fuzz sanitize sanitize-lab demo bench outage developer-programs \
+        check-postgresql check-major-upgrade check-updates check-quiet check-rehearsal check-health-check check-haproxy simulate prove faults robot repairs second-events lifetime forecasts harm fuzz sanitize sanitize-lab demo bench outage developer-programs \
         lint check-style tidy docs pictures format
 
 # ---- compiling the tests ------------------------------------------------------------------------
@@ -164,6 +164,10 @@ check-haproxy: need-root primgr $(B)/tests lab-deps $(HAPROXY_SUITES:%=$(OTHER_H
 
 check-rehearsal: need-root primgr lab-deps ## leave the rehearsal running for 30 minutes, and measure its cost
 	@tests/lab/rehearsal_cost.sh
+
+check-quiet: need-root primgr test-deps ## do routine work on a cluster with a lossy link, and look for false alarms: LEVEL=managed
+	@tools/install-packages vde-switch vde-wirefilter
+	@for level in $(or $(LEVEL),health-check managed); do tests/lab/quiet_cluster.sh $$level || exit; done
 
 HARM_SECONDS = 600
 harm: primgr $(B)/tests lab-deps ## maltreat a real database, and count what primgr has on it: HARM_SECONDS=600 for each test
