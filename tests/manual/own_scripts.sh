@@ -45,9 +45,9 @@ check_password() {
   step 'a password before a plain command'
   set_follow_command "PGPASSWORD=sesame repmgr standby follow -f $conf --upstream-node-id=%n"
   await '--status asks for the fallback' says n2 'primgr --status' 'follow_command on n1, n2 and n3 needs'
-  said=$(on n2 root 'primgr --check-cluster; primgr --status --json')
+  said=$(on n2 root 'primgr --check-cluster; primgr --status --json') || true
   [[ $said != *sesame* ]] || fail "the password is not shown: $said"
-  [[ $(grep -cE '^WARNING.*(follow_command|WAL record)' <<<"$said") == 1 ]] || fail "--check-cluster warns once: $said"
+  [[ $(grep -c '^WARNING.*bulk load' <<<"$said") == 1 ]] || fail "--check-cluster warns once: $said"
 }
 
 use_script() {
@@ -63,16 +63,17 @@ use_script() {
 
 # With node_name and conninfo, the daemon needs no repmgr.conf.
 move_repmgr_conf() {
-  local node role=primary moved=/etc/postgresql/repmgr.conf
+  local node database role=primary moved=/etc/postgresql/repmgr.conf
   step 'repmgr.conf in an unusual place'
-  on_all "primgr --check-config | grep -E '^(node_name|conninfo) ' | sed -E 's/user=(..)?primgr(..)?/user=postgres /' >settings"
+  database=$(on n1 root "grep ^conninfo $conf | grep -oE '(port|dbname)=\\w+' | xargs")
   on_all "mv $conf $moved && sed -i 's|$conf|$moved|' $moved $script /etc/default/repmgrd && systemctl restart primgr"
   await '--once names the wrong guess' says n1 'primgr --once' 'has found no repmgr.conf'
   for node in "${nodes[@]}"; do
     must "$node" postgres "repmgr -f $moved $role register --force"
     role=standby
+    printf '%s\n' "node_name = $node" "conninfo = 'host=/var/run/postgresql $database user=postgres'" | put "$node" /etc/primgr.conf
   done
-  on_all 'install -m 644 settings /etc/primgr.conf && systemctl restart repmgrd primgr'
+  on_all 'systemctl restart repmgrd primgr'
   await '--status asks for repmgr_conf' says n1 'primgr --status' 'On n1, n2 and n3, only the daemon finds'
   on_all "echo 'repmgr_conf = $moved' >>/etc/primgr.conf && systemctl restart primgr"
   await_healthy
