@@ -141,6 +141,7 @@ TEST_CASE("--setup takes the server's owner out of a drop-in of the package's un
   example.files[path] = {.exists = true, .text = "[Service]\nUser=postgres\n"};
   CHECK(count(example.print_row("unit").tasks, "Set the primary up first") == 1);
   example.probes.has_role = true;
+  example.own_database.has_role = example.primary_database.has_role = true;
   CHECK(count(example.print_row("unit").actions, "rm -r " + path) == 1);
 
   example.files[path].text = "[Service]\nUser = postgres\nNice=-5\n";
