@@ -110,7 +110,6 @@ make_guesses_wrong
 install_without_switching
 step 'the steps of --status'
 follow_status
-lab/lab install-health-check >/dev/null
 check_cron_job
 step 'a second cluster'
 create_second_cluster
