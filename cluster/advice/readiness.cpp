@@ -35,9 +35,9 @@ bool has_stale_notice(const Node_Status& node) {
 }
 
 // After a long restart of a primary, its repmgrd occasionally reconnects without registering. In
-// the server, that looks like a repmgrd that was never started.
+// the server, that looks like a repmgrd that has stopped during the restart.
 bool may_run_unregistered(const Node_Status& node) {
-  return node.writes() && node.repmgrd_has_left() && !node.repmgrd_seen;
+  return node.writes() && node.repmgrd_has_left() && node.repmgrd_seen > node.time_in_state;
 }
 
 // Of two servers, the one that is left has nobody to follow.

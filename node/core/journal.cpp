@@ -96,7 +96,6 @@ void Journal::looked(const Core& core, Time now) {
   }
   if (facts.replication.transactions) transactions_ = facts.replication.transactions;
   if (facts.replication.status == "streaming") streamed_at_ = now;
-  if (!facts.reachable) unreachable_at_ = facts.asked_at;
   if (facts.notes.repmgrd_runs == true) repmgrd_seen_at_ = facts.notes.read_at;
   note_wal_progress(facts);
   note_replay_progress(facts);
@@ -450,7 +449,7 @@ Report Journal::report(const Core& core, Now at) const {
   if (primary_position_) report.primary_position->age = now - primary_read_at_;
   if (replay_ && is_up) report.replay_idle = now - replay_->at;
   if (starting_since_) report.time_starting = now - *starting_since_;
-  if (repmgrd_seen_at_ > unreachable_at_) report.repmgrd_seen = now - *repmgrd_seen_at_;
+  if (repmgrd_seen_at_) report.repmgrd_seen = now - *repmgrd_seen_at_;
   if (streamed_at_) report.streamed = now - *streamed_at_;
   report.position = report.replication.position;
   if (report.position && report.in_recovery) {

@@ -90,9 +90,8 @@ class Journal {
   std::optional<Wal_Sample> wal_awaited_;
   std::optional<Wal_Sample> replay_;  // the start of Report::replay_idle, and the position then
   bool was_promoting_ = false;
-  std::optional<Time> starting_since_;  // the start of Report::time_starting
-  // When the server last failed to answer, and when its notes last showed a running repmgrd.
-  std::optional<Time> unreachable_at_, repmgrd_seen_at_;
+  std::optional<Time> starting_since_;       // the start of Report::time_starting
+  std::optional<Time> repmgrd_seen_at_;      // the start of Report::repmgrd_seen
   std::map<int, State_Report> last_states_;  // of each peer that has answered, by node_id
   // What was logged or waits for the log, so that each change is logged once.
   bool superuser_logged_ = false;

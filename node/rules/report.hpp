@@ -161,7 +161,7 @@ struct Report {
   // request to promote starts this time anew.
   std::optional<Time> replay_idle;
   std::optional<Time> time_starting;  // since when its server has been starting without a break
-  // How long ago repmgrd was seen to run. None: not since the server has come up.
+  // How long ago repmgrd was seen to run. None: not since this process started.
   std::optional<Time> repmgrd_seen;
   Replication replication;
   Lag lag;

@@ -100,7 +100,7 @@ TEST_CASE(
   CHECK(nodes.step().why.ends_with("may be restarting."));
   nodes.at(1)["repmgr"]["seenSeconds"] = in_seconds(time_to_settle);
   CHECK(nodes.step().why == "repmgrd is not running on n1.");
-  nodes.at(1)["repmgr"]["seenSeconds"] = nullptr;
+  nodes.at(1)["repmgr"]["seenSeconds"] = 130;  // before the server came up
   CHECK(nodes.step().why.starts_with("repmgrd has not registered with PostgreSQL on n1"));
   CHECK(nodes.step().repair == "restart-repmgrd");
 }

@@ -189,7 +189,7 @@ TEST_CASE("a peer is reported as silent only when its last reply is no longer re
     return world.node.get_report();
   };
   world.primary_reports(0x100);
-  world.states["n3"] = {200, R"({"state":"Standby"})", {}};
+  world.states["n3"] = {202, R"({"state":"Standby"})", {}};
   const auto lacks_n3 = [](const primgr::Report& report) {
     return std::ranges::count(report.failover.value().missing, "n3", &Missing_Vote::name) > 0;
   };
@@ -203,7 +203,7 @@ TEST_CASE("a peer is reported as silent only when its last reply is no longer re
   CHECK(lacks_n3(late));
 }
 
-TEST_CASE("a repmgrd that ran before a restart of the server has not been seen since") {
+TEST_CASE("the last sight of repmgrd is remembered across a restart of the server") {
   World world;
   Facts facts = make_facts(make_site(3));
   facts.notes.repmgrd_runs = true;
@@ -214,7 +214,7 @@ TEST_CASE("a repmgrd that ran before a restart of the server has not been seen s
   world.look({});
   world.pass(1s);
   world.look(facts);  // the notes are read later than the pulse
-  CHECK_FALSE(world.node.get_report().repmgrd_seen);
+  CHECK(world.node.get_report().repmgrd_seen == 2s);
 }
 
 TEST_SUITE_END();
