@@ -469,8 +469,8 @@ void Database::send(Exchange& exchange) {
   exchange.events = POLLIN | POLLOUT;
   const std::string before = exchange.prepared ? "" : preparation(exchange.connection);
   std::string sql = sql_of(exchange.statement);
-  // The pulse is part of preparation(), and PostgreSQL cannot prepare a DO block.
-  if (sql.starts_with("SELECT")) {
+  const Prepare prepare = statements[exchange.statement].prepare;
+  if (prepare == Prepare::yes || (prepare == Prepare::with_current_schema && has_current_schema_)) {
     Prepared_Statements& prepared = pool_.statements_of(exchange.connection);
     sql = prepared.query(statements[exchange.statement].name, std::move(sql));
   }

@@ -188,6 +188,9 @@ class Database {
     // Reads the fields of a row into as many variables, in the order of the columns.
     void read_row(int row, auto&... to) const;
   };
+  // Whether Prepared_Statements handles a statement. The pulse is prepared with its session, and
+  // PostgreSQL cannot prepare the DO block that stands in for a function of the schema.
+  enum class Prepare { yes, no, with_current_schema };
   // A statement, and the function that stores its result.
   struct Statement {
     const char* name;  // as a prepared statement
@@ -196,6 +199,7 @@ class Database {
     // For how long it is skipped after it succeeded, or failed. That is blocked_interval at least
     // if it was only blocked.
     Time every = {}, failing = {};
+    Prepare prepare = Prepare::yes;
   };
   // The pulse's, and those of the survey, in the order in which they are sent.
   enum {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <stdexcept>
 #include <string_view>
 #include <utility>
 
@@ -192,15 +193,25 @@ std::string notes_sql() {
          " CAST(current_setting('recovery_min_apply_delay') AS interval) AS delay";
 }
 
-// The body of a function of deploy/primgr.sql, which stands between two such dollar quotes.
-std::string function_body(const std::string& name, std::string_view quote) {
-  const std::string_view script =
+constexpr std::string_view schema_script =
 #include "primgr.sql.inc"
-      ;
-  const std::size_t opening = script.find(quote, script.find("FUNCTION " + name));
-  const std::size_t begin = script.find_first_not_of(" \n", opening + quote.size());
-  return std::string(script.substr(begin, script.find(quote, begin) - begin));
+    ;
+
+// The body of a function of deploy/primgr.sql, which stands between two such dollar quotes. Use it
+// for constants, so that a script without that function does not compile.
+constexpr std::string_view function_body(std::string_view head, std::string_view quote) {
+  const std::size_t opening = schema_script.find('$', schema_script.find(head));
+  if (opening == schema_script.npos || !schema_script.substr(opening).starts_with(quote))
+    throw std::logic_error("deploy/primgr.sql has no such function with this dollar quote");
+  const std::size_t begin = schema_script.find_first_not_of(" \n", opening + quote.size());
+  const std::size_t end = schema_script.find(quote, begin);
+  if (end == schema_script.npos) throw std::logic_error("the function has no closing quote");
+  return schema_script.substr(begin, end - begin);
 }
+
+constexpr std::string_view pending_promotion_body =
+    function_body("REPLACE FUNCTION primgr.pending_promotion(", "$promotion$");
+constexpr std::string_view faults_body = function_body("REPLACE FUNCTION primgr.faults(", "$$");
 
 // What any role can read of primgr.faults(). The statistics show an archiver that fails, but not
 // one that hangs, so they never show that archiving works. pg_settings omits primary_conninfo
@@ -216,8 +227,7 @@ constexpr const char* unprivileged_faults_sql =
 }  // namespace
 
 std::string promotion_sql() {
-  return "DO $$ DECLARE waits_for text; BEGIN " +
-         function_body("primgr.pending_promotion", "$promotion$") +
+  return "DO $$ DECLARE waits_for text; BEGIN " + std::string(pending_promotion_body) +
          "; PERFORM set_config('primgr.waits_for', waits_for, false); END $$;"
          " SELECT current_setting('primgr.waits_for')";
 }
@@ -253,7 +263,8 @@ const Database::Statement Database::statements[] = {
        if (std::exchange(facts.in_recovery, answer == "t") != facts.in_recovery)
          database.due_[notes] = {};
        facts.superuser = superuser && superuser == std::string_view("on");
-     }},
+     },
+     always, always, Prepare::no},
     // Asked in each survey, because --setup revokes the direct privileges while the daemon runs. A
     // schema that another role has created under that name is not used, unless that role decides
     // what the nodes are anyway.
@@ -427,7 +438,7 @@ const Database::Statement Database::statements[] = {
        known.promotion_pending.reset();
        if (result.problem.empty()) known.promotion_pending = !known.promotion_waits_for.empty();
      },
-     notes_interval, denied_interval},
+     notes_interval, denied_interval, Prepare::with_current_schema},
     // It is a table, so other sessions may lock it, and the statements above must not wait for it.
     // Rows and fields are bounded, so that no content of the table can exhaust this process's
     // memory.
@@ -489,7 +500,7 @@ void Database::note_commit_wait(Server_Notes& read, std::optional<Lsn> flushed) 
 std::string Database::sql_of(int statement) const {
   if (statement == promotion && !has_current_schema_) return promotion_sql();
   if (statement == faults && !has_current_schema_)
-    return facts_.superuser ? function_body("primgr.faults", "$$") : unprivileged_faults_sql;
+    return facts_.superuser ? std::string(faults_body) : unprivileged_faults_sql;
   std::string sql = statement == notes ? notes_sql() : statements[statement].sql;
   if (constexpr std::string_view place = "{has notice}"; statement == notes) {
     const bool can_read = !has_schema_ || has_notice_function_;
