@@ -62,7 +62,9 @@ Own_Daemon ask_own_node(const Config& config, const Tls& tls) {
   Own_Daemon daemon;
   daemon.answered = reply.status != 0;
   daemon.address = print_address(url.address);
-  daemon.node = parse_node_document(config.node.node_name, reply, daemon.why);
+  // A daemon of another name is rejected, but never because of a guess.
+  const std::string name = config.name_doubt.empty() ? config.node.node_name : "";
+  daemon.node = parse_node_document(name, reply, daemon.why);
   if (!daemon.answered) daemon.why = Reason(explain_silence(config, url, reply));
   return daemon;
 }

@@ -29,12 +29,6 @@ std::string describe_unreadable_key(const Config& config);
 // Its answer to /node, without its history.
 Own_Daemon ask_own_node(const Config& config, const Tls& tls);
 
-// For ask_own_node(), which rejects a daemon of another name. A guess must not have that effect.
-inline Config without_guessed_name(Config config) {
-  if (!config.name_doubt.empty()) config.node.node_name.clear();
-  return config;
-}
-
 struct Cluster_Request {
   Url url;
   bool is_own = true;  // the daemon is that of this host

@@ -42,7 +42,7 @@ class Command_Note {
     const Deadline deadline = std::chrono::steady_clock::now() + restart_limit;
     do {
       if (!daemon_.address.empty()) std::this_thread::sleep_for(100ms);
-      daemon_ = ask_own_node(without_guessed_name(config), tls);
+      daemon_ = ask_own_node(config, tls);
       folder_ = find_note_folder(config, daemon_, why);
     } while (folder_.empty() && !daemon_.answered && std::chrono::steady_clock::now() < deadline);
     if (folder_.empty()) fail(why);
@@ -93,7 +93,7 @@ class Command_Note {
     const Deadline begin = std::chrono::steady_clock::now();
     Deadline answered = begin;
     for (;; std::this_thread::sleep_for(100ms)) {
-      Json node = ask_own_node(without_guessed_name(config_), tls_).node;
+      Json node = ask_own_node(config_, tls_).node;
       const Deadline now = std::chrono::steady_clock::now();
       if (node.is_object()) answered = now;
       const bool over = now > begin + command_limit || now > answered + restart_limit;

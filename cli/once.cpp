@@ -112,7 +112,7 @@ int print_once(const Answer& answer, const Options& options) {
 }  // namespace
 
 int run_once(Config config, const Tls& tls, const Options& options, const Stderr_Log& log) {
-  const Own_Daemon daemon = ask_own_node(without_guessed_name(config), tls);
+  const Own_Daemon daemon = ask_own_node(config, tls);
   if (const auto answer = ask_own_daemon(daemon, config, tls, log, options.subject)) {
     const Node_Status status = read_node_status({}, daemon.node);
     // The daemon's reason for its state has the guess already.

@@ -127,9 +127,9 @@ TEST_CASE("a command rejects the local daemon for a name that it knows, but not 
   Config config;
   config.listen = {"127.0.0.1", served.port};
   config.node.node_name = "its-host";
-  CHECK(ask_own_node(without_guessed_name(config), served.tls).node.is_null());
+  CHECK(ask_own_node(config, served.tls).node.is_null());
   config.name_doubt = "/etc/repmgr.conf: cannot read it";
-  CHECK(ask_own_node(without_guessed_name(config), served.tls).node.is_object());
+  CHECK(ask_own_node(config, served.tls).node.is_object());
 }
 
 TEST_CASE("a repmgr.conf that only repmgr.nodes names leaves the node without the fallback") {
