@@ -183,6 +183,7 @@ Site_Status assess_site(const Assessment& assessment, const std::string& name,
   if (assessment.view.primary && !failover.candidates.empty())
     failover.unrehearsed = describe_unrehearsed({members.begin(), members.end()});
   if (!promotion.by.empty()) failover.caveat = describe_needed_fallbacks(assessment.view.all);
+  if (promotion.manual) failover.caveat = describe_hidden_confs(assessment.view.all);
   return {name, outages.find(), std::move(failover), std::move(members)};
 }
 

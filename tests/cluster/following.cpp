@@ -206,6 +206,8 @@ TEST_CASE("--status asks for repmgr_conf if only the daemon finds the file") {
     CHECK(count(screen, "Set repmgr_conf in /etc/primgr.conf") == 1);
     CHECK(count(screen, "writes stay down") == (needs_vote ? 1 : 0));
     CHECK(count(screen, "needs two calls") == 0);
+    for (int id = 1; id <= (needs_vote ? 3 : 5); ++id) cluster.at(id).conf.automatic = false;
+    CHECK(count(cluster.screen(), "Set repmgr_conf in /etc/primgr.conf") == 1);
   }
 }
 
