@@ -200,7 +200,10 @@ std::optional<Level> selected_level() {
 
 // For `make robot`: each kind of cluster is made once, and then copied. Small WAL segments make
 // the copies small, and let a scene fill a disk quickly. repmgr needs ssh to move other nodes.
-void play_on_copies(const std::vector<Scene>& scenes) {
+void play_on_copies(std::vector<Scene> scenes) {
+  for (Scene& scene : scenes) {
+    if (scene.level == Level::health_check) scene.up += " --custom";
+  }
   const std::string cache = std::filesystem::absolute("build/robot-hosts");
   std::filesystem::create_directories(cache);
   shell("find " + shell_word(cache) + " -mindepth 1 -maxdepth 1 -mmin +180 -exec rm -r {} +");

@@ -111,7 +111,7 @@ Ingredient workload_and_backup() {
       "",
       {"workload",
        std::string("root@lb# install -d -o postgres -m 700 /var/lib/space ") + backup_directory,
-       std::string("postgres@lb$ PGPASSWORD='a:b c' $(ls /usr/lib/postgresql/*/bin/pg_basebackup | "
+       std::string("postgres@lb$ $(ls /usr/lib/postgresql/*/bin/pg_basebackup | "
                    "tail -n 1) -h @1 -U repmgr -c fast -D ") +
            backup_directory,
        // pg_basebackup fails on this directory.
@@ -123,6 +123,13 @@ constexpr const char* list_own_files =
 
 constexpr const char* save_password = "umask 077 && echo '*:*:*:*:a\\:b c' >~/.pgpass";
 
+// On the primary and on the witness. `roles`: a list of SQL literals.
+std::string change_password(const std::string& roles, const std::string& password) {
+  return "postgres@@+$ psql -XAtc \"SELECT format('ALTER ROLE %I PASSWORD %L;', rolname, '" +
+         password + "') FROM pg_roles WHERE rolname IN (" + roles +
+         ") AND NOT pg_is_in_recovery()\" | psql -X";
+}
+
 // Each is drawn with a probability of one in three.
 std::vector<Ingredient> host_traits() {
   return {
@@ -130,20 +137,20 @@ std::vector<Ingredient> host_traits() {
        "--repmgr-set use_replication_slots=true --postgres-set 'hot_standby_feedback = on'"},
       {"a replication user",
        "",
-       {"postgres@@1$ psql -Xc 'CREATE ROLE streamer LOGIN REPLICATION' -d repmgr -c \"UPDATE "
-        "repmgr.nodes SET repluser = 'streamer'\"",
+       {"postgres@@*$ umask 077 && echo '*:*:*:streamer:stream' >>~/.pgpass",
+        "postgres@@1$ psql -Xc \"CREATE ROLE streamer LOGIN REPLICATION PASSWORD 'stream'\" "
+        "-d repmgr -c \"UPDATE repmgr.nodes SET repluser = 'streamer'\"",
         "postgres@@*$ echo \"replication_user = 'streamer'\" >>/etc/repmgr.conf",
         std::string("root@@*") + restart_repmgrd,
-        "postgres@@*$ sed -i '/^host.*replication.*repmgr/{p;s/repmgr/streamer/g}' $(psql "
+        "postgres@@*$ sed -i \"/^host.*replication.*$role/{p;s/$role/streamer/g}\" $(psql "
         "-XAtc 'SHOW hba_file') && psql -Xc 'SELECT pg_reload_conf()'"},
        // After some faults, @1 remains the primary.
        {"postgres@@1$ psql -XAtc \"SELECT setting ~ 'user=streamer' OR (setting = '' AND NOT "
         "pg_is_in_recovery()) FROM pg_settings WHERE name = 'primary_conninfo'\" | grep -qx t"}},
       {"passwords",
        "",
-       {("postgres@@1$ psql -XAtc \"SELECT format('ALTER ROLE %I PASSWORD %L;', rolname, 'a:b c') "
-         "FROM pg_roles WHERE rolname IN ('repmgr', 'streamer')\" | psql -X"),
-        std::string("postgres@@+$ ") + save_password,
+       {change_password("'$role', 'streamer'", "a:b c"),
+        std::string("postgres@lb$ ") + save_password, std::string("postgres@@+$ ") + save_password,
         ("postgres@@*$ sed -i -E '/^host.*(repmgr|streamer)/s/trust/scram-sha-256/' $(psql -XAtc "
          "'SHOW hba_file') && psql -Xc 'SELECT pg_reload_conf()'")}},
       {"a linked pg_wal",
@@ -187,9 +194,9 @@ std::vector<Ingredient> routine_changes() {
   return {
       {"a new password",
        "",
-       {("postgres@@+$ umask 077 && sed -i '1i *:*:*:repmgr:second' ~/.pgpass || echo "
-         "'*:*:*:repmgr:second' >~/.pgpass"),
-        "postgres@@1$ psql -Xc \"ALTER ROLE repmgr PASSWORD 'second'\"",
+       {("postgres@@+$ umask 077 && sed -i \"1i *:*:*:$role:second\" ~/.pgpass || echo "
+         "\"*:*:*:$role:second\" >~/.pgpass"),
+        change_password("'$role'", "second"),
         "postgres@@*$ sed -i -E '/^host.*repmgr/s/trust/scram-sha-256/' $(psql -XAtc 'SHOW "
         "hba_file')" +
             reload,
@@ -249,7 +256,7 @@ std::vector<Ingredient> primary_faults(const Layout& layout) {
       {"sessions that stall, and then a lost host",
        "",
        {("postgres@@1$ kill -STOP $(psql -XAtc \"SELECT pid FROM pg_stat_activity WHERE usename "
-         "= 'repmgr' AND backend_type = 'client backend'\")"),
+         "= '$role' AND backend_type = 'client backend'\")"),
         "sleep 3", "failover poweroff", "boot @1"}},
       {"a clean stop", "", {"failover stop"}},
       {"a crash while the standbys lack 2 MB", "", write_unsent_wal(2) + Lines{"failover kill"}},
@@ -307,26 +314,29 @@ std::vector<Ingredient> interruptions() {
                       "repair; do sleep 0.1; done'; lab/lab boot $source"}}};
 }
 
-std::string repair_command(const std::string& repair) {
-  return "primgr --repair " + repair + " " + find_primary;
+// `needs_address`: the primary's name does not resolve, and root has no copy of the nodes.
+std::string repair_command(const std::string& repair, bool needs_address) {
+  const std::string primary = find_primary;
+  return "primgr --repair " + repair + " " + primary +
+         (needs_address ? " host-" + primary + ":$PGPORT" : "");
 }
 
-std::string await_repairable(const std::string& repair) {
-  return "root@@1# for i in $(seq 90); do " + repair_command(repair) +
+std::string await_repairable(const std::string& command) {
+  return "root@@1# for i in $(seq 90); do " + command +
          " --dry-run && exit; sleep 0.5; done; exit 1";
 }
 
 // Starts the repair in the background, and returns when it has reached that step or has ended.
-std::vector<std::string> begin_repair(const std::string& repair, std::size_t step) {
-  return {await_repairable(repair),
+std::vector<std::string> begin_repair(const std::string& command, std::size_t step) {
+  return {await_repairable(command),
           "root@@1# systemd-run -q --unit=repair -p KillMode=process -p "
           "StandardOutput=truncate:/root/repair.log " +
-              repair_command(repair) + " --yes; until grep -qs '^\\[" + std::to_string(step) +
+              command + " --yes; until grep -qs '^\\[" + std::to_string(step) +
               "/' /root/repair.log || ! systemctl is-active -q repair; do sleep 0.01; done"};
 }
 
-std::vector<std::string> complete_rejoin() {
-  return {await_repairable("rejoin"), "root@@1# " + repair_command("rejoin") + " --yes"};
+std::vector<std::string> complete_repair(const std::string& command) {
+  return {await_repairable(command), "root@@1# " + command + " --yes"};
 }
 
 // For what needs a new primary.
@@ -413,6 +423,9 @@ Scene draw_repair_scene(unsigned seed, bool is_debian_only, std::optional<Level>
   Scene_Builder builder(one_of(std::vector{"n", "n", "pg-", "db.a"}), layout);
   builder.add(seed % 2 == 0 || is_debian_only ? Ingredient{"Debian", "--hosts debian"}
                                               : Ingredient{"Red Hat's layout", "--hosts redhat"});
+  const bool is_custom = seed % 4 >= 2;
+  const bool needs_address = is_custom && !is_managed;
+  if (is_custom) builder.add({"custom hosts", "--custom"});
   if (one_in(2) && !is_managed)
     builder.add({"the changes of --check-cluster", "", {"follow-check-cluster"}});
   builder.add(invariants());
@@ -445,10 +458,12 @@ Scene draw_repair_scene(unsigned seed, bool is_debian_only, std::optional<Level>
     const std::string repair = one_in(3) ? "clone" : "rejoin";
     const std::size_t step = 1 + random() % 7;
     const std::string name = repair + " is interrupted in step " + std::to_string(step);
-    builder.add(unless_vetoed({name.c_str(), "", begin_repair(repair, step)}));
+    builder.add(unless_vetoed(
+        {name.c_str(), "", begin_repair(repair_command(repair, needs_address), step)}));
     builder.add(unless_vetoed(one_of(interruptions())));
   } else if (sequel > 0) {
-    builder.add(unless_vetoed({"a rejoin", "", complete_rejoin()}));
+    builder.add(
+        unless_vetoed({"a rejoin", "", complete_repair(repair_command("rejoin", needs_address))}));
     // No node could be rewound or cloned from one with that directory, as --check-cluster says.
     builder.add({"", "", {"root@@1# chown -f postgres $files/data/lost+found || true"}});
     builder.add(unless_vetoed({"a second failover at once", "", {"ready", "failover kill"}}));

@@ -162,7 +162,7 @@ Ran Scene_Cluster::act(const std::string& action) {
   }
   if (std::string node; verb == "partial-record") {
     words >> node;
-    return hosts_.run(node, "postgres", leave_partial_record);
+    return lab_.attempt("type " + node + " postgres " + shell_word(leave_partial_record));
   }
   if (verb == "votes") {
     const auto has_all = [](const primgr::Cluster_Node* node) {

@@ -72,9 +72,9 @@ std::vector<Typed_Command> follow_manual(const std::string& advice,
        std::string("rm -rf {/run/lab/repository/archive/main/*,") + archive_directory + "}/" +
            timeline + "*"}};
   for (const std::string& node : nodes) {
-    commands.push_back({"postgres", node,
-                        "rm -f $(psql -XAtc 'SHOW data_directory')/pg_wal/" + timeline +
-                            ".history; primgr --rehearse"});
+    commands.push_back(
+        {"postgres", node,
+         "rm -f ~/*/{main,data}/pg_wal/" + timeline + ".history; primgr --rehearse"});
   }
   return commands;
 }

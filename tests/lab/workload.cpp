@@ -43,7 +43,7 @@ void Workload::keep_ledger(const std::string& hub) {
     if (!connection) {
       connection = open_connection(
           "host=10.99.0.254 port=5000 user=app dbname=postgres connect_timeout=2 "
-          "tcp_user_timeout=3000");
+          "tcp_user_timeout=3000 password=app-secret");
     }
     if (!connection) continue;
     const std::string text = std::to_string(number),
