@@ -1,14 +1,16 @@
 #!/bin/bash
-# health_check.sh debian|redhat [witness] [own-role] [short]: installs only the health check on a lab of its own, by the commands of
+# health_check.sh debian|redhat [witness] [own-role] [first-month]: installs only the health check on a lab of its own, by the commands of
 # README.md and the manual, and follows what --status and --check-cluster print. HAProxy already has a write section, web
 # servers and a conf.d. The cluster then goes through a failover, a reboot of all hosts, an upgrade, and --setup. As root, in a built
 # checkout.
-#   witness    the third node is a witness
-#   own-role   before --setup, primgr gets its role by hand
-#   short      ends when the old primary has returned, and leaves --check-cluster out
+#   witness      the third node is a witness
+#   own-role     before --setup, primgr gets its role by hand
+#   first-month  on the hosts of `lab up --custom`. After the installation come a crash in an open transaction, the rejoin, a switchover
+#                back and a reboot of each role instead, and no acknowledged commit may be lost
 # play: debian
 # play: redhat witness
 # play: debian witness own-role
+# play: redhat witness first-month
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/../manual/player.sh"
 
@@ -31,13 +33,16 @@ fingerprint() {
   for node in "${nodes[@]}"; do
     on "$node" root "find /etc/postgresql* /etc/repmgr* /etc/default/repmgrd /etc/sudoers* /var/lib/p*sql/*/* -maxdepth 3 -type f \
       \\( -path '/etc/*' -o -name '*.conf' \\) 2>/dev/null | sort | xargs grep -v ^follow_command | cksum"
-    on "$node" postgres "$pgbin/pg_dumpall --schema-only 2>/dev/null | grep -v 'restrict ' | cksum"
+    on "$node" postgres "$pgbin/pg_dumpall -p $pgport --schema-only 2>/dev/null | grep -v 'restrict ' | cksum"
   done
 }
 
 bring_up() {
   local layout=() node
   ! is witness || layout=(--nodes 2 --witness --names "n1,n2,n3")
+  ! is first-month || layout+=(--custom --ssh)
+  # --status does not ask a lone standby for this setting, but doc/setup.md does, and a switchover on Red Hat needs it.
+  if is first-month && is witness; then layout+=(--repmgr-set "pg_bindir = '%b'"); fi
   up --hosts "$kind" --bare "${layout[@]}" --repmgr-set 'reconnect_attempts = 2' --repmgr-set 'reconnect_interval = 2'
   # Debian's and PGDG's packages do not put pg_ctl into the PATH, but this machine may have it there.
   for node in "${nodes[@]}"; do on "$node" root 'rm -f /usr/local/bin/pg_ctl'; done
@@ -92,14 +97,17 @@ install_health_check() {
 
 # README's line for scripts lets a job run on the primary alone.
 check_once() {
-  local guard node ran=''
+  local guard user node ran
   guard=$(block README.md 'primgr' 'primgr --once')
-  for node in "${nodes[@]}"; do [[ -z $(on "$node" postgres "$guard" 2>/dev/null) ]] || ran+=$node; done
-  [[ $ran == "$1" ]] || fail "the job runs on $1, and not on: $ran"
+  for user in root postgres backup; do
+    ran=''
+    for node in "${nodes[@]}"; do [[ -z $(on "$node" "$user" "$guard" 2>/dev/null) ]] || ran+=$node; done
+    [[ $ran == "$1" ]] || fail "the job of $user runs on $1, and not on: $ran"
+  done
   await "$1 is the real primary" says n3 'primgr --once real-primary' "$1"
 }
 
-starts_of_repmgrd() { on n1 postgres "psql -XAt -d repmgr -c \"SELECT count(*) FROM repmgr.events WHERE event = 'repmgrd_start'\""; }
+starts_of_repmgrd() { sql n1 "SELECT count(*) FROM repmgr.events WHERE event = 'repmgrd_start'" "$repmgr_database"; }
 has_started_after() { test "$(starts_of_repmgrd)" -gt "$1"; }
 
 # A repmgrd counts as running before it has connected to the primary, and exits if the primary fails in between.
@@ -155,12 +163,13 @@ follow_check_cluster() {
 
 has_new_primary() { [[ $(write 2>/dev/null) == n[23] ]]; }
 
-count_rows() { on "$1" postgres "psql -XAtc 'SELECT count(*) FROM written'"; }
+count_rows() { sql "$1" 'SELECT count(*) FROM written'; }
 
+# fail_over COMMAND…: which makes n1 fail.
 fail_over() {
   local rows
   rows=$(count_rows n1)
-  lab/lab kill n1
+  "$@"
   await 'a standby takes over' has_new_primary
   primary=$(write 2>/dev/null)
   on n1 root "systemctl restart $unit"
@@ -254,6 +263,79 @@ set_up() {
   await 'the cluster is HEALTHY after --setup' says n3 'primgr --status' HEALTHY
 }
 
+# leave_open STATEMENT: in a transaction of a client.
+leave_open() { on lb root "setsid psql -X -h lb -p 5000 -U app postgres -c ${1@Q}'; SELECT pg_sleep(300)' &>/dev/null &"; }
+
+holds() { [[ $(sql "$primary" "SELECT $1") == t ]]; }
+
+# The WAL of the standbys then nearly always ends within a record. Any commit would complete it, so the client has to wait for a lock.
+crash_in_bulk_load() {
+  lab/lab write 'CREATE TABLE bulk (line text)'
+  leave_open 'LOCK commits IN SHARE MODE'
+  await 'the client waits' holds "granted FROM pg_locks WHERE relation = 'commits'::regclass AND mode = 'ShareLock'"
+  await 'the standbys have its commits' has_replicated "$(sql n1 'SELECT pg_current_wal_flush_lsn()')"
+  leave_open 'INSERT INTO bulk SELECT repeat(md5(generate_series(1, 20000)::text), 20)'
+  await 'the load is under way' holds "pg_relation_size('bulk') > 5e6"
+  lab/lab kill n1
+}
+
+# Unlike `rejoin`, this adds no --yes. A repair that needs consent refuses, and is then printed with it.
+rejoin_as_printed() {
+  local command
+  await '--status suggests to stop n1' says "$primary" 'primgr --status' 'root@n1# primgr --repair stop'
+  advice_for n1 | follow
+  await '--status suggests the rejoin' says "$primary" 'primgr --status' 'root@n1# primgr --repair rejoin'
+  command=$(advice_for n1)
+  step "$command"
+  said=$(on n1 root "${command#*# }" 2>&1) && return
+  [[ $said == *--yes* ]] || fail "the printed rejoin works: $said"
+  await '--status asks for consent' says "$primary" 'primgr --status' "$command --yes"
+  follow <<<"$command --yes"
+}
+
+# The manual has Debian's paths.
+switch_back() {
+  lab/lab follow-check-cluster
+  await_healthy
+  said=$(lab/lab type n1 postgres "$(commands_of doc/operations.md 'Switchover' | cut -d ' ' -f 2-)" 2>&1) || fail "the switchover works: $said"
+  primary=n1
+}
+
+# As "Reboot a host" in doc/operations.md says.
+reboot_primary() {
+  must "$primary" postgres "$pgbin/repmgr -f $conf service pause"
+  lab/lab reboot "$primary"
+  await "writes go to $primary again" writes_go_to "$primary"
+  must "$primary" postgres "$pgbin/repmgr -f $conf service unpause"
+}
+
+# live_through WHAT COMMAND…
+live_through() {
+  step "$1"
+  "${@:2}"
+  await_commits
+  await_healthy
+  count_commits
+}
+
+reboot_follower() {
+  lab/lab reboot "$1"
+  await "$1 knows the primary again" says "$1" 'primgr --once real-primary' "$primary"
+}
+
+live_first_month() {
+  level=health-check primary=n1
+  start_client
+  step 'a crash in an open transaction, and the return of the old primary'
+  fail_over crash_in_bulk_load
+  live_through 'the rejoin' rejoin_as_printed
+  live_through 'a switchover back' switch_back
+  live_through 'a reboot of a standby' reboot_follower n2
+  ! is witness || live_through 'a reboot of the witness' reboot_follower n3
+  live_through 'a reboot of the primary' reboot_primary
+  check_once n1
+}
+
 step "$kind hosts with repmgr and HAProxy"
 bring_up
 step 'the health check'
@@ -262,20 +344,21 @@ check_once n1
 step 'the changes that --status asks for'
 is witness || add_bindir
 add_time_limits
-if ! is short; then
-  step 'a key, and the changes that --check-cluster asks for'
-  add_key
-  checks=()
-  for node in "${nodes[@]}"; do
-    follow_check_cluster "$node" &
-    checks+=($!)
-  done
-  for check in "${checks[@]}"; do wait "$check"; done
-  await 'the cluster is still HEALTHY' says n1 'primgr --status' HEALTHY
+if is first-month; then
+  live_first_month
+  exit
 fi
+step 'a key, and the changes that --check-cluster asks for'
+add_key
+checks=()
+for node in "${nodes[@]}"; do
+  follow_check_cluster "$node" &
+  checks+=($!)
+done
+for check in "${checks[@]}"; do wait "$check"; done
+await 'the cluster is still HEALTHY' says n1 'primgr --status' HEALTHY
 step 'a failover, and the return of the old primary'
-fail_over
-! is short || exit 0
+fail_over lab/lab kill n1
 
 mapfile -t others < <(printf '%s\n' "${nodes[@]}" | grep -vx "$primary")
 step 'a rejoin'

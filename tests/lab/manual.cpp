@@ -50,10 +50,10 @@ TEST_CASE("the installation of haproxy.cfg backs up the old file and installs no
   CHECK(eventually(20, [&] { return lab.server("write") == "n1"; }));
 }
 
-// make check-health-check runs the whole script.
-TEST_CASE("README's health check routes a failover, and changes only follow_command") {
+// make check-health-check runs the other variants of the script.
+TEST_CASE("README's health check lives through a first month, and loses no commit") {
   if (!hosts_possible("README's health check")) return;
-  const Ran ran = shell(lab_variables() + " tests/lab/health_check.sh debian short 2>&1");
+  const Ran ran = shell(lab_variables() + " tests/lab/health_check.sh debian first-month 2>&1");
   CHECK_MESSAGE(ran.status == 0, ran.output);
 }
 

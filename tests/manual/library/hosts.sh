@@ -40,7 +40,7 @@ says() { [[ $(on "$1" root "$2" 2>&1) == *"$3"* ]]; }
 answers() { [[ $(lab/lab http "$1" /state) == "HTTP/1.1 $2 "* ]]; }
 
 # sql NODE STATEMENT [DATABASE]: as the superuser.
-sql() { on "$1" postgres "psql -XAtq -v ON_ERROR_STOP=1 -d ${3:-postgres} -c ${2@Q}"; }
+sql() { on "$1" postgres "psql -XAtq -v ON_ERROR_STOP=1 -p ${pgport:-5432} -d ${3:-postgres} -c ${2@Q}"; }
 
 address_of() { lab/lab conf "$1" | sed -n 's/^address=//p'; }
 
@@ -61,11 +61,14 @@ copy_examples() {
 # The nodes of the cluster, witnesses included. A player that adds or removes a node changes this list.
 nodes=()
 
-# up OPTION…: of `lab/lab up`. Sets `nodes`, and where things are on the hosts: PostgreSQL's `unit` and `pgbin`, and repmgr's `conf`.
+# up OPTION…: of `lab/lab up`. Sets `nodes`, and where things are on the hosts: PostgreSQL's `unit`, `pgbin` and `pgport`, and
+# repmgr's `conf` and `repmgr_database`.
 up() {
   lab/lab up "$@" >/dev/null
   mapfile -t nodes < <(lab/lab nodes)
   unit=$(lab/lab env | sed -n 's/^PG_UNIT=//p')
   pgbin=$(lab/lab env | sed -n 's/^HOST_PGBIN=//p')
+  pgport=$(lab/lab env | sed -n 's/^PG_PORT=//p')
+  repmgr_database=$(lab/lab env | sed -n 's/^REPMGR_DATABASE=//p')
   conf=$(lab/lab env | sed -n 's/^REPMGR_CONF=//p')
 }
