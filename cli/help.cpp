@@ -137,9 +137,9 @@ constexpr const char* repair_help =
 
 Checks, shows and runs a repair on this host. Without NAME, it offers the one
 that this host needs. follow, rejoin and clone can make any other node a standby
-of the primary. They take the address of its PostgreSQL after NODE, for a host
-that does not know it. The other repairs are refused unless --status suggests
-them.
+of the primary. The other repairs are refused unless --status suggests them.
+For a host that does not know the address of PostgreSQL on NODE, follow, rejoin,
+clone and register take it after the name.
 
   -y, --yes               agree to every loss, without a question
   -N, --dry-run           only test the preconditions, and show the steps

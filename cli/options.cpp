@@ -190,7 +190,7 @@ void read_repair(Options& options, int argc, char** argv) {
   if (repair->targets == Targets::one && options.repair_target.empty()) {
     throw Input_Error("--repair " + options.repair + " needs a NODE: " + repair->summary);
   }
-  if (makes_standby(repair->repair) && optind < argc) {
+  if (takes_address(repair->repair) && optind < argc) {
     with_context("--repair " + options.repair + ": ",
                  [&] { options.repair_address = parse_server_address(argv[optind++]); });
   }

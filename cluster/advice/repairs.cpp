@@ -62,7 +62,8 @@ std::string build_command(const Repair_Definition& repair, const std::vector<std
                           const std::string& address, const std::string& config) {
   if (!accepts_count(repair.targets, targets.size())) return {};
   if (!std::ranges::all_of(targets, is_plain_name)) return {};
-  if (!address.empty() && !(makes_standby(repair.repair) && is_server_address(address))) return {};
+  const bool has_place_for_address = takes_address(repair.repair) && !targets.empty();
+  if (!address.empty() && !(has_place_for_address && is_server_address(address))) return {};
   if (!config.empty() && !is_system_config(config)) return {};
   std::string command =
       repair.is_planned_on_host() ? std::string("primgr --repair ") + repair.name : repair.command;

@@ -157,6 +157,11 @@ constexpr bool makes_standby(Repair repair) {
   return repair == Repair::follow || repair == Repair::rejoin || repair == Repair::clone;
 }
 
+// Whether an address may follow the node that the repair names.
+constexpr bool takes_address(Repair repair) {
+  return makes_standby(repair) || repair == Repair::register_node;
+}
+
 // Whether the repair needs evidence, or the address of another node.
 constexpr bool consults_servers(Repair repair) {
   constexpr Repair others[] = {Repair::start,           Repair::stop,
@@ -177,7 +182,7 @@ bool is_plain_name(std::string_view name);
 // a file in a directory of such a name.
 bool is_system_config(std::string_view path);
 
-// The HOST[:PORT] that may follow the node of a repair that makes_standby(): one plain host name or
+// The HOST[:PORT] that may follow the node of a repair that takes_address(): one plain host name or
 // IP address. Throws Input_Error for any other text.
 Address parse_server_address(const std::string& text);
 bool is_server_address(const std::string& text);

@@ -24,9 +24,12 @@ bool add_command(Step& step) {
 }
 
 // Without --setup, a host has no addresses while its server is stopped. A rejoin or a clone stops
-// the server, and the same command must work again after an interruption.
+// the server, and the same command must work again after an interruption. A witness may have lost
+// its copy of repmgr.nodes.
 bool may_need_address(const Advice& advice) {
-  return (advice.repair == Repair::rejoin || advice.repair == Repair::clone) &&
+  const bool registers_witness = advice.repair == Repair::register_node &&
+                                 advice.on->is_witness() && advice.other != advice.on;
+  return (advice.repair == Repair::rejoin || advice.repair == Repair::clone || registers_witness) &&
          advice.on->lacks_setup && advice.on->repair_takes_address;
 }
 

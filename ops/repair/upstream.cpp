@@ -65,10 +65,10 @@ Login login_to(const Repair_Context& context, const Node_Status& node) {
     return login_at(host, server->node);
   }
   const Advice& advice = context.advice;
-  const bool takes_address = makes_standby(advice.repair) && &node == advice.other;
+  const bool can_be_typed = takes_address(advice.repair) && &node == advice.other;
   throw Plan_Error("No server that " + host.name() + " can reach lists " + node.row.name +
                    " in repmgr.nodes, so its address is not known." +
-                   (takes_address ? " " + ask_for_address(advice) : ""));
+                   (can_be_typed ? " " + ask_for_address(advice) : ""));
 }
 
 Upstream connect_upstream(const Repair_Context& context, Plan& plan) {

@@ -57,6 +57,21 @@ TEST_CASE("a rejoin has the primary's address where its name would not do") {
   CHECK(step("host=10.0.0.2").command == "primgr --repair rejoin n2");
 }
 
+TEST_CASE("a witness is registered with the primary's address, which it may have lost") {
+  std::vector<Node_Status> nodes = Nodes().told();
+  Node_Status &primary = nodes[0], &node = nodes[2];
+  primary.row.reached_by = "host=10.0.0.1";
+  node.row.reached_by = "host=10.0.0.3";
+  node.lacks_setup = node.repair_takes_address = true;
+  const auto command = [&](const Node_Status& other) {
+    return make_step({Repair::register_node, node, other, "Register it."}).command;
+  };
+  CHECK(command(primary) == "primgr --repair register n1");
+  node.row.type = "witness";
+  CHECK(command(primary) == "primgr --repair register n1 10.0.0.1:5432");
+  CHECK(command(node) == "primgr --repair register");
+}
+
 TEST_CASE("the page knows every command that is no --repair") {
   const std::string page = read_file("web/page.html");
   for (const Repair_Definition& repair : repair_definitions) {
