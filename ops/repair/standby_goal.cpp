@@ -147,7 +147,7 @@ void ensure_slot_in_row(const Standby_Goal& goal, Plan& plan) {
                                       is_own_slot(host) + lacks_slot}}});
 }
 
-// A standby does not start with a limit below the primary's. A restore leaves its recovery target
+// A standby does not start with a limit below the primary's. A restore leaves its target timeline
 // in the configuration, where it has no effect until the primary becomes a standby.
 void ensure_standby_settings(const Standby_Goal& goal, Plan& plan) {
   const Host& host = goal.context.host;
@@ -155,7 +155,7 @@ void ensure_standby_settings(const Standby_Goal& goal, Plan& plan) {
   const Settings needed = query_standby_limits(host, goal.upstream.login);
   if (!has_own_configuration(host)) {
     plan.add(Action{"Raise any limit that is lower than on " + goal.upstream.name +
-                        ", and remove any recovery target",
+                        ", and reset recovery_target_timeline",
                     host.postgres.owner, Fit_Standby_Settings{needed}});
     return;
   }
@@ -167,8 +167,8 @@ void ensure_standby_settings(const Standby_Goal& goal, Plan& plan) {
   };
   set("Raise the limits that are lower than on " + goal.upstream.name,
       find_low_limits(host, needed));
-  set("Remove the recovery target, with which it could not follow " + goal.upstream.name,
-      find_target_resets(host));
+  set("Reset recovery_target_timeline, with which it could not follow " + goal.upstream.name,
+      find_timeline_reset(read_server_setting(host, timeline_setting)));
 }
 
 void ensure_replication_settings(const Standby_Goal& goal, Plan& plan) {
@@ -250,7 +250,7 @@ constexpr Standby_Row standby_rows[] = {
     ensure_data_fit,              // its data fit the upstream's history
     ensure_no_partial_record,     // it does not wait for WAL that nobody would write
     ensure_own_files,             // its own configuration and certificates are in place
-    ensure_standby_settings,      // its limits are not below the upstream's, and it has no target
+    ensure_standby_settings,      // its limits are not below the upstream's, nor its timeline fixed
     ensure_listed,                // repmgr.nodes has a row for it
     ensure_slot_in_row,           // that row names its slot
     ensure_replication_settings,  // they lead to the upstream

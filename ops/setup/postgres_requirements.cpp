@@ -283,10 +283,8 @@ void compare_recovery_target(const Inputs& inputs, Plan& plan) {
   if (!inputs.probes.settings_error_place.empty())
     return plan.add(Unchecked{"the configuration has an error"});
   const auto& next = inputs.probes.next_settings;
-  const auto value_of = [&](const std::string& name) {
-    return next.contains(name) ? next.at(name) : "";
-  };
-  for (const auto& [name, value] : find_target_resets(value_of))
+  if (!next.contains(timeline_setting)) return;
+  for (const auto& [name, value] : find_timeline_reset(next.at(timeline_setting)))
     plan.set_server_setting("Reset " + name + ", which a restore may have left", name, value);
 }
 
@@ -357,8 +355,8 @@ Requirements postgres_requirements() {
        "an interrupted repair still hides a history file from restore_command, so a promotion "
        "could choose a timeline that the archive has already",
        Severity::problem, compare_timelines},
-      {"recovery-target", "the primary has no recovery target",
-       "recovery_target_timeline is not latest, or another recovery target is set, so this primary "
+      {"recovery-target", "the primary's recovery_target_timeline is latest",
+       "recovery_target_timeline is not latest, so this primary "
        "could not follow its successor, and a switchover could stop writes for a minute",
        Severity::warning, compare_recovery_target},
       {"locales", "this host has the locale of each database",

@@ -146,7 +146,7 @@ struct Start_Server {
   bool was_rewound = false;  // if it does not start, a clone can help
 };
 
-// Raises the limits that are below `needed`, and removes any recovery target, in a configuration
+// Raises the limits that are below `needed`, and resets the target timeline, in a configuration
 // that cannot be read until earlier actions have put it in place.
 struct Fit_Standby_Settings {
   Settings needed;

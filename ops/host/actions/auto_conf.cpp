@@ -103,7 +103,8 @@ void perform(const Host& host, const Fit_Standby_Settings& fit) {
     postgres.config_file = postgres.data_directory + "/postgresql.conf";
   Set_Keys set{auto_conf_path(postgres.data_directory), Syntax::repmgr,
                find_low_limits(restored, fit.needed)};
-  for (const auto& reset : find_target_resets(restored)) set.settings.push_back(reset);
+  for (const auto& reset : find_timeline_reset(read_server_setting(restored, timeline_setting)))
+    set.settings.push_back(reset);
   if (!set.settings.empty()) replace_file(postgres.owner, set.path, edit_of(set));
 }
 

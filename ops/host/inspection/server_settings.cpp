@@ -41,20 +41,9 @@ Settings find_low_limits(const Host& host, Settings needed) {
   return needed;
 }
 
-Settings find_target_resets(const std::function<std::string(const std::string& name)>& value_of) {
-  Settings resets = {{"recovery_target", ""},      {"recovery_target_lsn", ""},
-                     {"recovery_target_name", ""}, {"recovery_target_time", ""},
-                     {"recovery_target_xid", ""},  {"recovery_target_timeline", "latest"}};
-  std::erase_if(resets, [&](const auto& reset) {
-    const std::string value = value_of(reset.first);
-    return value.empty() || value == reset.second;
-  });
-  return resets;
-}
-
-Settings find_target_resets(const Host& host) {
-  return find_target_resets(
-      [&](const std::string& name) { return read_server_setting(host, name); });
+Settings find_timeline_reset(const std::string& value) {
+  if (value.empty() || value == "latest") return {};
+  return {{timeline_setting, "latest"}};
 }
 
 }  // namespace primgr::ops

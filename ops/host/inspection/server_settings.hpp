@@ -3,7 +3,6 @@
 
 #pragma once
 
-#include <functional>
 #include <string>
 
 #include "ops/host/inspection/host.hpp"
@@ -27,10 +26,9 @@ Settings query_standby_limits(const Host& host, const Login& login);
 // Those of `needed` whose value is higher than in the files.
 Settings find_low_limits(const Host& host, Settings needed);
 
-// The recovery targets that would keep a standby from following its primary, each with the value
-// that removes it. `value_of` gives the value of a setting; empty: it has none.
-Settings find_target_resets(const std::function<std::string(const std::string& name)>& value_of);
-// The same for the files.
-Settings find_target_resets(const Host& host);
+constexpr const char* timeline_setting = "recovery_target_timeline";
+
+// What a standby with this value of timeline_setting needs in order to follow a promotion.
+Settings find_timeline_reset(const std::string& value);
 
 }  // namespace primgr::ops
