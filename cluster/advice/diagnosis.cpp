@@ -93,6 +93,16 @@ Advices report_failure(const Advice& advice) {
   return or_else({report}, "Only if that loss is acceptable", {insist});
 }
 
+// An alternative keeps its own condition, which may be what makes it safe.
+Advice as_retry(Advice advice) {
+  if (advice.when.empty()) {
+    advice.when = "When the cause of that failure on {node} is corrected";
+  } else {
+    advice.remark = "First correct the cause of its last failure.";
+  }
+  return advice;
+}
+
 }  // namespace
 
 Advices diagnose(const Cluster_View& view) {
@@ -101,7 +111,7 @@ Advices diagnose(const Cluster_View& view) {
     const Advices shown = has_just_failed(advice) ? report_failure(advice) : Advices{advice};
     advices.insert(advices.end(), shown.begin(), shown.end());
     if (has_just_failed(advice) && !advice.on->failed_repair->needs_yes)
-      retries.emplace_back(advice).when = "When the cause of that failure on {node} is corrected";
+      retries.push_back(as_retry(advice));
   }
   // These come last, so that the first command is one that can help now.
   advices.insert(advices.end(), retries.begin(), retries.end());

@@ -39,7 +39,10 @@ Advice_Shown read_advice(const Scene_Cluster& cluster) {
   for (const primgr::Json& step : primgr::list_at(status, "steps")) {
     // That command only shows an error, which the operator has to correct by hand.
     const bool only_shows = primgr::text_at(step, "repair") == "rehearse";
-    const std::string command = only_shows ? "" : primgr::text_at(step, "command");
+    // Nobody has corrected anything, and a second attempt would hide a repair that fails once.
+    const bool is_retry =
+        primgr::text_at(step, "when").starts_with("When the cause of that failure");
+    const std::string command = only_shows || is_retry ? "" : primgr::text_at(step, "command");
     const std::string why = primgr::text_at(step, "why");
     if (advice.text.empty()) {
       advice.starts_with_command = !command.empty();
