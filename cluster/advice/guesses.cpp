@@ -177,11 +177,19 @@ void qualify_by_guess(Node_Status& own) {
 
 std::string describe_hidden_confs(const std::vector<Node_Status>& nodes) {
   std::map<std::string, std::vector<std::string>> names_by_file;
-  for (const Node_Status& node : nodes) {
-    if (node.conf.is_hidden_from_commands)
-      names_by_file[config_file_of(node)].push_back(node.row.name);
-  }
   std::vector<std::string> sentences;
+  for (const Node_Status& node : nodes) {
+    if (!node.conf.is_hidden_from_commands) continue;
+    if (node.conf_path.starts_with("/home/") && node.conf.user.empty()) {
+      sentences.push_back(
+          "On " + node.row.name +
+          ", primgr does not find repmgr.conf in /home, so repairs and its calls in "
+          "follow_command fail. Set ProtectHome=read-only in a drop-in of its unit, "
+          "then set repmgr_conf, and restart primgr.");
+    } else {
+      names_by_file[config_file_of(node)].push_back(node.row.name);
+    }
+  }
   for (const auto& [file, names] : names_by_file) {
     sentences.push_back("On " + listed(names) +
                         ", only the daemon finds repmgr.conf, so repairs and the calls of primgr "

@@ -90,7 +90,8 @@ Conf_Notes look_up_conf(Look_Ups<Conf_Notes>& known, const std::string& path, Ti
       notes = read_notes(file, conf);
       notes.is_hidden_from_commands = !is_in_usual_place(file, conf);
     } catch (const std::exception&) {
-      // This user may not read it, or there is no memory.
+      // This user may not read it, or there is no memory. The unit's sandbox hides /home.
+      notes.is_hidden_from_commands = file.starts_with("/home/") && find_repmgr_confs().empty();
     }
     return std::optional(std::move(notes));
   };
@@ -107,7 +108,7 @@ Conf_Notes find_conf_notes(const Report& report, const Process& process, Time no
   Conf_Notes notes = look_up_conf(process.repmgr_confs, conf_path(report, process), now);
   if (!process.config.repmgr_conf.empty()) notes.is_hidden_from_commands = false;
   if (notes.is_hidden_from_commands) notes.lacks_follow_fallback = true;
-  if (!notes.user.empty()) return notes;
+  if (!notes.user.empty() || notes.is_hidden_from_commands) return notes;
   const std::string& name = report.self ? report.self->name : report.name;
   const Json file = parse_json(read_file(conf_notes_path(name, process.config.listen.port)));
   Fields read(file);

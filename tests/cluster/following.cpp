@@ -208,6 +208,9 @@ TEST_CASE("--status asks for repmgr_conf if only the daemon finds the file") {
     CHECK(count(screen, "needs two calls") == 0);
     for (int id = 1; id <= (needs_vote ? 3 : 5); ++id) cluster.at(id).conf.automatic = false;
     CHECK(count(cluster.screen(), "Set repmgr_conf in /etc/primgr.conf") == 1);
+    cluster.at(3).conf_path = "/home/postgres/repmgr.conf";
+    cluster.at(3).conf.user.clear();
+    CHECK(count(cluster.screen(), "ProtectHome=read-only") == 1);
   }
 }
 
