@@ -86,11 +86,15 @@ std::vector<Http_Reply> Cluster::ask_peers(const std::vector<Node>& nodes,
   const Time timeout = this->timeout();
   std::vector<Hedged_Request> requests(nodes.size());
   std::vector<std::size_t> awaited, silent;
+  const std::vector<Missing_Vote> unanswered = node_.get_report().unanswered;
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     if (!get_ || names_equal(nodes[i].name, node_.name())) continue;
     requests[i].send(get_, nodes[i], target, timeout);
-    const bool is_silent = node_.read([id = nodes[i].id](const Core& core, Now) {
-      return core.members[id].silent_since(Time::min());
+    // A late refusal must not pass for silence, which the veto takes for a lost host.
+    const bool is_silent = std::ranges::any_of(unanswered, [&](const Missing_Vote& peer) {
+      const Cause cause = peer.why.cause();
+      return peer.name == nodes[i].name &&
+             (cause == Cause::timed_out || cause == Cause::unreachable);
     });
     (is_silent ? silent : awaited).push_back(i);
   }

@@ -181,6 +181,24 @@ TEST_CASE("/cluster: one lost request does not make a node unreachable") {
   CHECK(asked == 2);
 }
 
+TEST_CASE("/cluster: a stopped daemon that is slow to refuse is not taken for a lost host") {
+  World world(World::named("n2"));
+  const Http_Reply refusal{0, {}, Cause::refused, {}};
+  world.answers = [&](const std::string&, const std::string&) { return refusal; };
+  for (int second = 0; second < 6; ++second) {
+    world.look(make_facts(make_site(2), true));
+    world.pass(1s);
+  }
+  // The first request is refused only when it is repeated.
+  std::function<void(Http_Reply)> first;
+  const Served served(world, {}, [&](const Node&, const std::string&, Time, const auto& done) {
+    if (first) first(refusal);
+    first = done;
+  });
+  const Json cluster = Json::parse(served.ask("GET", "/cluster").body);
+  CHECK(count(cluster["sites"][0]["nodes"][0].dump(), "refused") > 0);
+}
+
 TEST_CASE("/cluster: waits for no longer than a connection has, whatever peer_timeout is") {
   World world(World::named("n2"));
   world.look(make_facts(make_site(2), true));
