@@ -8,6 +8,7 @@
 #include "cli/shared_texts.hpp"
 #include "cluster/advice/diagnosis.hpp"
 #include "cluster/advice/doubts.hpp"
+#include "cluster/advice/settling.hpp"
 
 namespace primgr::checks {
 
@@ -227,9 +228,7 @@ void check_authentication(const Cluster_Status& cluster, Findings& findings) {
   findings.push_back({is_settled ? Level::ok : Level::warning, "authentication", summary});
 }
 
-}  // namespace
-
-Findings check_answers(const Cluster_Status& before, const Cluster_Status& after,
+Findings check_reports(const Cluster_Status& before, const Cluster_Status& after,
                        std::optional<bool> is_automatic) {
   Findings findings;
   check_verdict(before, after, findings);
@@ -241,9 +240,28 @@ Findings check_answers(const Cluster_Status& before, const Cluster_Status& after
     check_failover(site, sites.size() > 1, is_automatic, findings);
   check_authentication(after, findings);
   check_balancers(before, after, findings);
-  if (after.verdict && after.verdict->is_settling) {
-    for (Finding& finding : findings) finding.level = std::min(finding.level, Level::warning);
+  return findings;
+}
+
+// A switchover can span both samples. A restart cannot, so it excuses only what is new.
+void excuse_passing_problems(const Findings& earlier, const Cluster_Status& after,
+                             Findings& findings) {
+  const bool is_switchover = std::ranges::any_of(after.nodes(), [](const Cluster_Node* node) {
+    return node->took_over().value_or(1e9) < in_seconds(time_to_switch_over);
+  });
+  for (Finding& finding : findings) {
+    if (is_switchover || std::ranges::count(earlier, finding.text, &Finding::text) == 0)
+      finding.level = std::min(finding.level, Level::warning);
   }
+}
+
+}  // namespace
+
+Findings check_answers(const Cluster_Status& before, const Cluster_Status& after,
+                       std::optional<bool> is_automatic) {
+  Findings findings = check_reports(before, after, is_automatic);
+  if (after.verdict && after.verdict->is_settling)
+    excuse_passing_problems(check_reports(before, before, is_automatic), after, findings);
   std::ranges::move(check_clocks(before, after), std::back_inserter(findings));
   return findings;
 }

@@ -44,8 +44,8 @@ std::optional<Advice> await_settling(const std::vector<Node_Status>& nodes, Repa
   for (const Node_Status& node : nodes) {
     if (is_within(node.notes.started, time_to_settle))
       return wait_after(node, "Wait: PostgreSQL on {node} has just started.");
-    // An older version reports no uptime.
-    if (node.uptime > 0s && node.uptime < time_to_settle)
+    // primgr's own start makes no repair needless. An older version reports no uptime.
+    if (repair == Repair::wait && node.uptime > 0s && node.uptime < time_to_settle)
       return wait_after(node, "Wait: primgr on {node} has just started.");
     if (node.repmgrd_has_left() && node.repmgrd_seen.value_or(1h) < time_to_settle) {
       return Advice(

@@ -66,6 +66,9 @@ TEST_CASE("a restart postpones no step for a fault that stays") {
   SUBCASE("repmgrd is paused without a switchover") {
     nodes.at(2)["repmgr"]["paused"] = true;
   }
+  SUBCASE("repmgrd is stopped") {
+    nodes.at(2)["repmgr"]["running"] = false;
+  }
   SUBCASE("replay is paused") {
     nodes.at(2)["replication"]["replayPaused"] = true;
   }
@@ -77,6 +80,21 @@ TEST_CASE("a restart postpones no step for a fault that stays") {
   }
   CHECK_FALSE(nodes.status().verdict->is_settling);
   CHECK_FALSE(nodes.step().command.empty());
+}
+
+TEST_CASE("a restart does not excuse a problem that --check-cluster has seen before it") {
+  Settled_Nodes nodes;
+  const Cluster_Status healthy = nodes.status();
+  nodes.no_repmgrd();
+  const Cluster_Status faulty = nodes.status();
+  nodes.at(1)["startedSeconds"] = 9;
+  REQUIRE(nodes.status().verdict->is_settling);
+  const auto count_problems = [&](const Cluster_Status& before) {
+    return checks::count_level(checks::check_answers(before, nodes.status(), true),
+                               checks::Level::problem);
+  };
+  CHECK(count_problems(healthy) == 0);
+  CHECK(count_problems(faulty) > 0);
 }
 
 TEST_CASE("a standby that has just booted awaits its first rehearsal, and needs no --setup") {

@@ -29,6 +29,7 @@ struct Advice_Shown {
   bool starts_with_command = false;
   bool starts_with_wait = false;
   bool has_command = false;
+  bool is_settling = false;  // a repair may follow the wait
 };
 
 Advice_Shown read_advice(const Scene_Cluster& cluster) {
@@ -36,6 +37,7 @@ Advice_Shown read_advice(const Scene_Cluster& cluster) {
   const primgr::Json status = primgr::parse_json(cluster.status("--json"), 9);
   CHECK(find_monitoring_gap(primgr::read_cluster_status(status)) == "");
   Advice_Shown advice;
+  advice.is_settling = primgr::at(primgr::at(status, "verdict"), "settling") == true;
   for (const primgr::Json& step : primgr::list_at(status, "steps")) {
     // That command only shows an error, which the operator has to correct by hand.
     const bool only_shows = primgr::text_at(step, "repair") == "rehearse";
@@ -139,7 +141,7 @@ class Robot {
       if (unchanged >= reading_time && unchanged < patience && work_by_hand(advice.text)) continue;
       if (unchanged >= reading_time && gives_up_at(advice)) return false;
 
-      if (!advice.starts_with_command && outcome_.failure.empty()) {
+      if (!advice.starts_with_command && !advice.is_settling && outcome_.failure.empty()) {
         if (cluster_.await_delayed_actions()) continue;
         outcome_.failure = find_unexpected_end(advice);
         if (outcome_.failure.empty()) return false;
