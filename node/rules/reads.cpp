@@ -210,9 +210,13 @@ Lag without_partial_record(Lag lag, const Replication& replication) {
 
 Lsn count_lost_wal(const Server_Notes& promoted, std::optional<Lsn> end) {
   if (!promoted.promoted_at || !end) return 0;
+  // Replay also stops at damaged WAL, behind which there may be commits. Few records are longer.
+  constexpr Lsn longest_usual_record = 32 << 10;
   Lsn received = *promoted.promoted_at;
-  if (may_be_within_record(promoted.received_at_promotion))
+  if (may_be_within_record(promoted.received_at_promotion) &&
+      promoted.received_at_promotion <= received + longest_usual_record) {
     received = std::max(received, *promoted.received_at_promotion);
+  }
   return *end - std::min(*end, received);
 }
 

@@ -39,6 +39,9 @@ TEST_CASE("a partial record that the promotion has dropped is no lost WAL") {
   // This is the end of a record, which replay has not reached.
   promoted.received_at_promotion = 0x2028;
   CHECK(count_lost_wal(promoted, 0x2028) == 0xA8);
+  // So much is more likely to be unreadable WAL than one record.
+  promoted.received_at_promotion = 0x42000;
+  CHECK(count_lost_wal(promoted, 0x42000) == 0x40080);
 }
 
 TEST_SUITE_END();
