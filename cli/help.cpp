@@ -25,9 +25,8 @@ Commands that change this host (run them as root):
   -S, --setup             configure this node for primgr and automatic failover
                             [--outage TIME] [--max-loss LIMIT] [--auto-rejoin]
                             [--keep FILE] [--dry-run] [--remove]
-  -r, --repair            run a repair that --status suggests
+  -r, --repair            run a repair that --status suggests [--unattended]
                             [NAME [NODE [HOST[:PORT]]]] [--yes] [--dry-run]
-                            [--unattended]
 
 Commands that control this host's daemon:
   -d, --drain [REASON...] stop reads on this standby
