@@ -171,7 +171,7 @@ Advices primary_lost_wal(const Cluster_View& view) {
   stop.warning =
       "Run no query on {node}, and do not shut it down in any other way: its new WAL can overwrite "
       "those commits on the standbys. Anything written on {node} since the loss is not kept.";
-  if (best->position && lost->position >= best->position) {
+  if (best->position && lost->position > best->position) {
     stop.remark = stop.fill(
         "{node} has already written past the WAL of {other}, which may therefore crash when it is "
         "promoted. Before the stop, save the data of {other} with pg_dump.");
