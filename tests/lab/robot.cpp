@@ -215,6 +215,10 @@ void play_on_copies(std::vector<Scene> scenes) {
 
 TEST_SUITE_BEGIN("lab");
 
+TEST_CASE("with only the health check, writes resume by themselves after a crash in a bulk load") {
+  play_own_scene("crash-during-bulk-load", Level::health_check);
+}
+
 TEST_CASE("who types what --status prints has a healthy cluster, after a manual promotion" *
           doctest::test_suite("lab-long")) {
   play_own_scene("promoted-without-repmgr", Level::managed);
