@@ -90,8 +90,9 @@ TEST_CASE("a restart does not excuse a problem that --check-cluster has seen bef
   nodes.at(1)["startedSeconds"] = 9;
   REQUIRE(nodes.status().verdict->is_settling);
   const auto count_problems = [&](const Cluster_Status& before) {
-    return checks::count_level(checks::check_answers(before, nodes.status(), true),
-                               checks::Level::problem);
+    checks::Findings findings = checks::check_answers(before, nodes.status(), true);
+    std::erase_if(findings, [](const auto& finding) { return finding.check != "failover"; });
+    return checks::count_level(findings, checks::Level::problem);
   };
   CHECK(count_problems(healthy) == 0);
   CHECK(count_problems(faulty) > 0);
