@@ -187,11 +187,12 @@ DECLARE
 BEGIN
   waits_for := '';
   IF pg_is_in_recovery() THEN
-    SELECT wait_event_type AS type, coalesce(wait_event, '') AS event INTO startup
-    FROM pg_stat_activity WHERE backend_type = 'startup';
     is_pending := EXISTS (
       SELECT FROM unnest(ARRAY['promote', current_setting('promote_trigger_file', true)]) AS file
       WHERE CASE WHEN file <> '' THEN (pg_stat_file(file, true)).size IS NOT NULL END);
+    -- After the file, because the startup process may wake up and remove it in between.
+    SELECT wait_event_type AS type, coalesce(wait_event, '') AS event INTO startup
+    FROM pg_stat_activity WHERE backend_type = 'startup';
     IF NOT is_pending AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver)
        AND startup.event !~ '^Recovery(WalStream|RetrieveRetryInterval|ApplyDelay|Pause)$'
        AND NOT EXISTS (SELECT FROM pg_settings

@@ -428,13 +428,15 @@ const Database::Statement Database::statements[] = {
        database.facts_.notes = std::move(read);
      },
      notes_interval, denied_interval},
-    {"primgr_promotion", "SELECT primgr.pending_promotion()",
+    {"primgr_promotion", "SELECT primgr.pending_promotion(), pg_is_in_recovery()",
      [](Database& database, Result& result) {
        Server_Notes& known = database.facts_.notes;
        if (result.blocked) database.due_[promotion] = result.asked_at + blocked_interval;
        // If a pending promotion were forgotten, the voters would take the node for a standby again.
        if (!result.problem.empty() && known.promotion_pending == true) return;
-       known.promotion_waits_for = result.text(0);
+       // So they would if recovery has ended since the pulse, which still says that it is a
+       // standby.
+       known.promotion_waits_for = result.text(1) == "f" ? "replay" : result.text(0);
        known.promotion_pending.reset();
        if (result.problem.empty()) known.promotion_pending = !known.promotion_waits_for.empty();
      },
@@ -498,7 +500,8 @@ void Database::note_commit_wait(Server_Notes& read, std::optional<Lsn> flushed) 
 }
 
 std::string Database::sql_of(int statement) const {
-  if (statement == promotion && !has_current_schema_) return promotion_sql();
+  if (statement == promotion && !has_current_schema_)
+    return promotion_sql() + ", pg_is_in_recovery()";
   if (statement == faults && !has_current_schema_)
     return facts_.superuser ? std::string(faults_body) : unprivileged_faults_sql;
   std::string sql = statement == notes ? notes_sql() : statements[statement].sql;

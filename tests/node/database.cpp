@@ -349,6 +349,16 @@ TEST_CASE("without the schema, only the keys and a superuser's statement are lef
   CHECK(statements_of("f", false) == expected);
 }
 
+TEST_CASE("a promotion that ends between the pulse and its own statement is not forgotten") {
+  for (const bool has_ended : {false, true}) {
+    Faked faked(1);
+    faked.answers["EXECUTE primgr_pulse"] = pg_table(1, {{"t"}});
+    faked.answers["SELECT bool_or("] = pg_table(3, {{"t", "t", "t"}});
+    faked.answers["SELECT primgr.pending_promotion"] = pg_table(2, {{"", has_ended ? "f" : "t"}});
+    CHECK(faked.look().notes.promotion_pending == has_ended);
+  }
+}
+
 TEST_CASE("an error that a new preparation does not cure is reported after a few attempts") {
   const std::map<std::string, int> attempts = {
       {"42501", 1}, {"0A000", 2}, {"26000", 11}, {"42P05", 11}};
