@@ -53,7 +53,10 @@ TEST_CASE("repair: a clone deletes nothing early and keeps links and the node's 
   CHECK(hosts.run("n3", "root", postmaster).output == running);
   CHECK(eventually(30, [&] {
     const Ran status = cluster.status();
-    return mentions(status, "pg_hba.conf") && !mentions(status, "# " + clone.text);
+    // The command is offered only as the retry.
+    const std::size_t retry = status.output.find("When the cause of that failure");
+    return mentions(status, "pg_hba.conf") && mentions(status, "# " + clone.text) &&
+           status.output.find("# " + clone.text) > retry;
   }));
   cluster.as_postgres("n1", "sed -i 1d" + reload);
 
