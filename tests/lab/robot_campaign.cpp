@@ -138,12 +138,12 @@ std::vector<Ingredient> host_traits() {
       {"a replication user",
        "",
        {"postgres@@*$ umask 077 && echo '*:*:*:streamer:stream' >>~/.pgpass",
-        "postgres@@1$ psql -Xc \"CREATE ROLE streamer LOGIN REPLICATION PASSWORD 'stream'\" "
-        "-d repmgr -c \"UPDATE repmgr.nodes SET repluser = 'streamer'\"",
+        ("postgres@@1$ psql -Xc \"CREATE ROLE streamer LOGIN REPLICATION PASSWORD 'stream'\" "
+         "-d repmgr -c \"UPDATE repmgr.nodes SET repluser = 'streamer'\""),
         "postgres@@*$ echo \"replication_user = 'streamer'\" >>/etc/repmgr.conf",
         std::string("root@@*") + restart_repmgrd,
-        "postgres@@*$ sed -i \"/^host.*replication.*$role/{p;s/$role/streamer/g}\" $(psql "
-        "-XAtc 'SHOW hba_file') && psql -Xc 'SELECT pg_reload_conf()'"},
+        ("postgres@@*$ sed -i \"/^host.*replication.*$role/{p;s/$role/streamer/g}\" $(psql "
+         "-XAtc 'SHOW hba_file') && psql -Xc 'SELECT pg_reload_conf()'")},
        // After some faults, @1 remains the primary.
        {"postgres@@1$ psql -XAtc \"SELECT setting ~ 'user=streamer' OR (setting = '' AND NOT "
         "pg_is_in_recovery()) FROM pg_settings WHERE name = 'primary_conninfo'\" | grep -qx t"}},
