@@ -65,6 +65,7 @@ TEST_CASE("the line of the fallback does not show a password in follow_command")
   const std::string text = checks::print_findings(checks::check_requirements(example.inputs), {});
   CHECK(count(text, "--prepare-follow %n; PGPASSWORD=******** repmgr standby follow ||") == 1);
   CHECK(count(text, "sesame") == 0);
+  CHECK(count(text, "Keep your own values in place of the stars.") == 1);
 }
 
 TEST_CASE("a managed node is not asked for the fallback if its script has both calls") {
