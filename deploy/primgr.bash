@@ -4,7 +4,7 @@
 _primgr() {
   local word=${COMP_WORDS[COMP_CWORD]} before=${COMP_WORDS[COMP_CWORD - 1]} words
   # The address after the node of a repair.
-  if ((COMP_CWORD > 3)) && [[ $word != -* && ${COMP_WORDS[COMP_CWORD - 2]} =~ ^(follow|rejoin|clone)$ && $before != -* ]]; then
+  if ((COMP_CWORD > 3)) && [[ $word != -* && ${COMP_WORDS[COMP_CWORD - 2]} =~ ^(follow|rejoin|clone|register)$ && $before != -* ]]; then
     mapfile -t COMPREPLY < <(compgen -A hostname -- "$word")
     return
   fi

@@ -19,7 +19,7 @@ namespace primgr {
 
 // Answers `/cluster`. Requests `/node` from all peers in parallel, and waits for peer_timeout at
 // most, and for no longer than 3 s: a connection has 5 s for a request and its answer. It hardly
-// waits for a peer that has not answered its last two requests, because the veto of a failover
+// waits for a peer whose host has been silent for some seconds, because the veto of a failover
 // needs this answer while the primary's host is lost. Any other peer that is slow is asked again
 // meanwhile, because TCP repeats a lost SYN only after a second.
 //
