@@ -55,6 +55,14 @@ std::string describe_losses(std::size_t losses, std::size_t spare, bool candidat
   return "The cluster tolerates the loss of any " + std::to_string(losses) + " nodes.";
 }
 
+Vote_Count count_available_votes(const Node_Status& primary) {
+  Vote_Count votes = primary.votes;
+  for (const Voter& voter : primary.voters) {
+    if (is_vote_only_late(primary, voter)) ++votes.counted;
+  }
+  return votes;
+}
+
 // After k losses, one of them the Primary, the standby with the k-th most spare votes may be the
 // best that is left, and has lost up to k - 1 votes.
 std::size_t count_losses(const Vote_Count& now, std::vector<std::size_t> spare) {
@@ -189,7 +197,7 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
                      const Promotion& promotion) {
   Outlook outlook;
   std::vector<std::size_t> spare;
-  const Vote_Count* now = nullptr;
+  std::optional<Vote_Count> now;
   std::vector<std::string> silent, able;
   const bool by_repmgrd = promotion.known && !promotion.manual;
   for (const Node_Status& member : nodes) {
@@ -198,7 +206,7 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
       return std::ranges::count(other.lost, member.row.name) > 0;
     });
     if (!member.answered && !is_lost) silent.push_back(member.row.name);
-    if (member.is_primary() && member.votes.of > 0) now = &member.votes;
+    if (member.is_primary() && member.votes.of > 0) now = count_available_votes(member);
     if (!promoted || would_fail_promotion(member)) continue;
     if (promoted->enough()) {
       outlook.candidates.push_back(member.row.name);

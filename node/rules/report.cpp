@@ -21,7 +21,7 @@ auto shortened(auto all, std::size_t most, int kept, const auto& matters) {
 
 // Votes that are missing, and other nodes that claim to be Primary.
 void add_primary_problems(const Report& report, Problems& problems) {
-  if (std::string missing = describe_missing_votes(report.voters); !missing.empty())
+  if (std::string missing = describe_missing_votes(report); !missing.empty())
     problems.emplace_back(std::move(missing), Problem::Kind::missing_votes);
   for (const std::string& name : report.claimants) {
     if (!names_equal(name, report.name))
@@ -94,14 +94,19 @@ std::string describe_checks(const std::vector<std::vector<Voter>>& lists) {
   return text;
 }
 
-std::string describe_missing_votes(const std::vector<Voter>& voters) {
+bool is_vote_only_late(const Report& primary, const Voter& voter) {
+  return !voter.counts && voter.why.cause() == Cause::awaited &&
+         std::ranges::count(primary.unanswered, voter.name, &Missing_Vote::name) == 0;
+}
+
+std::string describe_missing_votes(const Report& primary) {
   std::vector<std::string> missing;
-  for (const Voter& voter : voters) {
-    if (voter.counts) continue;
+  for (const Voter& voter : primary.voters) {
+    if (voter.counts || is_vote_only_late(primary, voter)) continue;
     missing.push_back(voter.name + (voter.names.empty() ? " is not voting (" + voter.why + ")"
                                                         : " votes for " + voter.names));
   }
-  return missing.empty() ? "" : joined(missing) + describe_checks({voters});
+  return missing.empty() ? "" : joined(missing) + describe_checks({primary.voters});
 }
 
 Vote_Count count_votes(const std::vector<Voter>& voters) {

@@ -214,8 +214,13 @@ std::string describe_lists(const std::vector<std::vector<Voter>>& lists);
 // Begins with a full stop; empty if there is nothing to check.
 std::string describe_checks(const std::vector<std::vector<Voter>>& lists);
 
-// The problem of a primary with these voters. Empty: all of them vote for it.
-std::string describe_missing_votes(const std::vector<Voter>& voters);
+// A primary hardly waits for a vote that it does not need, so two lost packets let such a vote
+// expire for a moment. That is no fault while the voter answers other requests. A voter that does
+// so and never votes is missing from the standbys' Failover_Votes.
+bool is_vote_only_late(const Report& primary, const Voter& voter);
+
+// The problem of that primary with its voters. Empty: it has none.
+std::string describe_missing_votes(const Report& primary);
 
 // Why the node is in its state, with the votes if it is a candidate.
 std::string describe_decision(const Report& report);

@@ -47,6 +47,23 @@ TEST_CASE("repmgrd that a switchover has paused gets a wait, and its repair afte
   CHECK(worst_finding(nodes.status()) == checks::Level::problem);
 }
 
+TEST_CASE("a vote that the primary has not waited for is no fault while its voter answers") {
+  Settled_Nodes nodes;
+  nodes.at(1)["votes"]["counted"] = 2;
+  nodes.at(1)["votes"]["voters"][2] = {
+      {"name", "n3"}, {"counts", false}, {"error", "no answer yet"}, {"cause", "awaited"}};
+  const auto has_problem = [&] {
+    return std::ranges::count(find_problems(nodes.told().front()), Problem::Kind::missing_votes,
+                              &Problem::cause) > 0;
+  };
+  CHECK_FALSE(has_problem());
+  CHECK(nodes.status().verdict->health == Health::healthy);
+
+  nodes.at(1)["unanswered"] = {{{"name", "n3"}, {"error", "timed out"}, {"cause", "timedOut"}}};
+  CHECK(has_problem());
+  CHECK(nodes.status().verdict->health == Health::degraded);
+}
+
 TEST_CASE("a restart explains a missing vote for some seconds") {
   for (const char* age : {"uptimeSeconds", "startedSeconds"}) {
     CAPTURE(age);
