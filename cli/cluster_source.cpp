@@ -36,11 +36,11 @@ std::optional<Cluster_Status> ask_trusted_listener(const ops::Host& host) {
   const Config& config = host.agent.config;
   const std::vector<Listener> listeners = find_listeners(config.listen.port);
   // systemd keeps the socket over a restart, so it may belong to the daemon's previous user.
-  const std::optional<ops::User> package_user =
-      host.agent.is_packaged ? ops::find_user(ops::primgr_name) : std::nullopt;
+  const std::optional<ops::User> shipped_user =
+      host.agent.unit.exists ? ops::find_user(ops::primgr_name) : std::nullopt;
   const auto is_trusted = [&](const Listener& listener) {
     return listener.owner == 0 || listener.owner == host.postgres.owner.uid ||
-           (package_user && listener.owner == package_user->uid) ||
+           (shipped_user && listener.owner == shipped_user->uid) ||
            (host.agent.daemon_user && listener.owner == host.agent.daemon_user->uid);
   };
   if (listeners.empty() || !std::ranges::all_of(listeners, is_trusted)) return std::nullopt;
