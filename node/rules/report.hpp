@@ -215,8 +215,7 @@ std::string describe_lists(const std::vector<std::vector<Voter>>& lists);
 std::string describe_checks(const std::vector<std::vector<Voter>>& lists);
 
 // A primary hardly waits for a vote that it does not need, so two lost packets let such a vote
-// expire for a moment. That is no fault while the voter answers other requests. A voter that does
-// so and never votes is missing from the standbys' Failover_Votes.
+// expire for a moment. That is no fault for a few seconds, if the voter answers other requests.
 bool is_vote_only_late(const Report& primary, const Voter& voter);
 
 // The problem of that primary with its voters. Empty: it has none.

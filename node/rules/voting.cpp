@@ -97,6 +97,9 @@ std::vector<Voter> describe_voters(const std::vector<Node>& voters, const Tally&
       voter.why = !vote.why.empty()     ? vote.why
                   : expiry <= tally.now ? "its vote has expired"
                                         : "votes for it, but with a different membership";
+      // Only a vote that has just expired keeps its age: see is_vote_only_late().
+      if (vote.sent_at != Time() && expiry <= tally.now && tally.now < expiry + 3s)
+        voter.age = tally.now - vote.sent_at;
       continue;
     }
     voter.names = vote.names;

@@ -5,6 +5,22 @@
 
 TEST_SUITE_BEGIN("report");
 
+TEST_CASE("a vote that keeps coming too late becomes a problem after a few seconds") {
+  World world;
+  world.look(make_facts(make_site(3)));
+  for (const char* voter : {"n2", "n3"}) {
+    world.names(voter, "n1");
+    world.states[voter] = {202, R"({"state":"Standby"})", "", {}};
+  }
+  world.pass(1s);
+  world.primaries["n3"] = {0, "", Cause::awaited, {}};
+  for (int i = 0; i < 4; ++i) world.pass(1s);
+  CHECK(world.node.get_report().votes.counted == 2);
+  CHECK(describe_missing_votes(world.node.get_report()) == "");
+  for (int i = 0; i < 3; ++i) world.pass(1s);
+  CHECK(describe_missing_votes(world.node.get_report()) == "n3 is not voting (no answer yet)");
+}
+
 TEST_CASE("each problem of a node is listed, and a healthy node has none") {
   using Problems = std::vector<std::string>;
   World world;
