@@ -23,7 +23,7 @@ verb_pgbackrest() {
   for name in "${NODES[@]}" lb; do write_pgbackrest_conf "$name" "$is_async"; done
   must_on "$PRIMARY" postgres 'pgbackrest --stanza=main stanza-create'
   for name in "$PRIMARY" "${nodes[@]}"; do
-    must_on "$name" postgres "psql -Xq -p $(server_port) -c \"ALTER SYSTEM SET archive_command = 'pgbackrest --stanza=main archive-push %p'\" \
+    must_on "$name" postgres "$(server_variables) psql -Xq -c \"ALTER SYSTEM SET archive_command = 'pgbackrest --stanza=main archive-push %p'\" \
       -c \"ALTER SYSTEM SET restore_command = 'pgbackrest --stanza=main archive-get %f %p'\" -c 'SELECT pg_reload_conf()'"
   done
   must_on "$PRIMARY" postgres 'pgbackrest --stanza=main backup'

@@ -13,6 +13,9 @@ repmgr_role() { if is_custom; then say "$CUSTOM_ROLE"; else say repmgr; fi; }
 repmgr_database() { if is_custom; then say "$CUSTOM_DATABASE"; else say repmgr; fi; }
 host_name() { if is_custom && [[ $1 != lb ]]; then say "$HOST_PREFIX$1"; else say "$1"; fi; }
 
+# For psql on a host. With a port, Debian's wrapper no longer looks up the socket, which another build of libpq expects in /tmp.
+server_variables() { say "PGPORT=$(server_port)${LAB_PGBIN:+ PGHOST=/run/postgresql}"; }
+
 # customized TEXT: a setting or a command that was written for the quickstart's hosts, with the connection parameters of these.
 # It knows host=NODE, user=repmgr, dbname=repmgr, `-d repmgr` and `[-h NODE] -U repmgr [repmgr]`. Never use it on what primgr prints.
 customized() {

@@ -12,7 +12,7 @@ apply_changes() {
     elif [[ $line == '    SQL:' ]]; then
       file=''
     elif [[ $line == '      '* && -z $file ]]; then
-      must_on "$1" postgres "psql -p $(server_port) -Xqc $(printf %q "${line:6}")"
+      must_on "$1" postgres "$(server_variables) psql -Xqc $(printf %q "${line:6}")"
     elif [[ $line == '      '* ]]; then
       must_on "$1" root "mkdir -p ${file%/*} && echo $(printf %q "${line:6}") >>$file"
     fi

@@ -139,7 +139,7 @@ must_on() { on_host "$@" >>"$DIR/lab.log" 2>&1 || fail "$1: this failed: $3 (see
 create_repmgr_database() {
   local role
   role=$(repmgr_role)
-  must_on "$1" postgres "export PGPORT=$(server_port); createuser -s $role && createdb -O $role $(repmgr_database)"
+  must_on "$1" postgres "export $(server_variables); createuser -s $role && createdb -O $role $(repmgr_database)"
   ! is_custom || set_password "$1" "$role" "$ROLE_PASSWORD"
 }
 
@@ -151,7 +151,7 @@ options_to_reach() {
 quickstart_primary() {
   must_on "$1" root "systemctl start $(unit)"
   create_repmgr_database "$1"
-  must_on "$1" postgres "psql -Xq -p $(server_port) -f /run/lab/clients.sql"
+  must_on "$1" postgres "$(server_variables) psql -Xq -f /run/lab/clients.sql"
   ! is_custom || set_password "$1" app "$APP_PASSWORD"
   must_on "$1" postgres "$(repmgr_on_hosts) primary register"
 }
@@ -190,9 +190,9 @@ make_hosts() {
   quickstart_primary "$PRIMARY"
   # Each clone forces a checkpoint, which would remove the WAL that another clone has yet to fetch: repmgr's quick start
   # sets no wal_keep_size. A replication slot keeps that WAL until all standbys are streaming.
-  must_on "$PRIMARY" postgres "psql -p $(server_port) -Xqc \"SELECT pg_create_physical_replication_slot('lab_clones', true)\""
+  must_on "$PRIMARY" postgres "$(server_variables) psql -Xqc \"SELECT pg_create_physical_replication_slot('lab_clones', true)\""
   in_parallel quickstart_standby "${standbys[@]}"
-  must_on "$PRIMARY" postgres "psql -p $(server_port) -Xqc \"SELECT pg_drop_replication_slot('lab_clones')\""
+  must_on "$PRIMARY" postgres "$(server_variables) psql -Xqc \"SELECT pg_drop_replication_slot('lab_clones')\""
   in_parallel quickstart_witness "${witnesses[@]}"
 }
 

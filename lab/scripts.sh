@@ -43,7 +43,7 @@ link_data_parent() {
 # The shell code that precedes a command of `type`. primgr has to find the port by itself.
 typing_aids() {
   say "role=$(repmgr_role) database=$(repmgr_database)"
-  ! is_custom || say "export PGPORT=$CUSTOM_PORT; primgr() { env -u PGPORT primgr \"\$@\"; }"
+  ! is_custom || say "export $(server_variables); primgr() { env -u PGHOST -u PGPORT primgr \"\$@\"; }"
   say "repmgr() { command $(repmgr_on_hosts) \"\$@\"; }"
 }
 
