@@ -12,6 +12,9 @@
 
 namespace primgr {
 
+// Printed in place of a password or another secret.
+constexpr const char* secret_mask = "********";
+
 // The text without spaces, tabs and CRs at both ends.
 std::string_view trimmed(std::string_view text);
 

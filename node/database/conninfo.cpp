@@ -219,7 +219,7 @@ std::string print_conninfo(const std::string& conninfo, bool secrets_left_out) {
                            (keyword == "dbname" && strpbrk(option->val, "@="));
     if (is_secret && secrets_left_out) continue;
     text += (text.empty() ? "" : " ") + std::string(keyword) + "=" +
-            quoted_value(is_secret ? "********" : option->val);
+            quoted_value(is_secret ? secret_mask : option->val);
   }
   return text;
 }

@@ -1,5 +1,6 @@
 #include "ops/setup/by_hand.hpp"
 
+#include "base/text.hpp"
 #include "ops/host/actions/plan_output.hpp"
 #include "ops/setup/repmgrd_service.hpp"
 
@@ -19,7 +20,8 @@ std::string print_changes_by_hand(Plan plan) {
     if (std::holds_alternative<Wait_For_Repmgrd>(action.operation)) continue;
     text += "  " + print_action(action, ++number, host.name());
   }
-  if (text.find("********") != text.npos) text += "  Keep your own values in place of the stars.\n";
+  if (text.find(secret_mask) != text.npos)
+    text += "  Keep your own values in place of the stars.\n";
   return text;
 }
 

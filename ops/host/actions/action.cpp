@@ -36,7 +36,7 @@ std::string shown_validation(const std::string& command) {
   Strings shown;
   for (const std::string& word : split(own, ' ')) {
     const bool is_harmless = word.starts_with('/') || word.starts_with('%') || shown.empty();
-    shown.push_back(word.empty() || (is_harmless && is_word(word, "/%._-")) ? word : "********");
+    shown.push_back(word.empty() || (is_harmless && is_word(word, "/%._-")) ? word : secret_mask);
   }
   return command.substr(0, command.rfind(own)) + joined(shown, " ");
 }

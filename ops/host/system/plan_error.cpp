@@ -34,7 +34,7 @@ std::string without_passwords(const std::string& output) {
       const std::size_t at = lowered.find(mark);
       if (at != line.npos) end = std::min(end, at + mark.size());
     }
-    if (end != line.npos) line.replace(end, line.npos, "********");
+    if (end != line.npos) line.replace(end, line.npos, secret_mask);
   }
   return joined(lines, "\n");
 }

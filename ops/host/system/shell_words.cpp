@@ -89,7 +89,7 @@ std::string mask_secrets(const std::string& line) {
   std::string masked;
   for (std::string_view rest = line; !rest.empty();) {
     const std::size_t size = rest.front() == '=' ? 0 : measure_secret(masked, rest);
-    masked += size == 0 ? rest.substr(0, 1) : "********";
+    masked += size == 0 ? rest.substr(0, 1) : secret_mask;
     rest.remove_prefix(std::max<std::size_t>(size, 1));
   }
   return masked;
