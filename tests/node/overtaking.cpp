@@ -16,7 +16,7 @@ using namespace primgr;
 namespace {
 
 // n1 is the primary, n2 its standby, and n3 a standby or a witness. The primary writes without a
-// pause. They have one clock.
+// pause, unless `is_idle` is set. They have one clock.
 class Overtaking_Cluster {
  public:
   struct Database {
@@ -55,7 +55,7 @@ class Overtaking_Cluster {
   void promote(int id) { databases[id] = {.names = id}; }
   void pass(Time time) {
     for (const Time end = now + time; now < end; now += 100ms) {
-      ++wal_;
+      if (!is_idle) ++wal_;
       for (auto& [id, daemon] : daemons_) daemon->now = now;
       for (auto& [id, daemon] : daemons_) daemon->look(facts_of(id));
       if (const int id = primary()) served[id] += 100ms;
@@ -74,6 +74,7 @@ class Overtaking_Cluster {
   std::set<std::pair<int, int>> cut;  // the lower node_id first
   std::map<int, Time> served;         // for how long each node has been Primary
   bool has_older_n1 = false;          // n1 reports what version 2.6 does
+  bool is_idle = false;
   Time now = 1000s;
 
  private:
@@ -124,7 +125,7 @@ class Overtaking_Cluster {
     for (const int other : {1, 2, 3}) {
       const Database& its = databases[other];
       if (is_standby(other) && its.names == id && its.up && !its.promoting && reaches(id, other)) {
-        flushed_[{id, other}] = wal_ - 1;
+        flushed_[{id, other}] = is_idle ? wal_ : wal_ - 1;
       }
       // The row of a standby that is gone stays, as until wal_sender_timeout.
       if (!flushed_.contains({id, other})) continue;
@@ -269,6 +270,42 @@ TEST_CASE("a standby that only lagged, or whose daemon was down, is not void") {
   }
   nodes.databases[3].names = 2;
   nodes.pass(5s);
+  CHECK(nodes.primary() == 2);
+}
+
+TEST_CASE("on an idle primary, the bound counts from the first WAL that a cut-off standby lacks") {
+  Overtaking_Cluster nodes("witness");
+  nodes.is_idle = true;
+  nodes.pass(2s);
+  nodes.cut.insert({1, 2});
+  nodes.promote(2);
+  nodes.pass(30s);
+  CHECK(nodes.report(3).overtaken.empty());
+
+  nodes.is_idle = false;
+  SUBCASE("the writes go on") {}
+  SUBCASE("there is one commit") {
+    nodes.pass(100ms);
+    nodes.is_idle = true;
+  }
+  nodes.pass(6s);
+  nodes.databases[1].up = false;
+  nodes.databases[3].names = 2;
+  nodes.pass(20s);
+  CHECK(nodes.report(3).overtaken == Names{"n2"});
+  CHECK(nodes.served[2] == 0s);
+}
+
+TEST_CASE("the standby of an idle primary can take over although its daemon was down") {
+  Overtaking_Cluster nodes("witness");
+  nodes.is_idle = true;
+  nodes.stop_daemon(2);
+  nodes.pass(30s);
+  nodes.power_off(1);
+  nodes.promote(2);
+  nodes.boot(2);
+  nodes.databases[3].names = 2;
+  nodes.pass(10s);
   CHECK(nodes.primary() == 2);
 }
 
