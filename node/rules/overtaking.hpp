@@ -46,8 +46,9 @@
 // The argument needs voters that reach P at its own address, because a request for a vote alone
 // must change nothing durable. All times are those of one clock, or ages.
 //
-// If P is idle, all of this counts from the first WAL that B lacks, before which nothing can be
-// lost. Until then, the row of a B that is cut off looks like that of any standby (confirms_wal()).
+// If P is idle, all of this counts from when it first flushes WAL that B lacks. Until then, the row
+// of a B that is cut off looks like that of any standby (confirms_wal()), and B can lack only
+// asynchronous commits, which a crash of P would lose as well.
 //
 // Why no ordinary failover is refused. A standby that confirms WAL is not reported, even if its
 // daemon is down. A standby that only lags is seen as a standby, or else it reports afterwards how
