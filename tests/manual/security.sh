@@ -1,7 +1,8 @@
 #!/bin/bash
 # security.sh health-check|managed: the keys and the TLS of doc/security.md, on three nodes and a witness.
-# play: health-check
-# play: managed
+# Each health check is a TLS handshake. At README's interval, two such clusters overload two processors.
+# play serially: health-check
+# play serially: managed
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"
 # shellcheck source=tests/manual/library/options.sh
