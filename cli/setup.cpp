@@ -156,7 +156,10 @@ class Setup_Run : Reporter {
         failover != plan.repmgr_settings().end() && failover->second == "automatic";
     if (is_automatic && !plan.actions().empty()) {
       const bool is_witness = inputs_.host.row() && inputs_.is_witness();
-      const std::string text = describe_failover(plan.repmgr_settings(), is_witness);
+      Repmgrd_Times times = read_times(plan.repmgr_settings());
+      times.vote_lease = inputs_.host.agent.config.node.vote_lease;
+      times.check_delay = inputs_.host.agent.config.node.check_delay;
+      const std::string text = describe_failover(times, is_witness);
       for (const std::string& line : split(text, '\n')) {
         if (!line.empty()) plan.note(line);
       }

@@ -98,7 +98,7 @@ Time disconnecting(const Repmgrd_Times& times) {
 }  // namespace
 
 Time Repmgrd_Times::after_crash() const {
-  return write_downtime(*this, 0s, 0s);
+  return std::max(write_downtime(*this, 0s, 0s), check_delay);
 }
 
 // After each successful probe, repmgrd sends a query on its old connection. If the host vanishes
@@ -108,7 +108,8 @@ std::optional<Time> Repmgrd_Times::after_lost_host() const {
   // A probe by query begins with a cancel request, to which connect_timeout does not apply.
   const Time cancel = checks_by_query ? connecting_time(0s, user_timeout) : 0s;
   const Time probe = cancel + connecting_time(connect_timeout, user_timeout);
-  return write_downtime(*this, probe, attempt_timeout(*this)) + disconnecting(*this);
+  return std::max(write_downtime(*this, probe, attempt_timeout(*this)) + disconnecting(*this),
+                  vote_lease);
 }
 
 std::vector<std::string> Repmgrd_Times::unknowns() const {
@@ -451,14 +452,15 @@ std::string describe_downtime(const Repmgrd_Times& times, bool uses_setup) {
     return text + " That includes the time added by " + joined(delays) +
            ", which --outage does not change.";
   }
-  constexpr Time long_downtime = 20s;
-  if (!uses_setup || (lost && *lost <= long_downtime)) return text;
-  return text + " `primgr --setup --outage " + print_duration(suggested_outage) +
-         "` on each node reduces that to " + whole_seconds(suggested_outage) + ".";
+  const Time outage =
+      std::max<Time>(suggested_outage, std::chrono::ceil<std::chrono::seconds>(times.vote_lease));
+  constexpr Time small_gain = 5s;
+  if (!uses_setup || (lost && *lost <= outage + small_gain)) return text;
+  return text + " `primgr --setup --outage " + print_duration(outage) +
+         "` on each node reduces that to " + whole_seconds(outage) + ".";
 }
 
-std::string describe_failover(const Repmgr_Settings& settings, bool is_witness) {
-  const Repmgrd_Times times = read_times(settings);
+std::string describe_failover(const Repmgrd_Times& times, bool is_witness) {
   // The election begins if the probe and all attempts fail. An attempt sends its last SYN one
   // second before it gives up.
   const Time attempt = attempt_timeout(times);

@@ -54,6 +54,9 @@ struct Repmgrd_Times {
   // have.
   Time replay = 0s;
   bool asks_primgr = false;  // failover_validation_command runs --validate-failover
+  // primgr's timing. The successor gets the votes check_delay after a crash at the earliest, and
+  // vote_lease after the loss of the host. Zero: not known. Only the downtimes depend on them.
+  Time vote_lease = 0s, check_delay = 0s;
 
   // The mean write downtime if the server crashes and its host keeps running, so that each attempt
   // to connect is refused at once. It is a lower bound unless unknowns() is empty.
@@ -121,7 +124,7 @@ std::string describe_downtime(const Repmgrd_Times& times, bool uses_setup = true
 // The last paragraph of --setup: the write downtime with these settings, what is enough to trigger
 // a failover, and which network they need. One sentence or two on each line. The settings of a
 // witness do not tell whether the standbys wait for a restart.
-std::string describe_failover(const Repmgr_Settings& settings, bool is_witness = false);
+std::string describe_failover(const Repmgrd_Times& times, bool is_witness = false);
 
 // Whether a Boolean setting is there, and true.
 bool setting_is_on(const Repmgr_Settings& settings, const char* name);

@@ -242,6 +242,14 @@ void compare_outage(const Inputs& inputs, Plan& plan) {
   plan.set_repmgr_keys(
       "Set repmgr's timeouts for a write downtime of " + print_duration(*inputs.outage),
       {settings.begin(), settings.end()});
+  if (const Time lease = inputs.host.agent.config.node.vote_lease; lease > *inputs.outage) {
+    plan.note(
+        "Warning: --outage " + print_duration(*inputs.outage) +
+        " cannot be met with vote_lease = " + print_duration(lease) +
+        ", because after the loss of the primary's host, writes stop until its leases have "
+        "expired. Choose an --outage of at least that length, or see \"Change the timing\" in "
+        "the manual's loadbalancer.md.");
+  }
   if (inputs.host.repmgr.version == "5.2.0") {
     plan.note(
         "repmgr 5.2.0 ignores reconnect_interval and always waits for 1 s, so it promotes earlier "

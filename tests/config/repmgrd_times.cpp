@@ -152,15 +152,36 @@ TEST_CASE("what --setup adds to follow_command can be removed, and does no harm 
 }
 
 TEST_CASE("--setup says how long a failover takes, what triggers one, and which network it needs") {
-  const std::string shortest = describe_failover(set_up_with(8s));
+  const std::string shortest = describe_failover(read_times(set_up_with(8s)));
   CHECK(shortest.find("about 2 s after a crash, and for 8 s if") != std::string::npos);
   CHECK(shortest.find("Any restart of PostgreSQL") != std::string::npos);
   CHECK(shortest.find("never interrupted for 3 s or longer") != std::string::npos);
-  CHECK(describe_failover(set_up_with(8s), true).find("restart") == std::string::npos);
-  const std::string defaults = describe_failover(set_up_with(69s));
+  CHECK(describe_failover(read_times(set_up_with(8s)), true).find("restart") == std::string::npos);
+  const std::string defaults = describe_failover(read_times(set_up_with(69s)));
   CHECK(defaults.find("about 52 s after a crash, and for 68 s if") != std::string::npos);
   CHECK(defaults.find("`primgr --setup --outage 15s`") != std::string::npos);
   CHECK(defaults.find("if it takes 50 s") != std::string::npos);
+}
+
+TEST_CASE("no downtime is shorter than the timing allows, but the veto's times stay") {
+  const Repmgrd_Times fast = read_times(set_up_with(8s));
+  Repmgrd_Times tolerant = fast;
+  tolerant.vote_lease = 14s;
+  tolerant.check_delay = 7s;
+  CHECK(describe_failover(tolerant).find("7 s after a crash, and for 14 s") != std::string::npos);
+  CHECK(tolerant.after_failed_restart() == 7s);
+  CHECK(tolerant.restart_patience() == fast.restart_patience());
+  CHECK(tolerant.longest_failover() == fast.longest_failover());
+}
+
+TEST_CASE("no --outage is suggested that the lease rules out") {
+  const auto describe_with_long_lease = [](Time outage) {
+    Repmgrd_Times times = read_times(set_up_with(outage));
+    times.vote_lease = 24s;
+    return describe_downtime(times);
+  };
+  CHECK(describe_with_long_lease(15s).ends_with("for 24 s if the host is lost."));
+  CHECK(describe_with_long_lease(69s).ends_with("24s` on each node reduces that to 24 s."));
 }
 
 TEST_CASE("with the veto, a restart gets the time of a lost host, and ends within --outage") {
@@ -173,8 +194,8 @@ TEST_CASE("with the veto, a restart gets the time of a lost host, and ends withi
     CHECK(times.after_failed_restart() <= times.after_lost_host());
     CHECK(times.longest_failover() > times.after_lost_host());
   }
-  CHECK(describe_failover(set_up_with(15s, veto)).find("no failover if it takes less than 11 s") !=
-        std::string::npos);
+  CHECK(describe_failover(read_times(set_up_with(15s, veto)))
+            .find("no failover if it takes less than 11 s") != std::string::npos);
   Repmgrd_Times impatient = read_times(set_up_with(15s, veto));
   impatient.notification_timeout = 10;
   CHECK(impatient.restart_patience() == 7s);

@@ -528,6 +528,22 @@ Row_Cases repmgr_cases() {
        on_primary,
        [](auto& e) { e.inputs.outage = 15s; },
        {"reconnect_attempts = "}},
+      {"outage",
+       "longer than the lease",
+       on_primary,
+       [](auto& e) {
+         e.inputs.outage = 15s;
+         e.host.agent.config.node.vote_lease = 14s;
+       },
+       {"reconnect_attempts = "}},
+      {"outage",
+       "shorter than the lease",
+       on_primary,
+       [](auto& e) {
+         e.inputs.outage = 8s;
+         e.host.agent.config.node.vote_lease = 14s;
+       },
+       {.action = "reconnect_attempts = ", .remark = "cannot be met with vote_lease = 14s"}},
       {"repmgrd-service",
        "stopped",
        on_primary,
