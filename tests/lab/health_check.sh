@@ -318,9 +318,14 @@ live_through() {
   count_commits
 }
 
+boot_id_of_daemon() { on "$1" root "cat /proc/\$(systemctl show -P MainPID primgr)/root/proc/sys/kernel/random/boot_id"; }
+
 reboot_follower() {
+  local before
+  before=$(boot_id_of_daemon "$1")
   lab/lab reboot "$1"
   await "$1 knows the primary again" says "$1" 'primgr --once real-primary' "$primary"
+  [[ $(boot_id_of_daemon "$1") != "$before" ]] || fail "the daemon on $1 sees a new boot ID"
 }
 
 live_first_month() {
