@@ -175,7 +175,7 @@ wait_for_repmgrd() {
 # Until every primgr says what it should and HAProxy has seen it.
 wait_until_settled() {
   local name deadline=$((SECONDS + PATIENCE))
-  # For one lease of 3 s it has no votes, so few questions are enough: each takes processes.
+  # For one lease it has no votes, so few questions are enough: each takes processes.
   sleep 2
   until [[ $(ask "$PRIMARY" /state) == *' 200' ]] || ((SECONDS >= deadline)); do sleep 0.25; done
   until all_vote && verb_states | settled && { [[ -z $OPT_HAPROXY ]] || haproxy_open; }; do

@@ -5,12 +5,12 @@
 
 declare -a OPT_NAMES=() OPT_SITES=() OPT_WITNESSES=() OPT_SET=() OPT_REPMGR_SET=() OPT_POSTGRES_SET=()
 OPT_NODES='' OPT_REPMGRD=yes OPT_HAPROXY=yes OPT_WAIT=yes OPT_STATE_FILE='' OPT_TLS='' OPT_SSH='' OPT_PRIMGR_USER='' OPT_HOSTS='' OPT_BARE=''
-OPT_WAL_SEGSIZE='' OPT_ON_DISK='' OPT_EXT4='' OPT_SYNCHRONOUS='' OPT_NO_SETUP='' OPT_CUSTOM=''
+OPT_WAL_SEGSIZE='' OPT_ON_DISK='' OPT_EXT4='' OPT_SYNCHRONOUS='' OPT_NO_SETUP='' OPT_CUSTOM='' OPT_TIMING=${LAB_TIMING:-}
 
 parse_up() {
   while (($#)); do
     case $1 in
-      --hosts | --nodes | --names | --site | --primgr-user | --set | --repmgr-set | --postgres-set | --wal-segsize)
+      --hosts | --nodes | --names | --site | --primgr-user | --set | --repmgr-set | --postgres-set | --wal-segsize | --timing)
         (($# > 1)) || wrong "$1 wants a value" ;;&
       --nodes) [[ $2 =~ ^[1-9][0-9]?$ ]] || wrong "--nodes: '$2' is no number of nodes"; OPT_NODES=$2; shift ;;
       --names) IFS=, read -r -a OPT_NAMES <<<"$2"; shift ;;
@@ -21,6 +21,7 @@ parse_up() {
       --repmgr-set) [[ $2 == *=* ]] || wrong "--repmgr-set: '$2' is not 'key = value'"; OPT_REPMGR_SET+=("$2"); shift ;;
       --postgres-set) [[ $2 == *=* ]] || wrong "--postgres-set: '$2' is not 'key = value'"; OPT_POSTGRES_SET+=("$2"); shift ;;
       --hosts) [[ $2 == debian || $2 == redhat ]] || wrong "--hosts: debian or redhat"; OPT_HOSTS=$2; shift ;;
+      --timing) OPT_TIMING=$2; shift ;;
       --bare) OPT_BARE=yes ;;
       --no-setup) OPT_NO_SETUP=yes ;;
       --custom) OPT_CUSTOM=yes ;;
@@ -41,6 +42,8 @@ parse_up() {
     esac
     shift
   done
+  if [[ $OPT_BARE ]]; then : "${OPT_TIMING:=tolerant}"; else : "${OPT_TIMING:=fast}"; fi
+  [[ $OPT_TIMING == fast || $OPT_TIMING == tolerant ]] || wrong '--timing and LAB_TIMING: fast or tolerant'
   [[ -n $OPT_HOSTS || -z $OPT_WAL_SEGSIZE ]] || wrong '--wal-segsize goes with --hosts'
   [[ -n $OPT_HOSTS || -z $OPT_CUSTOM ]] || wrong '--custom goes with --hosts'
   [[ -z $OPT_NO_SETUP || ($OPT_HOSTS && -z $OPT_BARE) ]] || wrong '--no-setup goes with --hosts, and without --bare'
@@ -185,7 +188,7 @@ describe_lab() {
   plan_nodes
   read -r _ PRIMARY _ <"$DIR/nodes"
   {
-    for name in LAB_NET HUB_NS WRITE_HOST WRITE_PORT READ_PORT PORTS_LINK PGBIN OPT_CUSTOM \
+    for name in LAB_NET HUB_NS WRITE_HOST WRITE_PORT READ_PORT PORTS_LINK PGBIN OPT_CUSTOM OPT_TIMING \
       OPT_REPMGRD OPT_HAPROXY OPT_STATE_FILE OPT_TLS OPT_SSH OPT_PRIMGR_USER OPT_HOSTS OPT_BARE OPT_NO_SETUP OPT_WAL_SEGSIZE OPT_ON_DISK OPT_EXT4; do
       say "$name=${!name}"
     done
@@ -233,6 +236,7 @@ made_from() {
     # Of repmgr.conf only what is registered. The rest is set in the copy.
     printf '%s\n' "${OPT_REPMGR_SET[@]}" | grep -E '^(conninfo|location|priority)' || true
     [[ $1 == bare ]] || cksum <"$PRIMGR"
+    [[ $1 == bare ]] || say "$OPT_TIMING"
     [[ $1 == bare || -z $OPT_NO_SETUP ]] || say no-setup
   else
     printf '%s\n' "${OPT_REPMGR_SET[@]}"
@@ -320,6 +324,8 @@ add_to_cache() {
 ##     --custom                          with --hosts: node n1 is on host-n1, and its name does not resolve; conninfo has addresses,
 ##                                       port 5544, the role ha_admin and the database ha_catalog; passwords are in ~/.pgpass;
 ##                                       only postgres can read repmgr.conf. Settings are adapted like the commands of `type`
+##     --timing fast|tolerant            of primgr.conf and of HAProxy's checks; with --bare, of a later installation. The default
+##                                       is LAB_TIMING, or else fast, but with --bare tolerant, as the manual has it
 ##     --wal-segsize MB                  with --hosts, instead of 16; other nodes always have 1
 ##     --on-disk                         with --hosts debian: /var/lib/postgresql is in the lab's directory, and not in memory
 ##     --ext4                            with --hosts: all that a host stores is on a loop device, whose unsynchronized writes

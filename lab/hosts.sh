@@ -238,11 +238,16 @@ save_host() {
 # The settings that cannot be there while the hosts are made: primgr's own, and a synchronous standby, for which every commit
 # would wait.
 set_late() {
+  local line KEY
   if [[ -n $OPT_SYNCHRONOUS ]]; then
     set_lines "$1" "$OPT_SYNCHRONOUS" >>"/proc/$(first_pid "$1")/root$(settings_on_hosts)/postgresql.conf"
     must_on "$1" root "systemctl reload $(unit)"
   fi
   if ((${#OPT_SET[@]})) && [[ -z $OPT_BARE ]]; then
+    for line in "${OPT_SET[@]}"; do
+      key_of "$line"
+      must_on "$1" root "test ! -e /etc/primgr.conf || sed -i '/^$KEY *=/d' /etc/primgr.conf"
+    done
     set_lines "$1" "${OPT_SET[@]}" >>"$DIR/$1/primgr.conf"
     must_on "$1" root 'systemctl restart primgr'
   fi

@@ -1,8 +1,12 @@
 # shellcheck shell=bash disable=SC2153
 # Part of lab/lab: puts primgr on the hosts, at either level, by the commands that the manual prints.
 
-# printed_commands PAGE HEADING
-printed_commands() { "$HERE/commands" "$HERE/../$1" "$2"; }
+# printed_commands PAGE HEADING: for the fast timing, without the command that sets the tolerant one.
+printed_commands() {
+  local omission=''
+  [[ $OPT_TIMING == tolerant ]] || omission=/vote_lease/d
+  "$HERE/commands" "$HERE/../$1" "$2" | sed "$omission"
+}
 
 # follow_commands [eventually]: runs and prints the lines of printed_commands on its standard input; with `eventually`, each until it
 # succeeds. The nodes may have other names here.
@@ -44,6 +48,13 @@ with_own_servers() {
       *) say "$line" ;;
     esac
   done
+}
+
+# Copies the manual's lines of haproxy.cfg, with the checks of this lab's timing.
+with_own_timing() {
+  if [[ $OPT_TIMING == tolerant ]]; then cat; return; fi
+  sed -e '/ default-server /s/ inter .* rise / inter 150ms fastinter 100ms fall 3 rise /' -e 's/&delay=20s/\&delay=10s/' \
+    -e '/ server timer /s/ inter [^ ]*/ inter 300ms/'
 }
 
 managed_node_commands() {
@@ -101,7 +112,7 @@ replace_write_section() {
   ! grep -q '^listen postgres_write' "$file" || return 0
   {
     sed '/^defaults/,$d' "$file"
-    { haproxy_lines README.md && haproxy_lines doc/loadbalancer.md; } | with_own_servers
+    { haproxy_lines README.md && haproxy_lines doc/loadbalancer.md; } | with_own_servers | with_own_timing
     sed -n '/^defaults/,$p' "$file" | awk '/^[a-z]/ { is_old = ($0 == "listen old_write") } !is_old'
   } >"$DIR/edited.cfg"
   cat "$DIR/edited.cfg" >"$file"

@@ -84,6 +84,7 @@ configure() {
   [[ -z $OPT_STATE_FILE ]] || install -d -m 700 "${owner[@]}" "$STATE_DIR/$name.d"
   {
     fill primgr.conf "$name"
+    [[ $OPT_TIMING == fast ]] || fill primgr-tolerant.conf
     [[ -z $OPT_STATE_FILE ]] || fill primgr-state.conf "$name"
     [[ -z $OPT_TLS ]] || fill primgr-tls.conf "$name"
     # With one address for all, a node is known by its port.
