@@ -87,9 +87,9 @@ done
 [ "$refused" ] || exit 0
 cat >&2 <<REFUSED
 primgr: this version refuses the configuration of:$refused
-primgr: what runs was left alone, and goes on as the version before, until it is restarted.
-primgr: what is wrong: journalctl -u ${refused##* }; or: primgr --check-config (an instance: --config /etc/primgr/NAME.conf)
-primgr: mend the configuration, then: systemctl restart$refused
+primgr: a running daemon was not restarted, so it still runs the previous version.
+primgr: to see the error, run journalctl -u ${refused##* }, or primgr --check-config (for an instance, with --config /etc/primgr/NAME.conf)
+primgr: correct the configuration, and then run: systemctl restart$refused
 REFUSED
 exit 1
 
