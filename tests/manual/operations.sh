@@ -10,6 +10,26 @@
 serves_reads() { [[ $(lab/lab http "$1" /replica) == 'HTTP/1.1 200 '* ]]; }
 is_drained() { lab/lab http "$1" /replica | grep 'replacing a disk'; }
 has_interval() { [[ $(sql "$1" 'SHOW wal_retrieve_retry_interval') == 500ms ]]; }
+is_inactive() { [[ $(sql "$primary" "SELECT active FROM repmgr.nodes WHERE node_name = '$1'" repmgr) == f ]]; }
+
+# What dpkg does if it upgrades PostgreSQL and repmgr in one run.
+imitate_minor_upgrade() {
+  lab/lab stop "$1"
+  await "$1 is marked as inactive" is_inactive "$1"
+  on "$1" root 'systemctl restart repmgrd' || true
+  await "repmgrd has ended on $1" on "$1" root '! pgrep -x repmgrd'
+  lab/lab start "$1"
+  await "$1 is a standby again" answers "$1" 202
+}
+
+# is_healthy_or_repair NODE: runs the repair that --status prints for that node, if there is one.
+is_healthy_or_repair() {
+  local status step
+  status=$(is_healthy_or_follow_advice) && return
+  printf '%s\n' "$status"
+  step=$(grep -m 1 "^    root@$1# primgr --repair" <<<"$status") && on "$1" root "${step#*# }"
+  false
+}
 
 cluster_with_past "$1"
 start_client
@@ -46,5 +66,11 @@ find_primary "$primary"
 await_healthy
 wait "$drill" || fail "the drill works: $(<"$LAB_DIR/drill")"
 grep 'Lost: 0 of' "$LAB_DIR/drill" || fail "the drill loses no row: $(<"$LAB_DIR/drill")"
+
+# "Minor upgrade of PostgreSQL": the steps of --status must be enough for the failover below.
+for node in "${standbys[@]}"; do
+  imitate_minor_upgrade "$node"
+  await 'the steps of --status make the cluster HEALTHY' is_healthy_or_repair "$node"
+done
 
 fail_over_and_count
