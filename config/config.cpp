@@ -136,6 +136,12 @@ void lengthen_lease(Config& config, const Places& places) {
 void check_combinations(Config& config, const Places& places) {
   const Node_Settings& node = config.node;
   lengthen_lease(config, places);
+  if (node.switchover_delay > node.check_delay) {
+    throw Input_Error(place_of(places, {"switchover_delay"}) + "switchover_delay (" +
+                      print_duration(*node.switchover_delay) +
+                      ") must not be longer than check_delay (" + print_duration(node.check_delay) +
+                      "): lower it, or remove the line");
+  }
   if (node.cache_ttl <= node.refresh_interval) {
     throw Input_Error(place_of(places, {"cache_ttl", "refresh_interval"}) + "cache_ttl (" +
                       print_duration(node.cache_ttl) + ") must be longer than refresh_interval (" +

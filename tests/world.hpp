@@ -53,6 +53,9 @@ Ask_Peer as_text(Http_Get get, const std::map<std::string, std::string>* found_a
 // No peer answers.
 void no_peers(const Question& question, Time, const std::function<void(Replied)>& done);
 
+// The timing that the guides install.
+inline constexpr Timing tolerant_timing{{14s, 7s}, 1s};
+
 // The clock stands still until the test moves it. The database and the peers answer what the test
 // chooses. The peers answer at once, or on release().
 struct World {
@@ -65,6 +68,13 @@ struct World {
   static Node_Settings named(const std::string& name) {
     Node_Settings settings;
     settings.node_name = name;
+    return settings;
+  }
+  static Node_Settings named(const std::string& name, const Timing& timing) {
+    Node_Settings settings = named(name);
+    settings.vote_lease = timing.vote_lease;
+    settings.check_delay = timing.check_delay;
+    settings.switchover_delay = timing.switchover_delay;
     return settings;
   }
 

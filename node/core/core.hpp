@@ -49,8 +49,9 @@ struct Core_Settings {
   Time peer_timeout = std::chrono::seconds(1);
   Time refresh_interval = std::chrono::seconds(1);
   Time cache_ttl = std::chrono::seconds(20);
-  Time vote_lease = std::chrono::seconds(4);   // for how long this node promises its vote
-  Time check_delay = std::chrono::seconds(1);  // how long a node may be used after its last 200
+  Time vote_lease = default_timing.vote_lease;    // for how long this node promises its vote
+  Time check_delay = default_timing.check_delay;  // how long a node may be used after its last 200
+  std::optional<Time> switchover_delay = {};      // see hand_back_delay(); none: check_delay
   bool consensus_cluster = false;  // all nodes of the cluster vote, not only those of the site
   bool keeps_lists = true;         // lists survive a restart; false: there is no state_directory
   // Tells this daemon from others that have its name, or its database: it has another host, network
@@ -59,8 +60,13 @@ struct Core_Settings {
   std::string instance = {};
   // false (--once): reads which node the others name, and asks for no votes
   bool asks_for_votes = true;
-  // For how long a primary that returns waits for a node that is being promoted.
+  // For how long a primary that returns waits for a node that is being promoted. That wait
+  // ends as soon as the voters follow the other node, so it does not depend on the lease.
   Time promotion_wait = std::chrono::seconds(15);
+
+  Timing timing() const {
+    return {{vote_lease, check_delay}, switchover_delay.value_or(check_delay)};
+  }
 };
 
 // The shortest time from one query of the database to the next.

@@ -437,7 +437,8 @@ std::optional<Time> votes_over_at(const Core& core, Time now) {
     const auto is_against = [&](const Voter_List& list) { return names_another(list, tally); };
     if (std::ranges::none_of(core.required(), is_against)) return std::nullopt;
   }
-  return core.last_200 ? hand_back_due(*core.last_200, core.settings.check_delay) : now;
+  const Time delay = hand_back_delay(core.settings.timing(), core.decision.state);
+  return core.last_200 ? hand_back_due(*core.last_200, delay) : now;
 }
 
 // First drops the votes, so that this node does not count a vote that it hands back. Then sends the

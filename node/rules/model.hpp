@@ -401,6 +401,12 @@ struct Vote {
 struct Lease {
   Time vote_lease{}, check_delay{};
 };
+// A node's timing. switchover_delay is the value in force, which is check_delay at most.
+struct Timing : Lease {
+  Time switchover_delay{};
+};
+inline constexpr Timing default_timing{{4s, 1s}, 1s};
+
 using Votes = std::map<int, Vote>;  // by the voter's node_id
 
 // A voter as it is shown to users (/node, the log).

@@ -46,9 +46,8 @@ namespace primgr {
 //   from n2 while n2 votes for n1.
 // - "A voter that was idle still is": the time after its last report counts.
 //
-// The promise of a voter ends check_delay or more after the last 200 that rests on it
-// (node/rules/voting.hpp), so the time in which a load balancer still uses an old Primary counts as
-// well.
+// The promise of a voter ends hand_back_delay() or more after the last 200 that rests on it
+// (node/rules/voting.hpp), so the time in which an old Primary still gets writes counts as well.
 
 // An interval of time, both ends included.
 struct Interval {

@@ -109,8 +109,8 @@ bool is_promised_to(const Grant& promise, const Caller& candidate);
 //
 // Why a load balancer never uses two: it may use a node for check_delay after the node's last 200.
 // A vote expires check_delay before its promise does. A promise that ends early, by hand_back(),
-// ends check_delay after the last 200 (hand_back_due()). So when another node can first answer 200,
-// no load balancer uses the previous one.
+// ends hand_back_delay() after the last 200. So when another node can first answer 200, no client
+// of a load balancer can commit on the previous one.
 Ballot cast_vote(const Grant& last, std::string_view named, const Caller& candidate, Time now);
 
 // The promise to a candidate to which cast_vote() grants a vote until `until`. A candidate shows
@@ -136,10 +136,23 @@ Grant promise_vote(const Grant& last, const Caller& candidate, std::string_view 
 // only costs time.
 Grant hand_back(const Grant& last, std::string_view candidate, std::string_view token);
 
-// When a node whose last 200 was written at `last_200` may hand its votes back: check_delay and 1 %
+// For how long after its last 200 a former primary in that state keeps its votes.
+//
+// check_delay covers a load balancer whose checks get no answer. A standby need not wait for that,
+// because it commits nothing, whoever routes to it. A server that is Unknown accepts writes, and
+// one that is Down may only hang, or start again as a primary.
+//
+// A standby can be promoted again, however. So switchover_delay must cover the time that a load
+// balancer needs to obey a refusal. One exception remains: the standby is promoted again within
+// check_delay of its last 200, while a load balancer has missed its refusals.
+inline Time hand_back_delay(const Timing& timing, State state) {
+  return state == State::standby ? timing.switchover_delay : timing.check_delay;
+}
+
+// When a node whose last 200 was written at `last_200` may hand its votes back: that delay and 1 %
 // of it later.
-inline Time hand_back_due(Time last_200, Time check_delay) {
-  return last_200 + check_delay + check_delay / 100;
+inline Time hand_back_due(Time last_200, Time delay) {
+  return last_200 + delay + delay / 100;
 }
 
 // How long a vote counts. This is shorter than the promise, by 1 %, a margin for clocks that tick

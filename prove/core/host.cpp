@@ -237,7 +237,11 @@ void Host::decide(Store store) {
   if (settings->left_out == Left_Out::hand_back_delay) core.last_200.reset();
   const auto members = core.members.all;
   const auto parts = core.parts;
+  const Timing timing = core.settings.timing();
+  if (settings->left_out == Left_Out::only_standbys)
+    core.settings.check_delay = timing.switchover_delay;
   run(Turn{Phase::hand_back});
+  core.settings.check_delay = timing.check_delay;
   if (settings->left_out == Left_Out::votes_dropped) {
     for (const auto& [id, member] : members) core.members.all[id].vote = member.vote;
     core.parts = parts;

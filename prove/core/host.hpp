@@ -27,6 +27,7 @@ enum class Left_Out {
   lease_told,            // a voter does not report how long its promise lasts
   check_delay,           // a vote expires only when its promise does
   hand_back_delay,       // votes are handed back at once
+  only_standbys,         // switchover_delay applies in every state
   votes_dropped,         // a node that hands votes back continues to count them
   old_reply,             // a reply to an earlier question counts
   token,                 // any hand-back ends the promise

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 #include "prove/core/host.hpp"
@@ -33,6 +34,7 @@ struct Core_Scope {
   Time unit = std::chrono::seconds(1);  // the length of a step of time
   Time vote_lease = std::chrono::seconds(2);
   Time check_delay = std::chrono::milliseconds(500);
+  std::optional<Time> switchover_delay = {};
   int longer_lease = 0;       // these nodes have a vote_lease that is one unit longer
   int files = 0;              // these nodes have a state_file
   int restarts = 0;           // these nodes may be restarted

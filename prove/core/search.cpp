@@ -291,6 +291,7 @@ Core_Search::State Core_Search::first_state() {
     if (scope_.longer_lease >> k & 1) settings.vote_lease += scope_.unit;
     settings.check_delay =
         settings_.left_out == Left_Out::check_delay ? Time::zero() : scope_.check_delay;
+    settings.switchover_delay = scope_.switchover_delay;
     // A question may follow another one at the same time.
     settings.refresh_interval = Time::zero();
     if (scope_.reads) settings.peer_timeout = 100ms;

@@ -100,6 +100,12 @@ const Result& Core_Search::apply(State& state, int k, const Operation& operation
   }
   if (operation.kind != Operation::passes && operation.kind != Operation::stops) {
     if (done.was_primary) state.ago[k] = primary(state, k) ? check_delay_ms_ : std::uint16_t{};
+    // The exception of hand_back_delay() is left out: a standby's refusals reach the load balancer.
+    const Database_State& database = known(state, k).host.database;
+    if (scope_.switchover_delay && database.up && database.in_recovery &&
+        state.ago[k] * 1ms >= *scope_.switchover_delay) {
+      state.ago[k] = check_delay_ms_;
+    }
     check(state, k, done.was_primary);
   }
   return done;

@@ -384,4 +384,18 @@ TEST_CASE("an error about a connection string quotes nothing of a password") {
   CHECK(print_config(config).find("hush") == std::string::npos);
 }
 
+TEST_CASE("check_delay is the default and the maximum of switchover_delay") {
+  const auto delay_of = [](const std::string& line) {
+    return parse_config("vote_lease = 14s\ncheck_delay = 7s\n" + line, "f")
+        .node.timing()
+        .switchover_delay;
+  };
+  CHECK(delay_of("") == 7s);
+  CHECK(delay_of("switchover_delay = 1s") == 1s);
+  CHECK(delay_of("switchover_delay = 7s") == 7s);
+  CHECK_THROWS_WITH(delay_of("switchover_delay = 8s"),
+                    "f:3: switchover_delay (8s) must not be longer than check_delay (7s): lower "
+                    "it, or remove the line");
+}
+
 TEST_SUITE_END();

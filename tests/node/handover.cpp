@@ -17,7 +17,7 @@ namespace {
 // A site of three in simulated time, whose clocks are the same, and whose nodes answer each other
 // at once. n1 is Primary from the start.
 struct Small_Site {
-  Small_Site() {
+  explicit Small_Site(const Timing& of_all = default_timing) : timing(of_all) {
     for (const char* name : {"n1", "n2", "n3"}) start(name);
     for (const char* name : {"n2", "n3", "n1"}) look(name);
     REQUIRE(at("n1").node.get_state() == State::primary);
@@ -25,7 +25,7 @@ struct Small_Site {
   World& at(const std::string& name) { return *worlds.at(name); }
   // Starts a node, or starts it again.
   void start(const std::string& name) {
-    worlds[name] = std::make_unique<World>(World::named(name));
+    worlds[name] = std::make_unique<World>(World::named(name, timing));
     at(name).now = now;
     at(name).answers = [this](const std::string& peer, const std::string& target) {
       if (gone.contains(peer)) return Http_Reply{0, {}, Cause::refused};
@@ -72,6 +72,7 @@ struct Small_Site {
   }
   std::optional<Handover> handover() { return at("n2").node.get_report().handover; }
 
+  Timing timing;  // of the nodes that start
   Time now = 1000s;
   std::string leader = "n1";
   std::set<std::string> gone;
@@ -382,6 +383,29 @@ TEST_CASE("the parts of a handover add up, whatever the voters tell") {
   CHECK(find()->total() == 0s);
   votes[5] = vote(99s, 0s, "N2");
   CHECK_FALSE(find());
+}
+
+TEST_CASE("only a former primary that is a standby releases its leases after switchover_delay") {
+  Small_Site site(tolerant_timing);
+  site.promote_n2();
+  Time delay = 7s;
+  SUBCASE("Standby") {
+    site.look("n1");
+    delay = 1s;
+  }
+  SUBCASE("Down") {
+    site.at("n1").look({});
+  }
+  SUBCASE("Unknown") {
+    site.pass(1s);
+    site.pass(0s);
+    REQUIRE(site.at("n1").node.get_state() == State::unknown);
+  }
+  site.pass(delay);
+  site.pass(0s);
+  CHECK(site.at("n2").node.get_state() == State::unknown);
+  for (int i = 0; i < 3; ++i) site.pass(100ms);
+  CHECK(site.at("n2").node.get_state() == State::primary);
 }
 
 TEST_SUITE_END();
