@@ -53,13 +53,16 @@
 // Why no ordinary failover is refused. A standby that confirms WAL is not reported, even if its
 // daemon is down. A standby that only lags is seen as a standby, or else it reports afterwards how
 // long ago its regular role ended. In both cases that is later than the last vote for the failed
-// primary.
+// primary. If its votes outlast the grace period, a primary that is cut off records all of its
+// standbys. The others have not voted for it since the cut, so they record nobody, and they are a
+// quorum without it.
 //
 // Rules 4 to 6 are not needed for the bound. They avoid the loss within it where that costs no
 // outage, and the outage where a void promotion would otherwise cause one.
 
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -70,11 +73,16 @@ namespace primgr {
 
 // For how long another node may be Primary after a promotion, before that promotion is void. In
 // this time the voters must begin to follow a node that is promoted beside a running primary.
+//
+// It need not cover the leases that the promoted node then waits for. A voter that follows grants
+// the old primary no further vote, and rule 2 counts back from its last one. So the period may be
+// shorter than the lifetime of a vote. A longer one would only let a promotion discard more
+// commits.
 inline Time grace_period(const Lease& lease) {
-  return lease.vote_lease;
+  return std::min<Time>(lease.vote_lease, 4s);
 }
 
-// The bound of the guarantee: 8 s with the default settings.
+// The bound of the guarantee: 8 s with the default timing, and 12 s with the tolerant one.
 inline Time longest_loss(const Lease& lease, Time refresh_interval) {
   return grace_period(lease) + refresh_interval + vote_lifetime(lease);
 }

@@ -21,6 +21,17 @@ Core_Scope story(const char* name, const char* what, int faults, bool witness = 
           .live = count == 1 ? 1U : 20U};
 }
 
+// The same with the tolerant timing, whose votes count for longer than the grace period.
+Core_Scope tolerant_story(const char* name, const char* what, int faults, bool witness = false) {
+  Core_Scope scope = story(name, what, faults, witness);
+  scope.unit = 2s;
+  scope.vote_lease = 14s;
+  scope.check_delay = 7s;
+  scope.promotion_wait = 14s;
+  scope.units = 8;
+  return scope;
+}
+
 }  // namespace
 
 const std::vector<Core_Scope>& core_scopes() {
@@ -373,6 +384,13 @@ const std::vector<Core_Scope>& core_scopes() {
             partitions),
       story("history-power", "n2 is promoted in steps, and n1 or n2 loses power and boots",
             power_cuts_of_database_nodes),
+      tolerant_story("tolerant", "votes outlast the grace period; n2 is promoted in steps", 0),
+      tolerant_story("tolerant-network", "the same, and the network splits and heals", partitions),
+      tolerant_story("tolerant-witness",
+                     "the same; n3 is a witness, and n1's server stops and starts",
+                     stops_of_the_server, true),
+      tolerant_story("tolerant-power", "the same, and any node loses power and boots",
+                     power_cuts_of_database_nodes | power_cuts_of_the_voter),
       story("history-twice", "n2 is promoted in steps, and any two faults begin and end",
             all_faults, false, 2),
   };

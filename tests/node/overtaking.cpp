@@ -26,7 +26,9 @@ class Overtaking_Cluster {
     bool refuses_logins = false;
   };
 
-  explicit Overtaking_Cluster(const std::string& third = "standby") : third_(third) {
+  explicit Overtaking_Cluster(const std::string& third = "standby",
+                              const Timing& timing = default_timing)
+      : third_(third), timing_(timing) {
     for (const int id : {1, 2, 3}) start(id, known_site(3), Grant{});
     pass(3s);
     REQUIRE(primary() == 1);
@@ -83,7 +85,7 @@ class Overtaking_Cluster {
   void start(int id, const Voter_Lists& known, const std::optional<Grant>& lease) {
     auto& daemon = daemons_[id];
     daemon =
-        std::make_unique<World>(World::named("n" + std::to_string(id)),
+        std::make_unique<World>(World::named("n" + std::to_string(id), timing_),
                                 Grant_Store{[lease] { return lease; }, nullptr}, History{}, known);
     daemon->now = now;
     daemon->stored = known;
@@ -137,6 +139,7 @@ class Overtaking_Cluster {
   }
 
   std::string third_;
+  Timing timing_;
   std::map<int, std::unique_ptr<World>> daemons_;
   std::map<int, Voter_Lists> stored_;
   std::map<std::pair<int, int>, Lsn> flushed_;
@@ -329,6 +332,36 @@ TEST_CASE("within the grace period the cluster goes forward") {
   }
   nodes.databases[3].names = 2;
   nodes.pass(6s);
+  CHECK(nodes.primary() == 2);
+}
+
+TEST_CASE("a long lease does not let an overtaken promotion win") {
+  Overtaking_Cluster nodes("witness", tolerant_timing);
+  nodes.cut.insert({1, 2});
+  nodes.promote(2);
+  nodes.pass(7s);
+  nodes.cut.clear();
+  nodes.databases[1].up = false;
+  nodes.databases[3].names = 2;
+  nodes.pass(30s);
+  CHECK(nodes.served[2] == 0s);
+  nodes.databases[1].up = true;
+  nodes.pass(300ms);
+  CHECK(nodes.primary() == 1);
+}
+
+TEST_CASE("a primary that is cut off voids no promotion while its votes run out") {
+  Overtaking_Cluster nodes("standby", tolerant_timing);
+  nodes.isolate(1);
+  nodes.promote(2);
+  nodes.databases[3].names = 2;
+  nodes.pass(5s);
+  REQUIRE(nodes.primary() == 1);
+  SUBCASE("it stays cut off") {}
+  SUBCASE("the network heals") {
+    nodes.cut.clear();
+  }
+  nodes.pass(10s);
   CHECK(nodes.primary() == 2);
 }
 
