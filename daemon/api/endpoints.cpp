@@ -56,7 +56,7 @@ std::optional<Lsn> read_lag(const std::string& value) {
 // WAL it may have to replay. `max_delay`: how old the oldest of them may be. `mode=write` is for
 // /readiness alone, as in Patroni: there WAL that was received need not be replayed.
 std::string read_problem(const Lag& lag, const Request& request, std::optional<Lsn> max_bytes,
-                         std::optional<Time> max_delay, Time recent) {
+                         std::optional<Time> max_delay, Time recent, Time vote_lease) {
   const std::string wanted = param(request.params, "replication_state");
   const std::string is = lag.streaming ? "streaming" : "in archive recovery";  // Patroni's words
   if (lag.known && !wanted.empty() && wanted != is) return "it is " + is + ", not " + wanted;
@@ -68,7 +68,7 @@ std::string read_problem(const Lag& lag, const Request& request, std::optional<L
     }
     max_bytes.reset();
   }
-  return lag_problem(lag, max_bytes, max_delay, recent);
+  return lag_problem(lag, max_bytes, max_delay, recent, vote_lease);
 }
 
 // The page for browsers, web/page.html.
@@ -298,7 +298,8 @@ Answer Endpoints::reads(const Request& request) {
   } else if (!lag) {
     reason = "this node is not a standby";
   } else {
-    reason = read_problem(*lag, request, max_bytes, max_delay, max_age);
+    reason =
+        read_problem(*lag, request, max_bytes, max_delay, max_age, process_.config.node.vote_lease);
     body["replayLagBytes"] = or_null(lag->replay);
     body["replayLagSeconds"] = or_null(lag->delay);
     body["staleSeconds"] = or_null(lag->stale);

@@ -220,8 +220,12 @@ Lsn count_lost_wal(const Server_Notes& promoted, std::optional<Lsn> end) {
   return *end - std::min(*end, received);
 }
 
+Time default_read_delay(Time vote_lease) {
+  return std::max(std::chrono::ceil<std::chrono::seconds>(vote_lease) + 6s, 10s);
+}
+
 std::string lag_problem(const Lag& lag, std::optional<Lsn> max_bytes, std::optional<Time> max_delay,
-                        Time recent) {
+                        Time recent, Time vote_lease) {
   if (!lag.known) return lag.problem;
   // Rounded up, so that a value above a limit is also printed as above it.
   const auto milliseconds = [](Time time) {
@@ -238,7 +242,7 @@ std::string lag_problem(const Lag& lag, std::optional<Lsn> max_bytes, std::optio
     return "its replay lag is " + milliseconds(*lag.delay) + ", more than " +
            milliseconds(*max_delay);
   }
-  const Time max_stale = std::max(max_delay.value_or(10s), recent);
+  const Time max_stale = std::max(max_delay.value_or(default_read_delay(vote_lease)), recent);
   if (lag.stale && *lag.stale <= max_stale) return {};
   std::string problem = lag.stale ? "its data may be " + milliseconds(*lag.stale) +
                                         " old, more than " + milliseconds(max_stale)

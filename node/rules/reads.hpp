@@ -181,13 +181,17 @@ Lag without_partial_record(Lag lag, const Replication& replication);
 // partial record that it has received holds no commit, and does not count. 0: none, or not known.
 Lsn count_lost_wal(const Server_Notes& promoted, std::optional<Lsn> end);
 
+// How stale data may be if a health check has no `delay`. After the loss of the primary's host,
+// the time counts until the leases have ended and the voters have reported that.
+Time default_read_delay(Time vote_lease);
+
 // Why clients must not read from a standby; empty: they may. It may have at most `max_bytes` of WAL
 // to replay, and that may have waited for `max_delay` at most. `stale` may be at most `max_delay`,
-// or 10 s without one, or `recent` if that is longer: the information about the
+// or default_read_delay() without one, or `recent` if that is longer: the information about the
 // primary may be that old at times. WAL that was not received has no known size, so without a WAL
 // receiver only the times count.
 std::string lag_problem(const Lag& lag, std::optional<Lsn> max_bytes, std::optional<Time> max_delay,
-                        Time recent);
+                        Time recent, Time vote_lease);
 
 // ---- whether it is synchronous ------------------------------------------------------------------
 

@@ -418,7 +418,9 @@ bool Host::is_apart(const Host& other) const {
 
 bool Host::serves_reads(Time delay) const {
   if (!core.may_serve_reads(moment())) return false;
-  return lag_problem(core.lag_at(now), std::nullopt, delay, core.max_peer_age()).empty();
+  return lag_problem(core.lag_at(now), std::nullopt, delay, core.max_peer_age(),
+                     core.settings.vote_lease)
+      .empty();
 }
 
 }  // namespace primgr::prove

@@ -88,7 +88,7 @@ TEST_CASE("lag: what is not known is unbounded, never zero") {
     return lag;
   };
   const auto problem = [](const Lag& lag, std::optional<Lsn> bytes, std::optional<Time> delay) {
-    return lag_problem(lag, bytes, delay, 4s);
+    return lag_problem(lag, bytes, delay, 4s, default_timing.vote_lease);
   };
   Lag lag = measure(standby_facts(100, 100, 100), history);
   CHECK(lag.streaming);
@@ -147,7 +147,7 @@ TEST_CASE("without a WAL receiver what was received counts, and how stale the da
     CHECK_FALSE(lag.receive);
     lag.stale = stale;
     lag.unheard = "n1 does not answer";
-    return lag_problem(lag, bytes, delay, 4s);
+    return lag_problem(lag, bytes, delay, 4s, default_timing.vote_lease);
   };
   CHECK(measure_lag(facts, history).replay == 500U);
   CHECK(problem(5s, 500, 10s).empty());
@@ -178,6 +178,17 @@ TEST_CASE("without a WAL receiver what was received counts, and how stale the da
   facts.replication.status = "waiting";
   CHECK(measure_lag(facts, history).problem == "its WAL receiver is waiting, not streaming");
   CHECK_FALSE(measure_lag(facts, history).streaming);
+}
+
+TEST_CASE("a read check without a delay allows for the lease, and one with a delay is exact") {
+  const auto passes = [](Time stale, std::optional<Time> delay, Time vote_lease) {
+    return lag_problem({.known = true, .stale = stale}, {}, delay, 4s, vote_lease).empty();
+  };
+  CHECK(passes(10s, {}, 3s));
+  CHECK_FALSE(passes(11s, {}, 4s));
+  CHECK(passes(20s, {}, 14s));
+  CHECK_FALSE(passes(21s, {}, 14s));
+  CHECK_FALSE(passes(11s, 10s, 14s));
 }
 
 TEST_SUITE_END();

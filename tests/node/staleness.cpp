@@ -42,7 +42,8 @@ struct Standby {
   }
   Lag lag() const { return lag_of(world.node).value(); }
   std::string problem() const {
-    return lag_problem(lag(), Lsn{16} << 20, 10s, max_age_of(world.node));
+    return lag_problem(lag(), Lsn{16} << 20, 10s, max_age_of(world.node),
+                       default_timing.vote_lease);
   }
   bool serves() const { return problem().empty(); }
 

@@ -94,7 +94,7 @@ bool Simulation::serves(std::size_t i, Time delay) const {
   const Host& host = hosts_[i];
   if (!host.node || host.paused) return false;
   const auto lag = lag_of(*host.node);
-  return lag && lag_problem(*lag, std::nullopt, delay, max_age_of(*host.node)).empty();
+  return lag && lag_problem(*lag, std::nullopt, delay, max_age_of(*host.node), host.lease).empty();
 }
 
 std::string Simulation::stale_read(std::size_t i) const {
@@ -180,7 +180,8 @@ bool Simulation::reads_outlive_the_primary() {
           "n" + std::to_string(i + 1) + " does not serve any more at " + std::to_string(now_) +
           " s, though no node can be Primary: " + describe_decision(hosts_[i].node->get_report());
       if (const auto lag = lag_of(*hosts_[i].node)) {
-        what_ += "; " + lag_problem(*lag, std::nullopt, delay, max_age_of(*hosts_[i].node));
+        what_ += "; " + lag_problem(*lag, std::nullopt, delay, max_age_of(*hosts_[i].node),
+                                    hosts_[i].lease);
       }
       return false;
     }
