@@ -482,7 +482,7 @@ std::optional<Interval> Core::idle_time(Time now) const {
 }
 
 Lag Core::lag_at(Time now) const {
-  Lag lag = measure_lag(facts, reads.replay);
+  Lag lag = without_partial_record(measure_lag(facts, reads.replay), facts.replication);
   lag.stale = reads.staleness.at(now);
   lag.rule = reads.staleness.rule(now, max_peer_age());
   if (lag.rule == Staleness_Rule::fresh) return lag;
@@ -531,9 +531,7 @@ State_Report Core::state_report(Now at) const {
   report.promoting = is_promoting();
   report.absentees = absentees(at);
   const Time paused_for = now - reads.paused_since.value_or(now);
-  const Lag lag = report.state == State::standby
-                      ? without_partial_record(measure_lag(facts, reads.replay), r)
-                      : Lag();
+  const Lag lag = report.state == State::standby ? lag_at(now) : Lag();
   if (lag.delay) report.late = std::max({*lag.delay, r.apply_delay, paused_for});
   if (!facts.blocked.empty()) {
     report.late = std::max(report.late.value_or(Time::zero()), now - facts.nodes_read_at);

@@ -457,7 +457,7 @@ Report Journal::report(const Core& core, Now at) const {
   }
   report.nodes = core.nodes;
   report.ignored_rows = core.ignored_rows;
-  if (report.in_recovery) report.lag = without_partial_record(core.lag_at(now), facts.replication);
+  if (report.in_recovery) report.lag = core.lag_at(now);
   if (report.decision.state == State::standby) report.failover = failover_votes(core, at);
   for (const Node& node : core.nodes) {
     Reason error = state_error(core, node.id, now);

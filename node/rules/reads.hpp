@@ -173,8 +173,8 @@ struct Lag {
 // REQUIRES: the facts are of a standby.
 Lag measure_lag(const Facts& facts, const Replay_History& history);
 
-// The lag as it is reported to people. A standby that has replayed every complete record has none,
-// although a part of the next record may have been there for long. Health checks count that part.
+// A standby that has replayed every complete record has no lag, although a part of the next record
+// may have been there for long. That part holds no commit.
 Lag without_partial_record(Lag lag, const Replication& replication);
 
 // How much of the old primary's WAL, which ends at `end`, a promoted server lacks at the least. A

@@ -51,7 +51,7 @@ TEST_CASE("lag: the time to catch up comes from the speed of replay while it was
   CHECK(history.time_to_replay(0) == 0s);
 }
 
-TEST_CASE("lag: a partial record counts for health checks, but makes no voter late") {
+TEST_CASE("lag: a partial record fails no health check, and makes no voter late") {
   Facts facts = standby_facts(0x2000, 0x2000, 0x1F80);
   facts.replication.has_awaited_wal = true;
   bool is_late = true;
@@ -75,7 +75,7 @@ TEST_CASE("lag: a partial record counts for health checks, but makes no voter la
   }
   CHECK((report_of(world.node).late > max_late_vote) == is_late);
   CHECK((world.node.get_report().lag.replay > 0U) == is_late);
-  CHECK(lag_of(world.node).value().delay > 10s);
+  CHECK((lag_of(world.node).value().delay > 10s) == is_late);
 }
 
 TEST_CASE("lag: what is not known is unbounded, never zero") {
