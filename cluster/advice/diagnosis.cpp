@@ -22,6 +22,7 @@ constexpr Situation by_urgency[] = {
     situations::primary_lost_wal,         // a standby has that WAL, and must be promoted
     situations::promotion_is_pending,     // it would discard what another primary commits now
     situations::guess_has_failed,         // what that node reports may be untrue
+    situations::votes_do_not_count,       // no wait would help
     situations::failover_under_way,       // it resolves by itself
     situations::wrong_identity,           // the node has no vote
     situations::key_differs,              // the same, and its state is not believed
@@ -37,6 +38,7 @@ constexpr Situation by_urgency[] = {
     situations::link_is_broken,           // that standby could take over without the last commits
     situations::detached_node,            // stop, start, follow, rejoin, clone
     situations::checks_are_too_slow,      // a failover could cause split brain
+    situations::timing_differs,           // a new primary would get no quorum
     situations::lost_node_is_registered,  // its row would count again
     situations::no_reads,                 // replay is paused, or the node is drained
     situations::delayed_voter,            // a failover would lack its vote

@@ -90,6 +90,8 @@ std::string find_failover_doubt(const std::vector<Node_Status>& nodes, const Nod
   const std::vector<Follow_Obstacle> obstacles = find_decisive_obstacles(nodes);
   if (obstacles.empty()) return {};
   const Follow_Obstacle& first = obstacles.front();
+  if (first.kind == Follow_Obstacle::Kind::short_lease)
+    return "the vote of " + first.voter->row.name + " would not count: " + first.why;
   return first.voter->row.name + " would not follow " + first.winner->row.name + ": " + first.why;
 }
 
@@ -145,21 +147,6 @@ std::string describe_unrehearsed(const std::vector<Node_Status>& nodes) {
   if (const std::string scripts = describe_follow_scripts(nodes); !scripts.empty())
     sentences.push_back(scripts);
   return joined(sentences, " ");
-}
-
-Advices situations::checks_are_too_slow(const Cluster_View& view) {
-  if (!view.primary) return {};
-  const std::vector<Load_Balancer>& balancers = view.primary->balancers;
-  const auto slow = std::ranges::find_if(balancers, [](const Load_Balancer& balancer) {
-    return balancer.is_too_slow && balancer.is_recent();
-  });
-  if (slow == balancers.end()) return {};
-  return {Advice(Repair::by_hand, *view.primary,
-                 "Shorten the health check interval of the load balancer {value}, because it could "
-                 "send writes to two nodes after a failover. In HAProxy, give the servers `inter "
-                 "150ms fastinter 100ms fall 3`. To keep slower checks, raise first vote_lease and "
-                 "then check_delay.")
-              .with_value(describe_balancer(*slow))};
 }
 
 Advices situations::limit_is_too_low(const Cluster_View& view) {

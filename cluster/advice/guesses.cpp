@@ -14,11 +14,6 @@ namespace {
 // These steps tell root what to write into which file. Whoever answers on a node's port chooses the
 // values in its report, so a step quotes only those that have the expected form.
 
-std::string config_file_of(const Node_Status& node) {
-  if (node.config_file.empty()) return "/etc/primgr.conf";
-  return is_system_config(node.config_file) ? node.config_file : "primgr's configuration file";
-}
-
 bool is_plain_path(std::string_view path) {
   return path.starts_with('/') && is_word(path, "_-./");
 }
@@ -138,6 +133,11 @@ bool is_port_guess_urgent(const Cluster_View& view, const Node_Status& node) {
 }
 
 }  // namespace
+
+std::string config_file_of(const Node_Status& node) {
+  if (node.config_file.empty()) return "/etc/primgr.conf";
+  return is_system_config(node.config_file) ? node.config_file : "primgr's configuration file";
+}
 
 Guess find_failed_guess(const Node_Status& node) {
   if (!node.answered) return Guess::none;

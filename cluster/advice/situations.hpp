@@ -123,9 +123,14 @@ Advices missing_prerequisite(const Cluster_View& view);
 Advices failover_is_vetoed(const Cluster_View& view, const Advices& start, const Node_Status& best);
 Advices loss_limit_is_not_kept(const Cluster_View& view);
 
+// ---- timing.cpp: the timing differs between the nodes, or does not suit a load balancer
+
+Advices votes_do_not_count(const Cluster_View& view);
+Advices checks_are_too_slow(const Cluster_View& view);
+Advices timing_differs(const Cluster_View& view);
+
 // ---- doubts.cpp: what speaks against a failover
 
-Advices checks_are_too_slow(const Cluster_View& view);
 Advices limit_is_too_low(const Cluster_View& view);
 Advices rehearsal_has_failed(const Cluster_View& view);
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cluster/reports/contact.hpp"
+#include "cluster/reports/leases.hpp"
 
 namespace primgr {
 
@@ -114,7 +115,9 @@ std::optional<Follow_Obstacle> find_follow_obstacle(const std::vector<Node_Statu
     }
     node = relay;
   }
-  return std::nullopt;
+  if (!has_too_short_lease(nodes, voter, winner)) return std::nullopt;
+  return Follow_Obstacle{Follow_Obstacle::Kind::short_lease, &voter, &winner,
+                         Reason(Cause::short_lease, winner.row.name)};
 }
 
 std::optional<Failover_Votes> foresee_quorum(const std::vector<Node_Status>& nodes,

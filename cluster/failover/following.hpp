@@ -17,7 +17,16 @@
 namespace primgr {
 
 struct Follow_Obstacle {
-  enum class Kind { fixed_timeline, lacks_wal, is_ahead, low_limit, is_manual, repmgrd, upstream };
+  enum class Kind {
+    fixed_timeline,
+    lacks_wal,
+    is_ahead,
+    low_limit,
+    is_manual,
+    repmgrd,
+    upstream,
+    short_lease,  // it would follow, but its vote would not count
+  };
   Kind kind;
   const Node_Status *voter, *winner;
   std::string why;  // a clause about the voter: "its repmgrd is paused"

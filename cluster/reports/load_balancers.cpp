@@ -37,6 +37,26 @@ bool add_once(std::vector<std::string>& values, const std::string& value) {
   return true;
 }
 
+// The setting that the interval of its checks for writes is sure to exceed, with its value. Empty:
+// there is none.
+std::string find_delay_below_interval(const Load_Balancer& balancer, const Timing& timing) {
+  // Who does not report its state may want a 200 or a 202 of /state: it is told while this node is
+  // Primary.
+  const bool sends_writes = balancer.state
+                                ? balancer.for_writes && balancer.state->is_used()
+                                : balancer.purpose == Check_For::writes && balancer.status == 200 &&
+                                      balancer.interval <= often;
+  if (!sends_writes || !balancer.interval) return {};
+  // It stops using the node after the interval in which the last 200 came, one in which a check may
+  // hang, and that of the check that fails: see the sum in deploy/haproxy.cfg.
+  if (3 * *balancer.interval > timing.check_delay)
+    return "check_delay (" + print_duration(timing.check_delay) + ")";
+  // It gets the first refusal an interval after the last 200. How many it needs shows only then.
+  if (*balancer.interval >= timing.switchover_delay)
+    return "switchover_delay (" + print_duration(timing.switchover_delay) + ")";
+  return {};
+}
+
 }  // namespace
 
 std::optional<Server_State> parse_server_state(std::string_view field) {
@@ -69,24 +89,23 @@ std::string describe_balancer(const Load_Balancer& balancer) {
   return name + " (" + balancer.state->server + ", " + balancer.address + ")";
 }
 
-bool checks_too_slowly(const Load_Balancer& balancer, Time check_delay) {
-  // Who does not report its state may want a 200 or a 202 of /state: it is told while this node is
-  // Primary.
-  const bool sends_writes = balancer.state
-                                ? balancer.for_writes && balancer.state->is_used()
-                                : balancer.purpose == Check_For::writes && balancer.status == 200 &&
-                                      balancer.interval <= often;
-  // It stops using the node after the interval in which the last 200 came, one in which a check may
-  // hang, and that of the check that fails: see the sum in deploy/haproxy.cfg.
-  return sends_writes && balancer.interval && 3 * *balancer.interval > check_delay;
+bool checks_too_slowly(const Load_Balancer& balancer, const Timing& timing) {
+  return !find_delay_below_interval(balancer, timing).empty();
+}
+
+std::string describe_longer_timing(const Timing& timing) {
+  // In this order: vote_lease is always the longer one.
+  const std::string raise = "raise first vote_lease and then check_delay";
+  if (timing.switchover_delay == timing.check_delay) return raise;
+  return "remove switchover_delay, and if necessary " + raise;
 }
 
 std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>& balancers,
-                                                Time check_delay, Time now) {
+                                                const Timing& timing, Time now) {
   constexpr Time recent = 1h, time_to_end_sessions = 5s;
-  // In this order: vote_lease is always the longer one.
+  const Time check_delay = timing.check_delay;
   const std::string cure =
-      "Shorten the health check interval, or raise first vote_lease and then check_delay";
+      "Shorten the health check interval, or " + describe_longer_timing(timing);
   std::vector<std::string> problems;
   for (const Load_Balancer& balancer : balancers) {
     const std::string name = "load balancer " + describe_balancer(balancer);
@@ -95,15 +114,18 @@ std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>
           name + " checks " + balancer.request +
           ", which returns 200 on standbys too: check /leader for writes, and /replica for reads");
     }
-    if (checks_too_slowly(balancer, check_delay)) {
-      problems.push_back(
-          name + " checks this node every " + describe_duration(*balancer.interval) +
-          ": after a failover it may send writes here for longer than check_delay (" +
-          print_duration(check_delay) + "). " + cure);
+    if (const std::string delay = find_delay_below_interval(balancer, timing); !delay.empty()) {
+      problems.push_back(name + " checks this node every " + describe_duration(*balancer.interval) +
+                         ": after a failover it may send writes here for longer than " + delay +
+                         ". " + cure);
     }
     if (!balancer.state || !balancer.for_writes) continue;
     const auto stopped = balancer.stopped_at;
-    if (balancer.used_for > check_delay && (!stopped || *stopped > now - recent)) {
+    const bool is_recent_use = !stopped || *stopped > now - recent;
+    // A busy host delays each of the checks, so a small excess says nothing about their settings.
+    const bool obeys_late =
+        balancer.has_used_standby && balancer.used_for > 2 * timing.switchover_delay;
+    if (is_recent_use && balancer.used_for > check_delay) {
       const std::string time = describe_duration(*balancer.used_for);
       problems.push_back(
           name +
@@ -112,6 +134,11 @@ std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>
                    : " still sends writes here, " + time + " after the last 200 of this node") +
           ". That is longer than check_delay (" + print_duration(check_delay) +
           "): two nodes may have accepted writes (split brain). " + cure);
+    } else if (is_recent_use && obeys_late) {
+      problems.push_back(name + " still used this standby for writes " +
+                         describe_duration(*balancer.used_for) +
+                         " after its last 200. That is longer than switchover_delay (" +
+                         print_duration(timing.switchover_delay) + "). " + cure);
     }
     const bool down_long = balancer.down_since && now - *balancer.down_since > time_to_end_sessions;
     if (down_long && balancer.state->sessions > 0 && balancer.status != 200) {

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/time.hpp"
+#include "node/rules/model.hpp"
 
 namespace primgr {
 
@@ -60,11 +61,12 @@ struct Load_Balancer {
   // For how long it used the node after the last 200, until `stopped_at`. If that is none, it still
   // uses the node.
   std::optional<Time> stopped_at, used_for;
+  bool has_used_standby = false;   // in that time, although the node had answered 202
   std::optional<Time> down_since;  // since when it has not used the node; none: it does
   // When it was listed, or told: the time since `last_check` and `stopped_at`.
   std::optional<Time> age, stopped;
   Time checked_for{};        // from `first_check` to `last_check`, likewise
-  bool is_too_slow = false;  // checks_too_slowly(), with the check_delay of the node that tells it
+  bool is_too_slow = false;  // checks_too_slowly(), with the timing of the node that tells it
 
   // Whether it still checks. One that has stopped is no evidence, for a route or against it.
   bool is_recent() const { return age && (*age <= 5s || *age <= 3 * interval.value_or(0s)); }
@@ -74,13 +76,16 @@ struct Load_Balancer {
 // report any name, so the address is always there.
 std::string describe_balancer(const Load_Balancer& balancer);
 
-// Whether it sends writes to the node, and may go on doing so for longer than `check_delay` after
-// the last 200.
-bool checks_too_slowly(const Load_Balancer& balancer, Time check_delay);
+// Whether it sends writes to the node, and may go on doing so for longer after the last 200 than
+// that timing allows.
+bool checks_too_slowly(const Load_Balancer& balancer, const Timing& timing);
+
+// How to change that timing for slower checks, as an imperative clause.
+std::string describe_longer_timing(const Timing& timing);
 
 // What is wrong with these load balancers at `now`, one text for each problem.
 std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>& balancers,
-                                                Time check_delay, Time now);
+                                                const Timing& timing, Time now);
 
 // One section of an HAProxy, or a load balancer that does not report its name, over all nodes.
 struct Balancer_Section {

@@ -5,6 +5,7 @@
 
 #include "cluster/reports/fields.hpp"
 #include "cluster/reports/node_status.hpp"
+#include "config/config.hpp"
 
 namespace primgr {
 
@@ -40,6 +41,15 @@ void fields(Fields& f, Former_List& list) {
 void fields(Fields& f, Voter& voter) {
   f("name", voter.name)("counts", voter.counts)("names", voter.names)("ageSeconds", voter.age);
   f("leaseSeconds", voter.left).reason("error", "cause", voter.why);
+  f("voteLeaseSeconds", voter.lease);
+}
+
+void fields(Fields& f, Timing& timing) {
+  f("voteLeaseSeconds", timing.vote_lease)("checkDelaySeconds", timing.check_delay);
+  f("switchoverDelaySeconds", timing.switchover_delay);
+  // The advice prints these as settings, and derives its deadlines from them.
+  for (Time* time : {&timing.vote_lease, &timing.check_delay, &timing.switchover_delay})
+    *time = std::chrono::round<std::chrono::milliseconds>(std::min(*time, longest_lease));
 }
 
 void fields(Fields& f, Missing_Vote& voter) {
@@ -278,7 +288,7 @@ void fields(Fields& f, Node_Status& status) {
   f.reason("clientsBlocked", "clientsBlockedCause", status.clients_blocked);
   f("archiverFails", notes.faults.archiver_fails)("quotedSetting", notes.faults.quoted_setting);
   f("slotSyncLacksDbname", notes.faults.lacks_dbname)("rehearsal", status.rehearsal);
-  f("healthCheckOnly", status.lacks_setup)("guesses", status.guesses);
+  f("healthCheckOnly", status.lacks_setup)("guesses", status.guesses)("timing", status.timing);
 
   for (const auto& [value, word] : servers) {
     if (word == server) status.server = value;

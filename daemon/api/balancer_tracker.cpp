@@ -86,6 +86,7 @@ bool Load_Balancers::take_state(Entry& entry, Server_State state, Time now) {
   if (!entry.last_200) return false;
   if (used) {
     entry.stopped_at.reset();
+    entry.has_used_standby = entry.status == 202;
     entry.used_for = now - *entry.last_200;
     return false;
   }

@@ -125,7 +125,7 @@ void write_balancers(Metrics& m, const Process& process) {
   const Time now = boottime();
   std::vector<Load_Balancer> balancers = process.balancers.list(now);
   m.gauge("load_balancer_problems", "Number of load balancer problems that /node reports.",
-          find_balancer_problems(balancers, process.config.node.check_delay, now).size());
+          find_balancer_problems(balancers, process.config.node.timing(), now).size());
   std::erase_if(balancers, [](const Load_Balancer& balancer) { return !balancer.state; });
   const auto write = [&](const char* name, const char* help, auto value) {
     bool first = true;

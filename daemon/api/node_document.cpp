@@ -180,11 +180,11 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   status.claimants = port.believed_claimants(node);
   status.problems = find_problems(status);
   status.balancers = process.balancers.list(now);
-  for (auto& problem : find_balancer_problems(status.balancers, config.node.check_delay, now)) {
+  for (auto& problem : find_balancer_problems(status.balancers, config.node.timing(), now)) {
     status.problems.push_back(std::move(problem));
   }
   for (Load_Balancer& balancer : status.balancers)
-    balancer.is_too_slow = checks_too_slowly(balancer, config.node.check_delay);
+    balancer.is_too_slow = checks_too_slowly(balancer, config.node.timing());
   constexpr std::size_t most_balancers = 16;
   if (status.balancers.size() > most_balancers) status.balancers.resize(most_balancers);
   // In words, for people.

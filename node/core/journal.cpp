@@ -415,6 +415,7 @@ Report Journal::report(const Core& core, Now at) const {
   report.name = core.settings.node_name;
   if (const Node* self = core.self()) report.self = *self;
   report.decision = decision_at(core, at);
+  report.timing = core.settings.timing();
   report.time_in_state =
       report.decision.state == state_ && state_since_ ? now - *state_since_ : Time();
   const bool is_up = report.decision.state != State::down;

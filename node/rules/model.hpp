@@ -417,7 +417,8 @@ struct Voter {
   std::string names;    // the node it voted for; empty: no vote, or it has expired
   Reason why;           // why `names` is empty
   bool late = false;    // it learns so late who the primary is that `names` may be out of date
-  std::optional<Time> age, left;  // of the vote: since it was asked for, until it expires
+  std::optional<Time> age, left;   // of the vote: since it was asked for, until it expires
+  std::optional<Time> lease = {};  // its vote_lease, as sent with its last vote
 };
 
 // A decision, and how long it is valid.

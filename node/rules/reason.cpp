@@ -37,6 +37,7 @@ constexpr Words words[] = {
      "refuses its vote, because the candidate has lost WAL that a standby has received", ""},
     {Cause::overtaken, "overtaken",
      "refuses its vote, because another node has been Primary since the candidate's promotion", ""},
+    {Cause::short_lease, "shortLease", "its vote_lease is too short for the check_delay of ", ""},
     {Cause::unauthenticated, "unauthenticated", "does not authenticate itself",
      "an older primgr or another program answers on its port; upgrade primgr there, or see "
      "\"Before a downgrade\" in doc/upgrade.md"},

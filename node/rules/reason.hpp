@@ -32,6 +32,7 @@ enum class Cause {
   newer_timeline,  // it has voted for a Primary on a newer timeline
   lost_wal,        // it knows that the candidate has lost WAL
   overtaken,       // it knows that the candidate's promotion is void
+  short_lease,     // it votes for the candidate, but see is_lease_too_short()
   // It did not sign its response with an accepted cluster key:
   unauthenticated,  // it does not know the protocol
   no_key,

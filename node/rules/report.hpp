@@ -135,9 +135,10 @@ struct Report {
   std::string name;
   std::optional<Node> self;  // its row of repmgr.nodes as last read
   Decision decision;
-  Time time_in_state{};       // how long it has been in that state
-  std::string primary;        // the node that its own database names; empty: none
-  std::vector<Voter> voters;  // for a candidate: the voters of the first of `lists`
+  std::optional<Timing> timing;  // none: the node is of an older version
+  Time time_in_state{};          // how long it has been in that state
+  std::string primary;           // the node that its own database names; empty: none
+  std::vector<Voter> voters;     // for a candidate: the voters of the first of `lists`
   // For a candidate: `voters`, then the voters of each other list that counts, see
   // node/rules/lists.hpp.
   std::vector<std::vector<Voter>> lists;

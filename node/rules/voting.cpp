@@ -84,6 +84,24 @@ bool names_another(const std::vector<Node>& voters, const Tally& tally) {
   });
 }
 
+namespace {
+
+bool has_lease(const Vote& vote) {
+  return vote.lease > Time::zero() && vote.lease != Time::max();
+}
+
+Reason why_not_counted(const Vote& vote, const Tally& tally) {
+  if (!vote.why.empty()) return vote.why;
+  if (has_lease(vote) && is_lease_too_short(tally.lease, vote.lease))
+    return {Cause::short_lease, tally.self.name};
+  if (vote_expiry(vote, tally.lease) <= tally.now) return "its vote has expired";
+  // The lease went to this node before its reboot.
+  if (vote.bound_until > tally.now) return "is still bound by an earlier lease";
+  return "votes for it, but with a different membership";
+}
+
+}  // namespace
+
 std::vector<Voter> describe_voters(const std::vector<Node>& voters, const Tally& tally) {
   std::vector<Voter> described;
   for (const Node& node : voters) {
@@ -93,10 +111,9 @@ std::vector<Voter> describe_voters(const std::vector<Node>& voters, const Tally&
     const auto found = tally.votes.find(node.id);
     const Vote vote = found == tally.votes.end() ? Vote{.why = "not asked yet"} : found->second;
     const Time expiry = vote_expiry(vote, tally.lease);
+    if (has_lease(vote)) voter.lease = vote.lease;
     if (vote.names.empty() || expiry <= tally.now) {
-      voter.why = !vote.why.empty()     ? vote.why
-                  : expiry <= tally.now ? "its vote has expired"
-                                        : "votes for it, but with a different membership";
+      voter.why = why_not_counted(vote, tally);
       // Only a vote that has just expired keeps its age: see is_vote_only_late().
       if (vote.sent_at != Time() && expiry <= tally.now && tally.now < expiry + 3s)
         voter.age = tally.now - vote.sent_at;

@@ -161,6 +161,12 @@ inline Time hand_back_due(Time last_200, Time delay) {
 // time.
 Time vote_lifetime(const Lease& lease, Time voters_lease = Time::max());
 
+// Whether a voter's shorter vote_lease makes its votes expire before the candidate can renew them.
+// A candidate that is short of votes asks five times a second. No vote depends on this function.
+inline bool is_lease_too_short(const Lease& candidates, Time voters_lease) {
+  return voters_lease < candidates.vote_lease && vote_lifetime(candidates, voters_lease) < 500ms;
+}
+
 // When a vote expires.
 inline Time vote_expiry(const Vote& vote, const Lease& lease) {
   return vote.sent_at + vote_lifetime(lease, vote.lease);

@@ -46,9 +46,11 @@ struct Haproxy {
     REQUIRE(all.size() == 1);
     return all[0];
   }
-  std::string problems(Time check_delay = 1s) const {
+  std::string problems(Time check_delay = 1s) const { return problems(check_delay, check_delay); }
+  std::string problems(Time check_delay, Time switchover_delay) const {
+    const Timing timing{{1min, check_delay}, switchover_delay};
     std::string text;
-    for (const auto& problem : find_balancer_problems(table.list(now), check_delay, now)) {
+    for (const auto& problem : find_balancer_problems(table.list(now), timing, now)) {
       text += problem + "\n";
     }
     return text;
@@ -222,7 +224,7 @@ TEST_CASE("an HAProxy that does not report its state is told, too, that it check
     for (int i = 0; i < 20; ++i) {
       table.checked({"OPTIONS", "/state", none, address, false}, purpose, status, now += interval);
     }
-    return find_balancer_problems(table.list(now), 1s, now);
+    return find_balancer_problems(table.list(now), default_timing, now);
   };
   REQUIRE(problems(Check_For::writes, 200, 3s).size() == 1);
   CHECK(problems(Check_For::writes, 200, 3s)[0].starts_with(
@@ -255,7 +257,7 @@ TEST_CASE("a check that any node answers with 200 is a problem, but not of who a
       table.checked({"GET", "/health", none, address, false, state}, Check_For::neither, 200,
                     now += interval);
     }
-    return find_balancer_problems(table.list(now), 1s, now);
+    return find_balancer_problems(table.list(now), default_timing, now);
   };
   REQUIRE(problems("", 3s).size() == 1);
   CHECK(problems("", 3s)[0].starts_with(
@@ -418,6 +420,29 @@ TEST_CASE("a section of a load balancer over all nodes") {
     Balancer_Sections sections;
     sections.add("n1", read_node_status({}, {{"loadBalancers", odd}}).balancers);
     CHECK(sections.list().size() <= 1);
+  }
+}
+
+TEST_CASE("checks that are too far apart for switchover_delay are a problem beforehand") {
+  Haproxy haproxy;
+  haproxy.interval = 500ms;
+  haproxy.checks(20, 200);
+  CHECK(haproxy.problems(7s, 1s) == "");
+  haproxy.interval = 2s;
+  haproxy.checks(30, 200);
+  CHECK(haproxy.problems(14s, 14s) == "");
+  CHECK(count(haproxy.problems(14s, 1s), "longer than switchover_delay (1s)") == 1);
+}
+
+TEST_CASE("a load balancer that obeys a standby's refusals late is reported afterwards") {
+  for (const int status : {202, 503}) {
+    Haproxy haproxy;
+    haproxy.interval = 800ms;
+    haproxy.checks(20, 200);
+    haproxy.checks(4, status);
+    haproxy.checks(10, 202);
+    CHECK(haproxy.problems(7s, 3s) == "");
+    CHECK(count(haproxy.problems(7s, 1s), "2.4 s after its last 200") == (status == 202));
   }
 }
 

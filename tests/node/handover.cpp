@@ -408,4 +408,19 @@ TEST_CASE("only a former primary that is a standby releases its leases after swi
   CHECK(site.at("n2").node.get_state() == State::primary);
 }
 
+TEST_CASE("a primary reports its timing, and a voter whose lease is too short for it") {
+  Small_Site site(tolerant_timing);
+  site.timing = default_timing;
+  site.start("n3");
+  site.look("n3");
+  site.pass(1s);
+  site.pass(0s);
+  const Node_Status status = read_node_status({}, node_document(site.at("n1")));
+  REQUIRE(status.timing);
+  CHECK(status.timing->check_delay == 7s);
+  CHECK(status.voters.at(1).counts);
+  CHECK(status.voters.at(2).lease == 4s);
+  CHECK(status.voters.at(2).why.cause() == Cause::short_lease);
+}
+
 TEST_SUITE_END();

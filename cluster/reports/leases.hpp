@@ -1,0 +1,23 @@
+// The leases of a cluster, by what its nodes report.
+
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "cluster/reports/node_status.hpp"
+
+namespace primgr {
+
+// The node's vote_lease. An older daemon tells it only with its vote. None: not known.
+std::optional<Time> find_vote_lease(const std::vector<Node_Status>& nodes, const Node_Status& node);
+
+// For how long a lease can keep a voter of this node from voting for it: after the voter's last
+// vote for another node, or after a boot of either. Never less than the default vote_lease.
+Time wait_for_leases(const std::vector<Node_Status>& nodes, const Node_Status& node);
+
+// Whether the voter's vote is known not to count for `winner`, because their timings differ.
+bool has_too_short_lease(const std::vector<Node_Status>& nodes, const Node_Status& voter,
+                         const Node_Status& winner);
+
+}  // namespace primgr
