@@ -133,9 +133,13 @@ Time Repmgrd_Times::restart_patience() const {
   const Time attempt = attempt_timeout(*this);
   const Time as_lost_host =
       from_setting(monitor) / 2 + until_election(*this, attempt) + 2 * attempt;
+  return std::min(as_lost_host, longest_validation());
+}
+
+Time Repmgrd_Times::longest_validation() const {
   constexpr Time promotion_and_notice = 5s;
-  return std::min(as_lost_host, until_election(*this, 0s) + from_setting(notification_timeout) -
-                                    from_setting(promote_delay) - promotion_and_notice);
+  return until_election(*this, 0s) + from_setting(notification_timeout) -
+         from_setting(promote_delay) - promotion_and_notice;
 }
 
 Time Repmgrd_Times::shortest_fatal_restart() const {

@@ -72,6 +72,8 @@ struct Repmgrd_Times {
   // For how long after repmgrd last saw the primary --validate-failover waits for its restart. A
   // lost host gets the same time, unless the other standbys would stop waiting for the winner.
   Time restart_patience() const;
+  // For how long it can wait at most, so that the winner's notice still reaches the other standbys.
+  Time longest_validation() const;
   // The shortest restart or crash recovery that can cause a failover.
   Time shortest_fatal_restart() const;
   // The mean write downtime if the server is shut down or recovers, and is not back in time.

@@ -22,7 +22,7 @@ groups:
       # A target that cannot be scraped counts as 0, so that this also fires when all nodes are gone. What
       # is no target at all is not seen here: see PrimgrNoTargets. It fires at the latest 45 s after the last 200,
       # so that a failover with repmgrd's defaults (some 50 s) is one. A restart of the primary's server may be one,
-      # too: writes go nowhere meanwhile.
+      # too: writes go nowhere meanwhile. For the same reason, it does not wait longer for a longer vote_lease.
       - alert: PrimgrNoPrimary
         expr: max by (cluster) (primgr_state{state="Primary"} or 0 * up{job="primgr"}) == 0
         for: 15s

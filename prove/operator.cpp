@@ -163,10 +163,12 @@ void let_reports_age(std::vector<Node_Status>& nodes, Time time, const Known& kn
     if (node.decision.reason.cause() == Cause::awaits_promotion && node.clients_blocked.empty())
       node.decision.reason = "it has no quorum";
     const Node_Status* primary = find_status(nodes, node.primary);
-    if (primary && primary->is_up()) continue;
+    const bool has_primary = primary && primary->is_up();
+    if (auto& seen = node.primary_position; seen && (!has_primary || seen->name != node.primary))
+      seen->age += time;
+    if (has_primary) continue;
     advance(node.notes.upstream_seen);
     if (node.lag.stale) *node.lag.stale += time;
-    if (node.primary_position) node.primary_position->age += time;
   }
 }
 

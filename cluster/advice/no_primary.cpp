@@ -8,6 +8,7 @@
 #include "cluster/advice/waits.hpp"
 #include "cluster/failover/failover_loss.hpp"
 #include "cluster/failover/following.hpp"
+#include "cluster/reports/leases.hpp"
 #include "node/rules/voting.hpp"
 
 namespace primgr::situations {
@@ -94,13 +95,14 @@ bool may_run_elsewhere(const Cluster_View& view) {
   return answering < votes_needed(voters);
 }
 
-double expected_failover_seconds(const Promotion& promotion, const Node_Status& last) {
-  if (last.notes.end.was_shut_down && promotion.times) {
-    return in_seconds(promotion.times->after_failed_restart());
-  }
-  if (last.answered && promotion.after_crash) return *promotion.after_crash;
+Time time_until_promotion(const Promotion& promotion, const Node_Status& last) {
   // Its timeouts are not known if repmgr.conf was changed after repmgrd had read it.
-  return promotion.longest().value_or(promotion.obstacle ? 0 : 60);
+  if (!promotion.times) return promotion.obstacle ? 0s : 60s;
+  Repmgrd_Times times = *promotion.times;
+  times.vote_lease = times.check_delay = 0s;  // repmgrd waits for no lease
+  if (last.notes.end.was_shut_down) return times.after_failed_restart();
+  return last.answered ? times.after_crash()
+                       : times.after_lost_host().value_or(times.after_crash());
 }
 
 // How long ago the last primary failed. The clock of the repmgrd that has to act runs whichever
@@ -117,7 +119,7 @@ Time time_since_failure(const Node_Status& last, const Node_Status& candidate) {
 Advices await_repmgrd(const Cluster_View& view) {
   const Node_Status& last = *view.last;
   const Node_Status* candidate = view.find(view.promotion.by);
-  const Time expected = from_seconds(expected_failover_seconds(view.promotion, last));
+  const Time expected = time_until_promotion(view.promotion, last);
   if (!candidate || expected <= 0s) return {};
   return {wait_until(
       Advice(Repair::wait, *candidate, last,
@@ -206,6 +208,32 @@ Advices replace_or_start(const Cluster_View& view, const Advices& start) {
   return wait.empty() || is_overdue(wait) ? start_or_promote(view, start, *best, wait) : wait;
 }
 
+// Whether the voter follows the writer, but within `time` has started or may have voted for the old
+// primary. It asks that node for its position for as long as it follows it.
+bool may_be_bound(const Node_Status& voter, const Node_Status& writer, Time time) {
+  if (!names_as_primary(voter, writer) || holds_void(voter, writer)) return false;
+  const std::optional<Primary_Position>& last = voter.primary_position;
+  return (voter.uptime > 0s && voter.uptime < time) ||
+         (last && !names_equal(last->name, writer.row.name) && last->age < time);
+}
+
+// Empty: the end of no lease can give the writer its quorum any more.
+Advices await_leases(const Cluster_View& view, const Node_Status& writer) {
+  const Time lease = wait_for_leases(view.all, writer), limit = lease + 2s;
+  const auto bound = std::ranges::count_if(writer.voters, [&](const Voter& vote) {
+    const Node_Status* voter = view.find(vote.name);
+    return !vote.counts && voter && may_be_bound(*voter, writer, limit);
+  });
+  if (bound > 0 && writer.votes.counted + static_cast<std::size_t>(bound) >= writer.votes.needed) {
+    return {Advice(Repair::wait, writer,
+                   "Wait: {node} gets its votes when earlier leases have expired, which takes up "
+                   "to {value}.")
+                .with_value(describe_duration(lease))};
+  }
+  if (writer.time_in_state >= limit) return {};
+  return {{Repair::wait, writer, "Wait: {node} is asking the other nodes for their votes."}};
+}
+
 }  // namespace
 
 Advice mount_last_primary(const Node_Status& node) {
@@ -275,8 +303,7 @@ Advices failover_under_way(const Cluster_View& view) {
                 .with_value(is_known ? (*promoted)->row.name : "another node")};
   }
   for (const Node_Status* writer : view.writers) {
-    if (writer->time_in_state >= 6s) continue;
-    return {{Repair::wait, *writer, "Wait: {node} is asking the other nodes for their votes."}};
+    if (Advices wait = await_leases(view, *writer); !wait.empty()) return wait;
   }
   return {};
 }

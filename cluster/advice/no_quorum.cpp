@@ -6,6 +6,7 @@
 #include "cluster/advice/succession.hpp"
 #include "cluster/advice/waits.hpp"
 #include "cluster/failover/following.hpp"
+#include "cluster/reports/leases.hpp"
 
 namespace primgr::situations {
 
@@ -103,7 +104,7 @@ Advices win_quorum(const Cluster_View& view, const Node_Status& writer) {
   }
   if (!silent.empty()) choice.offer(voters_are_unreachable(view, writer, silent, newer));
   if (!choice.steps().empty()) return choice.steps();
-  if (writer.time_in_state < 20s) {
+  if (writer.time_in_state < wait_for_leases(view.all, writer) + 16s) {
     return {{Repair::wait, writer, "Wait: {node} is asking the other nodes for their votes."}};
   }
   return {Advice(Repair::by_hand, writer, "{node} has no quorum: {value}.")

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/time.hpp"
+#include "cluster/reports/leases.hpp"
 
 namespace primgr {
 
@@ -41,12 +42,16 @@ std::optional<Advice> await_settling(const std::vector<Node_Status>& nodes, Repa
   if (!may_become_needless(repair, nodes, writer)) return std::nullopt;
   if (is_within(writer.took_over(), time_to_switch_over))
     return wait_after(writer, "Wait: {node} has just become the primary.", time_to_switch_over);
+  // After a boot, a node votes only when its last lease must have expired.
+  const Time after_boot =
+      time_to_settle + wait_for_leases(nodes, writer) - default_timing.vote_lease;
   for (const Node_Status& node : nodes) {
-    if (is_within(node.notes.started, time_to_settle))
-      return wait_after(node, "Wait: PostgreSQL on {node} has just started.");
     // primgr's own start makes no repair needless. An older version reports no uptime.
-    if (repair == Repair::wait && node.uptime > 0s && node.uptime < time_to_settle)
-      return wait_after(node, "Wait: primgr on {node} has just started.");
+    const bool has_booted = repair == Repair::wait && node.uptime > 0s && node.uptime < after_boot;
+    const Time limit = has_booted ? after_boot : time_to_settle;
+    if (is_within(node.notes.started, time_to_settle))
+      return wait_after(node, "Wait: PostgreSQL on {node} has just started.", limit);
+    if (has_booted) return wait_after(node, "Wait: primgr on {node} has just started.", limit);
     if (node.repmgrd_has_left() && node.repmgrd_seen.value_or(1h) < time_to_settle) {
       return Advice(
                  Repair::wait, node,

@@ -8,6 +8,7 @@
 #include "cluster/failover/following.hpp"
 #include "cluster/failover/synchronous.hpp"
 #include "cluster/reports/contact.hpp"
+#include "cluster/reports/leases.hpp"
 
 namespace primgr {
 
@@ -47,7 +48,13 @@ void find_waits(const std::vector<Node_Status>& nodes, const Node& primary, Prom
   if (all.size() > 2) promotion.anybody = print_standby_names(all);
 }
 
-// A standby votes for `chosen` once it has replayed the promotion. The slowest ones may be spared.
+// The longest of the voters' times, if the `spare` slowest ones are not needed.
+Time longest_needed(std::vector<Time> times, std::size_t spare) {
+  std::ranges::sort(times, std::greater());
+  return spare < times.size() ? times[spare] : 0s;
+}
+
+// A standby votes for `chosen` once it has replayed the promotion.
 Time replay_time(const std::vector<Node_Status>& nodes,
                  const std::vector<const Node_Status*>& attached, const Node_Status& chosen,
                  std::size_t spare) {
@@ -57,8 +64,21 @@ Time replay_time(const std::vector<Node_Status>& nodes,
         have_same_voters(nodes, chosen, *member) && !find_follow_obstacle(nodes, *member, chosen);
     if (member != &chosen && votes) voters.push_back(member->lag.catch_up.value_or(0s));
   }
-  std::ranges::sort(voters, std::greater());
-  return std::max(chosen.lag.catch_up.value_or(0s), spare < voters.size() ? voters[spare] : 0s);
+  return std::max(chosen.lag.catch_up.value_or(0s), longest_needed(std::move(voters), spare));
+}
+
+// When enough voters of `chosen` are free of their leases to a primary whose host is lost.
+Time time_until_unbound(const std::vector<Node_Status>& nodes, const Node& primary,
+                        const Node_Status& chosen, std::size_t spare) {
+  const bool for_cluster = std::ranges::any_of(nodes, &Node_Status::votes_for_cluster);
+  if (!have_same_voters(for_cluster, primary, chosen.row)) return 0s;
+  std::vector<Time> leases;
+  for (const Node_Status& node : nodes) {
+    if (node.row.id != primary.id && node.is_up() &&
+        have_same_voters(for_cluster, primary, node.row))
+      leases.push_back(find_vote_lease(nodes, node).value_or(0s));
+  }
+  return longest_needed(std::move(leases), spare);
 }
 
 // The times that decide the write downtime if repmgrd promotes `chosen`. `attached`: the nodes
@@ -96,6 +116,11 @@ Repmgrd_Times deciding_times(const std::vector<Node_Status>& nodes,
     if (longest(witness) > longest(times)) times = witness;
   }
   times.replay = replay_time(nodes, attached, chosen, votes ? votes->spare() : 0);
+  times.vote_lease = time_until_unbound(nodes, primary, chosen, votes ? votes->spare() : 0);
+  // After a crash, the primary's daemon releases the leases.
+  const Node_Status* status = find_status(nodes, primary.name);
+  const std::optional<Timing>& timing = status && status->timing ? status->timing : chosen.timing;
+  times.check_delay = timing ? std::min(timing->check_delay, times.vote_lease) : 0s;
   return times;
 }
 

@@ -42,7 +42,6 @@ struct Promotion {
   // For how long nobody can write, about: after a crash, and if the host is lost. None: not known,
   // or up to a quarter of an hour.
   std::optional<double> after_crash, after_lost_host;
-  std::optional<double> longest() const { return after_lost_host ? after_lost_host : after_crash; }
   // The settings whose effect cannot be computed. If there are any, both times are lower bounds.
   std::vector<std::string> unknowns;
   std::optional<Repmgrd_Times> times;  // from which they follow

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "cluster/reports/leases.hpp"
+
 namespace primgr {
 
 namespace {
@@ -74,8 +76,17 @@ std::string find_sign_of_use(const Election_Evidence& evidence, const Repmgrd_Ti
   return {};
 }
 
-// After its start, a server or a daemon needs up to this long to regain its quorum.
-constexpr Time time_for_votes = 5s;
+// After its start, a daemon needs up to this long to learn about its server and its peers.
+constexpr Time time_to_learn = 5s;
+
+// After its start, a primary needs up to this long to regain its quorum, because a reboot makes it
+// wait for its own old leases. It gets less if the other standbys would stop waiting for the
+// winner.
+Time time_for_votes(const Election_Evidence& evidence, const Node_Status& primary,
+                    const Repmgrd_Times& times) {
+  const Time spare = times.longest_validation() - times.restart_patience();
+  return std::max(time_to_learn, std::min(wait_for_leases(evidence.reports, primary) + 1s, spare));
+}
 
 // A daemon that has started after its server went down knows neither when nor how that happened.
 bool has_seen_server_end(const Node_Status& primary) {
@@ -109,7 +120,7 @@ std::optional<Time> time_since_use(const Election_Evidence& evidence) {
 // just started, so an upgrade of primgr ends no veto.
 bool is_veto_needless(const Election_Evidence& evidence) {
   const auto is_settled = [](const Node_Status* report) {
-    return report && report->answered && report->uptime >= time_for_votes;
+    return report && report->answered && report->uptime >= time_to_learn;
   };
   if (!is_settled(find_status(evidence.reports, evidence.self.name))) return false;
   if (is_host_silent(evidence.reports, evidence.self.primary)) return true;
@@ -146,11 +157,11 @@ bool shutdown_sends_wal(const Election_Evidence& evidence, Time window) {
 
 // Whether the node's server has just come up again, and is still collecting its votes. Its history
 // has the new state only when the voters have answered.
-bool is_regaining_quorum(const Node_Status& node) {
+bool is_regaining_quorum(const Node_Status& node, Time limit) {
   if (!node.writes() || node.is_primary() || node.history.empty()) return false;
   const State_Change& last = node.history.back();
   const bool was_down = last.to == State::down || last.from == State::down;
-  return was_down && node.time_in_state < time_for_votes;
+  return was_down && node.time_in_state < limit;
 }
 
 // Whether the node's server is down, but should be back soon, according to its daemon.
@@ -237,7 +248,7 @@ bool Election_Judge::awaits_restart(const Election_Evidence& evidence, Time now)
     if (has_seen_server_end(*report)) went_down_ = std::min(went_down_.value_or(now), down_since);
   }
   return (is_under_way && now < restart_began() + patience) ||
-         (report && is_regaining_quorum(*report));
+         (report && is_regaining_quorum(*report, time_for_votes(evidence, *report, times_)));
 }
 
 // The patience counts from repmgrd's last probe before the shutdown. If the winner was cut off, the

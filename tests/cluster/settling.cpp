@@ -4,35 +4,9 @@
 
 #include "cluster/status/assessment.hpp"
 #include "tests/monitoring_rule.hpp"
-#include "tests/nodes.hpp"
+#include "tests/settled_nodes.hpp"
 
 TEST_SUITE_BEGIN("settling");
-
-namespace {
-
-// Three healthy nodes that have run for an hour.
-struct Settled_Nodes : Nodes {
-  Settled_Nodes() {
-    for (const int id : {2, 3}) at(id)["failover"] = {{"counted", 2}, {"needed", 2}, {"of", 3}};
-    for (Json& document : documents) {
-      document["repmgr"]["user"] = "postgres";
-      document["uptimeSeconds"] = document["startedSeconds"] = 3600;
-    }
-  }
-
-  void switched_over(Time ago) {
-    at(1)["history"] = {{{"from", "Standby"}, {"to", "Primary"}, {"agoSeconds", in_seconds(ago)}}};
-  }
-
-  Cluster_Status status() const {
-    std::vector<Cluster_Node> members;
-    for (const Node_Status& node : told()) members.push_back({node, "{}", node.answered});
-    return assess_cluster("n1", members, {});
-  }
-  Step step() const { return status().steps.at(0); }
-};
-
-}  // namespace
 
 TEST_CASE("repmgrd that a switchover has paused gets a wait, and its repair after the deadline") {
   Settled_Nodes nodes;

@@ -376,6 +376,14 @@ TEST_CASE("a server that has just started gets a moment to regain its quorum") {
     election.nodes.at(1)["stateSeconds"] = 5;
     CHECK(election.at(10min + 4s) == "approved");
   }
+  SUBCASE("it has rebooted, and waits for its own long leases") {
+    history = {{{"from", "Down"}, {"to", "Unknown"}}};
+    election.nodes.at(1)["timing"] = {{"voteLeaseSeconds", 14}};
+    election.nodes.at(1)["stateSeconds"] = 14;
+    CHECK(election.at(10min) == "pending");
+    election.nodes.at(1)["stateSeconds"] = 15;
+    CHECK(election.at(10min + 1s) == "approved");
+  }
   SUBCASE("it has lost its quorum without a restart") {
     history = {{{"from", "Primary"}, {"to", "Unknown"}}};
     CHECK(election.at(10min) == "approved");
