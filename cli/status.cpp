@@ -339,8 +339,10 @@ void add_node_history(History_Rows& rows, const Site_Status& site, const Cluster
     rows.push_back({at_margin(discarded.time), site.name, name,
                     Table::Cell("data loss", Colour::red), details});
   }
-  // The last time that a load balancer stopped sending writes to the node.
   for (const Load_Balancer& balancer : node.balancers) {
+    for (const Time ago : balancer.dropped)
+      rows.push_back({print_time(ago), site.name, name, "", describe_drop(balancer)});
+    // The last time that it stopped sending writes to the node.
     if (!balancer.state || !balancer.stopped || !balancer.used_for || !balancer.for_writes)
       continue;
     const std::string details = "load balancer " + balancer.state->balancer + " (" +

@@ -66,6 +66,7 @@ std::optional<Server_State> parse_server_state(std::string_view field) {
   if (word != "UP" && word != "NOLB" && word != "DOWN") return std::nullopt;
   Server_State state;
   state.up = word != "DOWN";
+  state.is_changing = field.find('/') < field.find(';');
   for (const std::string& part : split(field, ';')) {
     const std::string_view text = trimmed(part), key = text.substr(0, text.find('='));
     const std::string_view value = text.substr(std::min(key.size() + 1, text.size()));
@@ -87,6 +88,11 @@ std::string describe_balancer(const Load_Balancer& balancer) {
   const std::string& name = balancer.state->balancer;
   if (name.empty()) return balancer.address + " (" + balancer.state->server + ")";
   return name + " (" + balancer.state->server + ", " + balancer.address + ")";
+}
+
+std::string describe_drop(const Load_Balancer& balancer) {
+  return "load balancer " + describe_balancer(balancer) +
+         " marked this node as down while it was Primary";
 }
 
 bool checks_too_slowly(const Load_Balancer& balancer, const Timing& timing) {

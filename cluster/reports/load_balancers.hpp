@@ -32,6 +32,7 @@ struct Server_State {
   // The weight of the server, and of all servers of its section that get new sessions. A drained
   // server may keep its weight, but the sum is without it.
   std::uint64_t weight = 1, total_weight = 1;
+  bool is_changing = false;  // its last checks point to the other state, as in "UP 2/3"
 
   // It gets no new sessions. False if it may be another server that gets none.
   bool is_drained() const { return weight == 0 || total_weight < weight; }
@@ -65,7 +66,10 @@ struct Load_Balancer {
   std::optional<Time> down_since;  // since when it has not used the node; none: it does
   // When it was listed, or told: the time since `last_check` and `stopped_at`.
   std::optional<Time> age, stopped;
-  Time checked_for{};        // from `first_check` to `last_check`, likewise
+  Time checked_for{};  // from `first_check` to `last_check`, likewise
+  // When it was listed, or told: how long ago it has reported the node as down although the node
+  // had answered each check with 200. Oldest first.
+  std::vector<Time> dropped;
   bool is_too_slow = false;  // checks_too_slowly(), with the timing of the node that tells it
 
   // Whether it still checks. One that has stopped is no evidence, for a route or against it.
@@ -75,6 +79,9 @@ struct Load_Balancer {
 // "lb1 (postgres_write/n1, 10.0.0.9)", or the address if it does not report its name. Anybody can
 // report any name, so the address is always there.
 std::string describe_balancer(const Load_Balancer& balancer);
+
+// The message for one of Load_Balancer::dropped.
+std::string describe_drop(const Load_Balancer& balancer);
 
 // Whether it sends writes to the node, and may go on doing so for longer after the last 200 than
 // that timing allows.

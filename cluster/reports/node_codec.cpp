@@ -159,7 +159,7 @@ void fields(Fields& f, Load_Balancer& balancer) {
   f("checkedSeconds", balancer.checked_for);
   f("intervalSeconds", balancer.interval)("longestIntervalSeconds", balancer.longest_interval);
   f("usedForSeconds", balancer.used_for)("stoppedAgoSeconds", balancer.stopped);
-  f("tooSlow", balancer.is_too_slow);
+  f("tooSlow", balancer.is_too_slow)("droppedAgoSeconds", balancer.dropped);
 }
 
 void problem_fields(Fields& f, Problems& problems) {

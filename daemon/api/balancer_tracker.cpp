@@ -33,6 +33,7 @@ std::optional<Load_Balancer> Load_Balancers::checked(const Request& check, Check
   if (!entries_.contains(key) && !make_room(check.client_address, now)) return std::nullopt;
   Entry& entry = entries_[key];
   entry.address = check.client_address;
+  const bool has_dropped = state && note_drop(entry, *state, status, now);
   const bool first = entry.checks == 0 || now - entry.last_check > max_silence;
   if (first) entry.first_check = now;
   if (!first) count_interval(entry, now);
@@ -44,7 +45,24 @@ std::optional<Load_Balancer> Load_Balancers::checked(const Request& check, Check
   std::optional<Load_Balancer> changed;
   if (state && take_state(entry, std::move(*state), now)) changed = entry;
   entry.last_check = now;
-  return counts(entry, now) ? changed : std::nullopt;
+  if (has_dropped) changed.emplace(entry).dropped = {Time::zero()};
+  return has_dropped || counts(entry, now) ? changed : std::nullopt;
+}
+
+// A section for reads that expects 202 goes down on a Primary too, but has never accepted its 200.
+// REQUIRES: `entry` is as the previous check has left it.
+bool Load_Balancers::note_drop(Entry& entry, const Server_State& state, int status,
+                               Time now) const {
+  const bool stays_primary =
+      entry.purpose == Check_For::writes && entry.status == 200 && status == 200;
+  const bool is_drop = stays_primary && entry.accepts_200 && !state.up;
+  entry.accepts_200 = stays_primary && state.up && (entry.accepts_200 || !state.is_changing);
+  std::vector<Time>& drops = entry.dropped_at;
+  if (!is_drop || !counts(entry, entry.last_check)) return false;
+  if (!drops.empty() && now - drops.back() < drop_interval) return false;
+  if (drops.size() == max_drops) drops.erase(drops.begin());
+  drops.push_back(now);
+  return true;
 }
 
 void Load_Balancers::count_interval(Entry& entry, Time now) {
@@ -127,6 +145,7 @@ std::vector<Load_Balancer> Load_Balancers::list(Time now) const {
     balancer.age = now - balancer.last_check;
     balancer.checked_for = balancer.last_check - balancer.first_check;
     if (balancer.stopped_at) balancer.stopped = now - *balancer.stopped_at;
+    for (const Time at : entry.dropped_at) balancer.dropped.push_back(now - at);
   }
   std::ranges::stable_sort(known, {}, &Load_Balancer::first_check);
   return known;

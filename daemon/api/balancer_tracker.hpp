@@ -12,6 +12,9 @@
 //   address then has. So one address cannot keep the others out.
 // - He can say that he uses the node or not, and how many sessions he has. Names are made of the
 //   characters that HAProxy allows, so they cannot pass for anything else on a terminal.
+// - He can say that he has dropped the Primary, once in drop_interval for each name. Each name has
+//   its own list of these, so he displaces nothing of a real load balancer or of the node's
+//   history.
 //
 // What a client says that waits no longer is old, and does not count (Request::abandoned): HAProxy
 // gives a check up after its timeout, and this process may have been stopped meanwhile.
@@ -36,14 +39,16 @@ namespace primgr {
 // Thread-safe. The mutex is held for a look-up in a small map. Throws std::bad_alloc only.
 class Load_Balancers {
  public:
-  static constexpr std::size_t max_balancers = 64, max_of_address = 16;
+  static constexpr std::size_t max_balancers = 64, max_of_address = 16, max_drops = 10;
+  static constexpr Time drop_interval = 10s;
 
   // Who has checked for less than `least_time` is no load balancer yet.
   explicit Load_Balancers(Time least_time = 10s) : least_time_(least_time) {}
 
   // Notes a check, and the status of its answer. Returns the load balancer if the check shows that
   // it has begun to use this node, or has stopped using it, with its last_check as the time of
-  // that. Ignores curl, browsers and similar clients, unless they send X-Haproxy-Server-State.
+  // that. If it has dropped the Primary, the result has that one drop. Ignores curl, browsers and
+  // similar clients, unless they send X-Haproxy-Server-State.
   std::optional<Load_Balancer> checked(const Request& check, Check_For purpose, int status,
                                        Time now);
 
@@ -60,11 +65,14 @@ class Load_Balancers {
     Time status_since{};           // since when each answer had this status
     std::optional<Time> told;      // the `status_since` of the last change that it has begun
     std::optional<Time> last_200;  // the last 200 that it was sent while it used this node
+    bool accepts_200 = false;  // it is up, and has counted a 200 as a success since `status_since`
+    std::vector<Time> dropped_at;
   };
 
   bool make_room(const std::string& address, Time now) REQUIRES(mutex_);
   bool counts(const Entry& entry, Time now) const;
   static void count_interval(Entry& entry, Time now);
+  bool note_drop(Entry& entry, const Server_State& state, int status, Time now) const;
   static bool take_state(Entry& entry, Server_State state, Time now);
 
   const Time least_time_;

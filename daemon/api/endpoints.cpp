@@ -211,6 +211,8 @@ void Endpoints::note_check(const Request& request, Check_For purpose, int status
     if (request.params.contains(key)) return;
   }
   const auto balancer = balancers_.checked(request, purpose, status, boottime());
+  if (balancer && !balancer->dropped.empty())
+    return log_(Log_Level::warning, describe_drop(*balancer));
   if (!balancer || !balancer->for_writes) return;
   const Report report = node_.get_report();
   const Time since = report.time_in_state - (boottime() - balancer->last_check);

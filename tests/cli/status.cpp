@@ -207,6 +207,14 @@ TEST_CASE("--status and --history fit 80 columns with long names in two sites") 
   CHECK(has_text(text, "(Columns that need a wider terminal: Since, Position"));
 }
 
+TEST_CASE("--history has a row for each time that a load balancer has dropped the Primary") {
+  Json cluster = cluster_after_failover();
+  cluster["sites"][0]["nodes"][1]["loadBalancers"] = {
+      {{"up", true}, {"name", "lb1"}, {"droppedAgoSeconds", {60, 5}}}};
+  const std::string text = print_changes(read_cluster_status(cluster), {});
+  CHECK(count(text, "marked this node as down while it was Primary") == 2);
+}
+
 TEST_CASE("--status never wraps a command") {
   Json cluster = cluster_after_failover();
   cluster["steps"][0]["config"] = "/etc/primgr/the-second-cluster.conf";

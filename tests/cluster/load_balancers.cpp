@@ -70,7 +70,7 @@ struct Haproxy {
 TEST_CASE("what HAProxy reports of a server is parsed, and nothing else is") {
   const auto parsed = parse_server_state(field("UP 2/3", "postgres_write/n1", 12));
   REQUIRE(parsed);
-  CHECK(*parsed == Server_State{true, "postgres_write/n1", "lb1", 12, 1, 1});
+  CHECK(*parsed == Server_State{true, "postgres_write/n1", "lb1", 12, 1, 1, true});
   CHECK(parse_server_state("UP; name=a/b")->balancer == "");  // HAProxy 1.5 sends fewer parts
   for (const char* state : {"UP", "UP 1/3", "NOLB", "NOLB 1/2"}) {
     CAPTURE(state);
@@ -159,7 +159,7 @@ TEST_CASE("a server that is taken out while it answers 200 was not used too long
   Haproxy haproxy;
   haproxy.checks(30, 200);
   haproxy.up = false;  // by an operator
-  CHECK_FALSE(haproxy.check(200));
+  haproxy.check(200);
   CHECK_FALSE(haproxy.seen().used_for);
 }
 
@@ -444,6 +444,38 @@ TEST_CASE("a load balancer that obeys a standby's refusals late is reported afte
     CHECK(haproxy.problems(7s, 3s) == "");
     CHECK(count(haproxy.problems(7s, 1s), "2.4 s after its last 200") == (status == 202));
   }
+}
+
+TEST_CASE("a dropped Primary is recorded at a bounded rate") {
+  Haproxy haproxy;
+  haproxy.checks(30, 200);
+  const auto is_recorded_after = [&](Time silence) {
+    haproxy.now += silence;
+    haproxy.up = false;
+    const auto change = haproxy.check(200);
+    haproxy.checks(10, 200);
+    return change && change->dropped.size() == 1;
+  };
+  CHECK(is_recorded_after(6s));
+  CHECK(haproxy.seen().dropped == std::vector<Time>{1500ms});
+  CHECK_FALSE(is_recorded_after(1s));
+  for (int i = 0; i < 20; ++i) CHECK(is_recorded_after(5min));
+  CHECK(haproxy.seen().dropped.size() == Load_Balancers::max_drops);
+  CHECK(haproxy.problems() == "");
+}
+
+TEST_CASE("a load balancer that obeys the answers has dropped no Primary") {
+  Haproxy haproxy;
+  SUBCASE("a section for reads, after a promotion") {
+    haproxy.wanted = 202;
+    haproxy.checks(30, 202);
+  }
+  SUBCASE("the node has left the state Primary for a moment") {
+    haproxy.checks(30, 200);
+    haproxy.checks(3, 509);
+  }
+  haproxy.checks(30, 200);
+  CHECK(haproxy.seen().dropped.empty());
 }
 
 TEST_SUITE_END();
