@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "cluster/advice/guesses.hpp"
 #include "cluster/advice/situations.hpp"
 
 namespace primgr::situations {
@@ -210,6 +211,25 @@ Advices database_refuses_primgr(const Cluster_View& view) {
     }
   }
   return {};
+}
+
+Advices next_login_would_fail(const Cluster_View& view) {
+  if (!view.primary) return {};
+  // A cure for the role is replicated from the primary.
+  const auto found = std::ranges::find_if(view.all, &Node_Status::refuses_own_login);
+  if (found == view.all.end()) return {};
+  const Node_Status& node = view.primary->refuses_own_login ? *view.primary : *found;
+  Advices admit = {
+      Advice(Repair::by_hand, node,
+             "Let primgr log in to PostgreSQL on {node} again, before either is restarted. The "
+             "server log says why it is refused. Admit its system user by a peer rule in "
+             "pg_hba.conf, and reload PostgreSQL. Or set conninfo in {value}, put the password "
+             "into that user's ~/.pgpass, and restart primgr.")
+          .with_value(config_file_of(node))};
+  if (node.lacks_setup || node.role != "primgr" || node.uses_tcp) return admit;
+  return or_else({{Repair::set_up, node,
+                   "Set {node} up again: PostgreSQL there refuses new logins of primgr."}},
+                 "If that does not help", admit);
 }
 
 }  // namespace primgr::situations

@@ -55,6 +55,7 @@ Advices wrong_identity(const Cluster_View& view);
 Advices key_differs(const Cluster_View& view);
 Advices primgr_is_down(const Cluster_View& view);
 Advices database_refuses_primgr(const Cluster_View& view);
+Advices next_login_would_fail(const Cluster_View& view);
 
 // ---- standbys.cpp: a node does not replicate from the primary
 

@@ -274,7 +274,7 @@ void fields(Fields& f, Node_Status& status) {
   f("nodesAgeSeconds", status.nodes_age).reason("nodesProblem", "nodesCause", status.nodes_problem);
   f("primaryRows", status.primary_rows).object("connections", [&](Fields& c) {
     c("open", status.connections)("most", status.most_connections)("user", status.role);
-    c("overTcp", status.uses_tcp);
+    c("overTcp", status.uses_tcp)("loginRefused", status.refuses_own_login);
   });
   f("stateFile", status.state_file)("stateDirectory", status.state_directory);
   f("authentication", status.authentication)("certificateSeconds", status.certificate_left);

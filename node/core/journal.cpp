@@ -444,6 +444,7 @@ Report Journal::report(const Core& core, Now at) const {
   report.notes.end = facts.notes.end;
   if (auto& seen = report.notes.upstream_seen) *seen += in_seconds(now - facts.notes.read_at);
   if (is_up) report.clients_blocked = why_clients_are_blocked(facts);
+  report.refuses_own_login = is_up && facts.refuses_own_login;
   report.last_position = last_position_;
   report.transactions = transactions_;
   report.primary_position = primary_position_;

@@ -416,8 +416,9 @@ void Database::connect(Exchange& exchange, Time budget) try {
   }
   values["options"] += " " + session_options(settings_);
   if (exchange.elsewhere) values["dbname"] = other_database;
-  exchange.user = user_;
-  if (user_) values["user"] = settings_.other_users[user_ - 1];
+  const std::size_t skipped = &exchange == &login_ ? refused_users_ : 0;
+  exchange.user = (user_ + skipped) % (settings_.other_users.size() + 1);
+  if (exchange.user) values["user"] = settings_.other_users[exchange.user - 1];
   if (own_database_.empty() && !settings_.data_directory.empty()) {
     place_ = locate_server(values, settings_.data_directory);
   }
@@ -581,6 +582,7 @@ bool Database::fail(Exchange& exchange, const Reason& problem) {
     down_.problem = problem;
     due_[nodes] = due_[standbys] = due_[system] = due_[notes] = due_[faults] = {};
     facts_.login_problem.clear();
+    facts_.refuses_own_login = false;
   }
   return true;
 }

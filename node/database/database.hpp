@@ -259,6 +259,7 @@ class Database {
   void begin_login_probe(Time now);
   void advance_login_probe(Time now);
   void end_login_probe(Reason problem);
+  void end_refused_login_probe(bool tries_next_user, Time now);
   // ----
   // The SQLSTATEs for which no connection could be opened. `message`: libpq's, which loses them.
   static std::set<std::string> take_sqlstates(std::string& message);
@@ -293,10 +294,11 @@ class Database {
   std::map<std::string, std::string> place_;  // see server_place(); empty: as in conninfo
   Connection_Pool pool_;
   Exchange pulse_, survey_, login_;
-  Time login_due_ = Time::max();  // when to begin the next probe of a login
-  bool was_terminated_ = false;   // the server has ended a session since the last login
-  bool was_shut_down_ = false;    // it has done so as in a fast shutdown
-  std::vector<Time> crashes_;     // the last two, the latest first
+  Time login_due_ = Time::max();   // when to begin the next probe of a login
+  std::size_t refused_users_ = 0;  // how many that probe has just tried in vain, from user_ on
+  bool was_terminated_ = false;    // the server has ended a session since the last login
+  bool was_shut_down_ = false;     // it has done so as in a fast shutdown
+  std::vector<Time> crashes_;      // the last two, the latest first
   // The last results of both. `problem`: why repmgr.nodes could not be read.
   Facts facts_;
   Facts down_;                    // what is reported while the server is not reachable

@@ -59,16 +59,35 @@ void Database::advance_login_probe(Time now) {
   const bool has_no_backend = sqlstates.empty() && login_.contacted &&
                               *PQhost(login_.connection) == '/' &&
                               !wants_password(login_.connection);
-  if (!has_no_backend && std::ranges::none_of(sqlstates, is_error_of_server))
-    return end_login_probe({});
-  end_login_probe(
-      {"new clients are refused, because the server cannot start a session (its log says why)",
-       Cause::refused});
+  if (has_no_backend || std::ranges::any_of(sqlstates, is_error_of_server)) {
+    return end_login_probe(
+        {"new clients are refused, because the server cannot start a session (its log says why)",
+         Cause::refused});
+  }
+  // A limit on connections is no lasting refusal: primgr's open sessions count against it.
+  if (sqlstates.contains("53300") || !login_.contacted) return end_login_probe({});
+  const bool tries_next_user = sqlstates.contains("28000") || wants_password(login_.connection);
+  end_refused_login_probe(tries_next_user, now);
+}
+
+// The refusal is reported only when the other users have failed too, as a new session would try
+// them.
+void Database::end_refused_login_probe(bool tries_next_user, Time now) {
+  const std::size_t refused = refused_users_ + 1;
+  const bool is_final = !tries_next_user || refused > settings_.other_users.size();
+  const bool was_refused = facts_.refuses_own_login;
+  end_login_probe({});
+  facts_.refuses_own_login = facts_.reachable && (is_final || was_refused);
+  if (is_final) return;
+  refused_users_ = refused;
+  login_due_ = now;
 }
 
 void Database::end_login_probe(Reason problem) {
   pool_.discard(std::exchange(login_.connection, nullptr));
   login_.phase = Phase::idle;
+  refused_users_ = 0;
+  facts_.refuses_own_login = false;
   if (facts_.reachable) facts_.login_problem = std::move(problem);
 }
 

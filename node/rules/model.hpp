@@ -289,6 +289,8 @@ struct Facts {
   Reason refusal = {};
   // Why no client can connect, although open sessions work; empty: nothing of that kind is known.
   Reason login_problem = {};
+  // The server refuses a new login of primgr itself, whose open sessions work. For people only.
+  bool refuses_own_login = false;
 };
 
 // ---- voters -------------------------------------------------------------------------------------

@@ -175,6 +175,11 @@ Problems find_problems(const Report& report) {
   }
   if (state == State::down) problems.push_back(describe_decision(report));
   if (!report.clients_blocked.empty()) problems.push_back(report.clients_blocked);
+  if (report.refuses_own_login) {
+    problems.push_back(
+        "PostgreSQL refuses new logins of primgr, so this node will be Down after the next restart "
+        "of either: see the server log");
+  }
   if (report.notes.faults.archiver_fails == true) {
     problems.push_back(
         "WAL archiving fails or hangs, so pg_wal grows and the archive lacks the latest commits: "

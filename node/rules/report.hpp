@@ -150,7 +150,8 @@ struct Report {
   Server server = Server::unknown;
   std::optional<Lsn> position;  // where its WAL ends: a standby that is promoted first replays it
   Server_Notes notes;
-  Reason clients_blocked;  // why a new client cannot work, although the server is up
+  Reason clients_blocked;          // why a new client cannot work, although the server is up
+  bool refuses_own_login = false;  // as in Facts
   // The same when the server took writes the last time; none: not since this process started.
   std::optional<Lsn> last_position;
   // As last read, so that neither a query that fails nor a restart of the server lifts a veto.

@@ -199,7 +199,7 @@ class Encoder {
   void facts(const Facts& facts) {
     const auto& [asked_at, reachable, gone, in_recovery, superuser, system, nodes_known, rows,
                  nodes_read_at, blocked, nodes_pending, primary_rows, problem, replication, notes,
-                 refusal, login_problem] = facts;
+                 refusal, login_problem, refuses_own_login] = facts;
     flag(reachable);
     if (!reachable) return;
     flag(in_recovery), flag(nodes_known), flag(nodes_pending);

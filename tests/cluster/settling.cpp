@@ -116,4 +116,15 @@ TEST_CASE(
   CHECK(nodes.step().repair == "restart-repmgrd");
 }
 
+TEST_CASE("a daemon that could not log in again degrades the cluster, also just after a restart") {
+  Settled_Nodes nodes;
+  nodes.at(2)["startedSeconds"] = 1;
+  nodes.at(1)["connections"] = {{"user", "primgr"}, {"loginRefused", true}};
+  CHECK(count(find_problems(nodes.told().front()).at(0), "refuses new logins of primgr") == 1);
+  CHECK_FALSE(nodes.status().verdict->cannot_write);
+  CHECK(nodes.step().command == "primgr --setup");
+  nodes.at(1)["healthCheckOnly"] = true;
+  CHECK(count(nodes.step().why, "peer rule in pg_hba.conf") == 1);
+}
+
 TEST_SUITE_END();

@@ -785,6 +785,28 @@ TEST_CASE("a new login that fails counts against the server unless it may be abo
   CHECK(cause_after(pg_message('R', big_endian(3, 4))) == Cause::none);  // asks for a password
 }
 
+TEST_CASE("a refused login of primgr is reported unless another of its users is admitted") {
+  Faked faked;
+  Pg_Row notes(20);
+  notes.back() = "50";  // free connections, of which the probe takes one
+  faked.answers["SELECT repmgr.repmgrd_is_running()"] = pg_table(notes.size(), {notes});
+  Database database({.conninfo = faked.server.conninfo(), .other_users = {"second"}}, {});
+  const auto is_reported = [&](const std::string& to_first, const std::string& to_second) {
+    faked.server.refuse = [&](const std::string& started) {
+      return count(started, "second") ? to_second : to_first;
+    };
+    for (int look = 0; look < 25; ++look) REQUIRE(look_at(faked, database).login_problem == "");
+    return look_at(faked, database).refuses_own_login;
+  };
+  const std::string no_entry = pg_error("28000", "no entry");
+  CHECK_FALSE(is_reported("", ""));
+  CHECK_FALSE(is_reported(no_entry, ""));
+  CHECK(is_reported(pg_message('R', big_endian(3, 4)), no_entry));  // asks for a password
+  CHECK_FALSE(is_reported(pg_error("53300", "too many for this role"), no_entry));
+  CHECK(is_reported(pg_error("28P01", "wrong password"), ""));
+  CHECK_FALSE(is_reported("", no_entry));
+}
+
 TEST_CASE("a server that refuses one connection and does not answer on the next is Down") {
   Faked faked;
   REQUIRE(faked.look().reachable);
