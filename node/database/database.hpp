@@ -28,6 +28,7 @@ namespace primgr {
 // The SQL expression for Server_Notes::opted_out.
 inline constexpr const char* opted_out_sql =
     " CASE WHEN current_setting('synchronous_commit') NOT IN ('on', 'remote_apply')"
+    " AND (SELECT source !~ 'user|database' FROM pg_settings WHERE name = 'synchronous_commit')"
     " THEN 'the server' ELSE (SELECT min(concat_ws(' in ',"
     " 'the role ' || pg_get_userbyid(nullif(setrole, 0)), 'the database ' || datname,"
     " CASE WHEN setrole = 0 AND setdatabase = 0 THEN 'every role' END))"

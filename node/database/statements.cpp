@@ -106,9 +106,13 @@ constexpr Notes_Column notes_columns[] = {
     {into<&Notes_Row::repmgrd_runs>, "repmgr.repmgrd_is_running()"},
     {into<&Notes_Row::repmgrd_paused>, "repmgr.repmgrd_is_paused()"},
     {into<&Notes_Row::upstream_seen>, "repmgr.get_upstream_last_seen()"},
-    // reset_val, because primgr's own session is read-only.
+    // reset_val, because primgr's own session is read-only. It may come from primgr's role, and
+    // then says nothing about clients.
     {into<&Notes_Row::read_only>,
-     "(SELECT reset_val FROM pg_settings WHERE name = 'default_transaction_read_only')"},
+     "(SELECT reset_val::bool FROM pg_settings WHERE name = 'default_transaction_read_only')"
+     " AND NOT EXISTS (SELECT FROM pg_db_role_setting, unnest(setconfig) AS c"
+     " WHERE pg_get_userbyid(setrole) = session_user AND c ~* '^default_transaction_read_only='"
+     " AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database())))"},
     {into<&Notes_Row::synchronous>, "current_setting('synchronous_standby_names')"},
     {into<&Notes_Row::promoted_at>,
      "CASE WHEN NOT pg_is_in_recovery() THEN pg_last_wal_replay_lsn() END"},
@@ -137,6 +141,7 @@ constexpr Notes_Column notes_columns[] = {
     {into<&Notes_Row::repmgrd_registered>, "repmgr.get_repmgrd_pid() > 0"},
     {into<&Notes_Row::synchronous_commit>,
      "current_setting('synchronous_commit') NOT IN ('off', 'local') OR"
+     " (SELECT source ~ 'user|database' FROM pg_settings WHERE name = 'synchronous_commit') OR"
      " EXISTS (SELECT FROM pg_db_role_setting, unnest(setconfig) AS c"
      " WHERE c ~* '^synchronous_commit=(on|true|yes|1|remote_)')"},
     {into<&Notes_Row::slot_list>,

@@ -42,6 +42,7 @@ class Surveyed_Server {
     if (!facts.notes.oldest_wal) failed.emplace_back("oldest_wal");
     return primgr::joined(failed);
   }
+  primgr::Server_Notes notes() { return survey().notes; }
   bool has_keys() const { return has_keys_; }
 
   void end_sessions() const {
@@ -113,6 +114,26 @@ void disturb(Surveyed_Server& server) {
 }
 
 }  // namespace
+
+TEST_CASE("a setting of the daemon's role is not reported as that of the server") {
+  if (!lab_possible("settings of the daemon's role")) return;
+  Surveyed_Server server;
+  server.run("ALTER ROLE primgr SET default_transaction_read_only = on");
+  server.run("ALTER ROLE primgr SET synchronous_commit = off");
+  const primgr::Server_Notes notes = server.notes();
+  CHECK_FALSE(notes.read_only);
+  CHECK(notes.synchronous_commit == true);
+  CHECK(notes.opted_out == "the role primgr");
+
+  server.run("ALTER ROLE primgr RESET ALL");
+  server.run("ALTER SYSTEM SET default_transaction_read_only = on");
+  server.run("ALTER SYSTEM SET synchronous_commit = off");
+  server.run("SELECT pg_reload_conf()");
+  server.end_sessions();
+  CHECK(eventually(20, [&] { return server.notes().read_only; }));
+  CHECK(server.notes().synchronous_commit == false);
+  CHECK(server.notes().opted_out == "the server");
+}
 
 TEST_CASE("a prepared statement fails alone, and heals by itself") {
   if (!lab_possible("prepared statements")) return;
