@@ -156,20 +156,23 @@ struct Electorate {
   std::size_t attached = 0;
   std::vector<const Node_Status*> visible = {}, candidates = {};
   std::vector<std::string> stopped = {}, excluded = {};  // without repmgrd; with priority = 0
-  bool is_known = false, is_automatic = false;           // on some standby
+  std::vector<std::string> inactive = {};  // running standbys, which are in none of these lists
+  bool is_known = false, is_automatic = false;  // on some standby
 };
 
 Electorate find_electorate(const std::vector<Node_Status>& nodes, const Node& primary) {
   Electorate found;
   for (const Node_Status& member : nodes) {
-    const bool counts = member.row.active && member.row.upstream == primary.id &&
-                        !names_equal(member.row.name, primary.name);
-    if (!counts) continue;
-    ++found.attached;
-    if (member.is_up()) found.visible.push_back(&member);
+    if (member.row.upstream != primary.id || names_equal(member.row.name, primary.name)) continue;
+    if (member.row.active) ++found.attached;
+    if (member.row.active && member.is_up()) found.visible.push_back(&member);
     if (!member.is_up() || !member.is_standby()) continue;
     found.is_known = found.is_known || (member.repmgrd_runs() && member.conf.automatic);
     found.is_automatic = found.is_automatic || member.conf.automatic == true;
+    if (!member.row.active) {
+      found.inactive.push_back(member.row.name);
+      continue;
+    }
     if (member.repmgrd_runs() != true) found.stopped.push_back(member.row.name);
     if (member.row.priority > 0) found.candidates.push_back(&member);
     if (member.row.priority <= 0) found.excluded.push_back(member.row.name);
@@ -244,6 +247,10 @@ Promotion foresee_promotion(const std::vector<Node_Status>& nodes, const Node& p
   promotion.known = electorate.is_known;
   promotion.manual = promotion.known && !electorate.is_automatic;
   if (!promotion.known || promotion.manual) return promotion;
+  if (electorate.candidates.empty() && !electorate.inactive.empty()) {
+    promotion.obstacle = {Kind::inactive, "", electorate.inactive};
+    return promotion;
+  }
   // Each repmgrd finds the same node. It skips a node whose repmgrd was stopped cleanly, but not
   // one whose repmgrd was killed.
   std::vector<const Node_Status*> candidates = electorate.candidates;

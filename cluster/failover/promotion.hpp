@@ -16,6 +16,7 @@ struct Promotion_Obstacle {
   enum class Kind {
     no_repmgrd,   // on `nodes`
     no_priority,  // on `nodes`
+    inactive,     // `nodes`, in repmgr.nodes
     winner_is_manual,
     winner_lacks_repmgrd,
     winner_hangs,

@@ -165,6 +165,8 @@ std::string describe_obstacle(const Promotion_Obstacle& obstacle) {
       return "repmgrd does not run on " + listed(nodes);
     case Kind::no_priority:
       return "priority = 0 is set on " + listed(nodes);
+    case Kind::inactive:
+      return "repmgr.nodes has " + listed(nodes) + " as inactive";
     case Kind::winner_is_manual:
       return "failover = manual is set on " + subject;
     case Kind::winner_lacks_repmgrd:
@@ -211,7 +213,9 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
     if (promoted->enough()) {
       outlook.candidates.push_back(member.row.name);
       // It is never promoted.
-      if (by_repmgrd && (member.row.priority <= 0 || member.repmgrd_has_left())) continue;
+      if (by_repmgrd &&
+          (member.row.priority <= 0 || !member.row.active || member.repmgrd_has_left()))
+        continue;
       able.push_back(member.row.name);
       spare.push_back(promoted->spare());
       continue;

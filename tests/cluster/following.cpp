@@ -228,4 +228,15 @@ TEST_CASE("the forecast says that a fallback around a script relies on its exit 
   CHECK(warnings() == before);
 }
 
+TEST_CASE("standbys that are inactive and without repmgrd are not said to take over") {
+  Followers cluster;
+  for (const std::size_t id : {2U, 3U}) {
+    cluster.at(id).row.active = false;
+    cluster.at(id).notes.repmgrd_runs = false;
+  }
+  CHECK(cluster.forecast().summary ==
+        "If n1 fails: no node takes over, because repmgr.nodes has n2 and n3 as inactive.");
+  CHECK(cluster.forecast().losses == 0U);
+}
+
 TEST_SUITE_END();
