@@ -102,6 +102,9 @@ prove: $(B)/prove $(B)/prove-core $(B)/tests ## search every order of events in 
 	$(B)/prove-core $(MINUTES)
 	PROVE_RULES=yes $(B)/tests --test-suite=prove --test-case='each rule*'
 
+# TIMING=fast or TIMING=tolerant selects one timing for a campaign.
+faults robot repairs second-events: export LAB_TIMING = $(TIMING)
+
 FAULTS     = 100
 NODES      = 3
 QUIET      = 60

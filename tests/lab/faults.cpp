@@ -21,6 +21,7 @@
 #include "base/text.hpp"
 #include "base/time.hpp"
 #include "cluster/failover/synchronous.hpp"
+#include "tests/lab/campaign_timing.hpp"
 #include "tests/lab/cluster_members.hpp"
 #include "tests/lab/cluster_repair.hpp"
 #include "tests/lab/cluster_watch.hpp"
@@ -41,12 +42,12 @@ constexpr double taken_over_p95 = 0.5;
 constexpr double without_reads_max = 2;
 
 // What the program under test has in force.
-struct Timing {
+struct Lease_Settings {
   double lease = 0, check_delay = 0;
   bool hands_back = false;  // it gives votes back when it is Primary no more
 };
 
-Timing read_timing(const std::string& conf) {
+Lease_Settings read_timing(const std::string& conf) {
   const Ran ran = shell(program() + " --check-config --config " + shell_word(conf) + " 2>&1");
   INFO(ran.output);
   REQUIRE(ran.status == 0);
@@ -91,11 +92,12 @@ std::string no_loss_options(int nodes) {
 
 class Campaign {
  public:
-  Campaign(int nodes, std::uint64_t seed)
+  Campaign(int nodes, std::uint64_t seed, std::string timing)
       : seed_(seed),
+        timing_name_(std::move(timing)),
         random_(seed),
         // A promotion whose node was rejoined meanwhile would keep repmgrd waiting for a minute.
-        lab_("--nodes " + std::to_string(nodes) +
+        lab_("--nodes " + std::to_string(nodes) + " --timing " + timing_name_ +
              " --state-file --repmgr-set promote_check_timeout=5" + no_loss_options(nodes)),
         timing_(read_timing(lab_.conf("n1", "primgr_conf"))),
         watch_(lab_),
@@ -148,7 +150,7 @@ class Campaign {
         {"never two primaries", violations == 0},
         {"no acknowledged row is lost with --max-loss 0", lost.count == 0 || !promises_no_loss()},
         {"the rows of a few seconds at most are lost after a promotion",
-         lost.is_within_guarantee()},
+         lost.is_within_guarantee(timing_name_)},
         {"never two servers up for writes", overlaps == 0},
         {"no row on an old primary", stale == 0},
         {"no row on a server that primgr refused", misrouted == 0},
@@ -602,10 +604,11 @@ class Campaign {
   }
 
   const std::uint64_t seed_;
+  const std::string timing_name_;
   std::mt19937_64 random_;
   const Lab lab_;
   const double begun_ = seconds_now();
-  const Timing timing_;
+  const Lease_Settings timing_;
   Cluster_Watch watch_;
   Cluster_Members members_;
   Member_Faults member_faults_;
@@ -666,7 +669,8 @@ TEST_CASE("faults: never two primaries, no false alarm, and every time within it
   const std::uint64_t seed = from_environment("FAULT_SEED", 1);
   const int faults = static_cast<int>(from_environment("FAULTS", 8));
   MESSAGE("seed ", seed);
-  Campaign campaign(static_cast<int>(from_environment("NODES", 3)), seed);
+  Campaign campaign(static_cast<int>(from_environment("NODES", 3)), seed,
+                    getenv("FAULTS") ? draw_timing(seed) : "fast");
   campaign.run(faults);
   campaign.quiet(static_cast<double>(from_environment("QUIET", 10)));
   campaign.report();

@@ -11,9 +11,6 @@
 
 #include "tests/lab/row_writers.hpp"
 
-// The further seconds that the guarantee allows.
-constexpr double most_seconds_lost = 8;
-
 // The server, as in Row, was promoted at that result of seconds_now().
 struct Seen_Promotion {
   std::string server;
@@ -28,7 +25,9 @@ struct Lost_Rows {
   // returned.
   double further_seconds = 0;
 
-  bool is_within_guarantee() const { return further_seconds <= most_seconds_lost; }
+  bool is_within_guarantee(const std::string& timing = "fast") const {
+    return further_seconds <= (timing == "fast" ? 8 : 12);
+  }
 };
 
 // `present`: the numbers of the rows that the primary has now. The successor of a lost row is the

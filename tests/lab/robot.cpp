@@ -311,6 +311,11 @@ TEST_CASE("the veto of --max-loss outlasts a reboot of the witness" *
   play_own_scene("witness-reboots-during-veto", Level::managed);
 }
 
+TEST_CASE("the printed lines end the outage that different timings have caused" *
+          doctest::test_suite("lab-long")) {
+  play_own_scene("timing-shorter-in-failover", Level::health_check);
+}
+
 TEST_CASE("robot: the scenes of a directory" * doctest::skip(std::getenv("ROBOT") == nullptr)) {
   const std::string words = variable_or("ROBOT", "all");
   play_on_copies(read_scenes(variable_or("SCENES", own_scenes), words == "all" ? "" : words,

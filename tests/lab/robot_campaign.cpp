@@ -3,6 +3,7 @@
 #include <random>
 
 #include "base/text.hpp"
+#include "tests/lab/campaign_timing.hpp"
 #include "tests/lab/robot_audit.hpp"
 
 namespace robot {
@@ -472,6 +473,8 @@ Scene draw_repair_scene(unsigned seed, bool is_debian_only, std::optional<Level>
   Scene scene = builder.scene;
   scene.name = "seed " + std::to_string(seed);
   scene.level = level;
+  scene.up += " --timing " + draw_timing(seed);
+  scene.description += "; the " + draw_timing(seed) + " timing";
   scene.is_round_of_campaign = true;
   return scene;
 }

@@ -84,6 +84,23 @@ std::vector<Typed_Command> follow_manual(const std::string& advice,
   return commands;
 }
 
+// The edits of primgr.conf that the first step names, in its order. Empty: it names none.
+std::vector<Typed_Command> edit_timing(const std::string& advice) {
+  static const std::regex edit(R"((?:set|then) (`[^,]*`) on (.*?)(?=, then |\. Change one node))");
+  static const std::regex setting(R"(`((\w+) = \w+)`)"), separator(", | and ");
+  const std::string step = advice.substr(0, advice.find(" Or: "));
+  std::vector<Typed_Command> commands;
+  for (std::sregex_iterator found(step.begin(), step.end(), edit), end; found != end; ++found) {
+    const std::string edits = std::regex_replace(
+        found->str(1), setting, "sed -i /^$2/d primgr.conf; echo $1 >>primgr.conf; ",
+        std::regex_constants::format_no_copy);
+    for (const std::string& node :
+         primgr::split(std::regex_replace(found->str(2), separator, " "), ' '))
+      commands.push_back({"root", node, "cd /etc; " + edits + "systemctl restart primgr"});
+  }
+  return commands;
+}
+
 enum class Goal { health, writes };
 
 class Robot {
@@ -183,8 +200,9 @@ class Robot {
   }
 
   bool work_by_hand(const std::string& advice) {
-    if (!is_experienced_ && !scene_.is_round_of_campaign) return false;
-    const std::vector<Typed_Command> commands = follow_manual(advice, cluster_.remaining());
+    std::vector<Typed_Command> commands = edit_timing(advice);
+    if (commands.empty() && (is_experienced_ || scene_.is_round_of_campaign))
+      commands = follow_manual(advice, cluster_.remaining());
     if (commands.empty()) return false;
     std::cout << "  " << advice << '\n' << std::flush;
     for (const Typed_Command& command : commands) cluster_.type(command);

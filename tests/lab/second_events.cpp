@@ -444,7 +444,7 @@ class Player {
     if (lost->further_seconds > 0)
       text += ", including those of " + in_seconds(lost->further_seconds) + " after the promotion";
     story.push_back(text + (has_accepted_loss ? ", with the operator's consent" : ""));
-    if (!has_accepted_loss && !lost->is_within_guarantee())
+    if (!has_accepted_loss && !lost->is_within_guarantee(round_.timing))
       failures.emplace_back("commits are lost beyond the guarantee");
     if (round_.fault.loses_nothing && lost->count > 0)
       failures.emplace_back("a clean restart has lost commits");

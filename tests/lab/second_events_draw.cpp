@@ -4,6 +4,8 @@
 #include <iterator>
 #include <random>
 
+#include "tests/lab/campaign_timing.hpp"
+
 namespace second_events {
 
 namespace {
@@ -492,12 +494,14 @@ Round draw_round(unsigned seed) {
   // Other events make n1 look like a lost host to the winner.
   if (round.fault.loses_nothing) round.event = draw_service_restart(dice);
 
+  round.timing = draw_timing(seed);
   round.scene.name = "seed " + std::to_string(seed);
-  round.scene.description =
-      layout.name + (has_setup ? ", --setup " + round.setup : ", without --setup");
+  round.scene.description = layout.name +
+                            (has_setup ? ", --setup " + round.setup : ", without --setup") +
+                            ", the " + round.timing + " timing";
   // Small segments and buffers make a host cheap to copy and to start.
   round.scene.up = "--hosts debian --wal-segsize 1 --postgres-set 'shared_buffers = 16MB' " +
-                   std::string(layout.up);
+                   std::string(layout.up) + " --timing " + round.timing;
   round.scene.level = has_setup ? robot::Level::managed : robot::Level::health_check;
   round.scene.ends_when_healthy = true;
   return round;

@@ -81,6 +81,7 @@ struct Round {
   robot::Scene scene;
   // The options of `primgr --setup`. Empty: only the health check is installed.
   std::string setup;
+  std::string timing;  // as for `lab up`
   Prelude prelude;
   First_Fault fault;
   // If there is one, the failover ends undisturbed, and `step` and `stall_seconds` are not used.
