@@ -518,13 +518,13 @@ TEST_CASE("a report of absent nodes counts only if it is whole") {
   CHECK_FALSE(read(state_answer(report)).absentees);
 }
 
-TEST_CASE("the guarantee's bound with the default settings is the one in doc/guarantees.md") {
-  const Node_Settings settings;
-  const Time bound =
-      longest_loss({settings.vote_lease, settings.check_delay}, settings.refresh_interval);
-  const auto seconds = std::chrono::ceil<std::chrono::seconds>(bound).count();
-  CHECK(read_file("doc/guarantees.md").find("at most " + std::to_string(seconds) + " further") !=
-        std::string::npos);
+TEST_CASE("the guarantee's bound with each timing is the one in doc/guarantees.md") {
+  for (const Timing& timing : {default_timing, tolerant_timing}) {
+    const Time bound = longest_loss(timing, Node_Settings().refresh_interval);
+    const auto seconds = std::chrono::ceil<std::chrono::seconds>(bound).count();
+    CHECK(read_file("doc/guarantees.md").find("at most " + std::to_string(seconds) + " further") !=
+          std::string::npos);
+  }
 }
 
 TEST_SUITE_END();
