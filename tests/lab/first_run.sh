@@ -103,7 +103,8 @@ forget_peer_port() {
 }
 
 step 'hosts that differ from the guesses'
-up --hosts debian --bare
+# The fast timing needs no primgr.conf, without which the daemon does not try ~/.pgpass.
+up --hosts debian --bare --timing fast
 lab/lab run-own-services
 settings=/etc/postgresql/$(basename "${pgbin%/bin}")/main
 make_guesses_wrong
@@ -119,6 +120,7 @@ expect n1 "$second --status" 'Primary: '
 play
 expect n1 "$second --status" '| 3 of 3 |'
 expect n1 "$second --once real-primary" n2
+expect n1 "$second --check-config" "vote_lease = '14s'"
 expect n2 'primgr --once real-primary' n1
 step 'the same without peer_port'
 forget_peer_port

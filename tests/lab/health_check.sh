@@ -88,6 +88,7 @@ install_health_check() {
   [[ $(count_listeners) == 1 ]] || fail 'one section listens on port 5000'
   check_web
   await 'all nodes vote' has_all_votes
+  expect_timing
   [[ $(fingerprint) == "$before" ]] || fail 'PostgreSQL, repmgr and sudo are unchanged'
   says n2 "grep ^follow_command $conf" 'primgr --prepare-follow' || fail 'follow_command has the fallback'
   await 'repmgrd has read the fallback' has_reloaded n2

@@ -164,7 +164,7 @@ TEST_CASE("the manual's commands do so where all of a server is in its data dire
 TEST_CASE("--setup shows what it does, misses each right, and --remove leads back" *
           doctest::test_suite("lab-long")) {
   if (!hosts_possible("--setup and --remove")) return;
-  const Bare_Hosts bare("debian");
+  const Bare_Hosts bare("debian", "--timing fast");
   const Lab& lab = bare.lab;
   const Hosts& hosts = bare.hosts;
   const auto set_up = [&](const std::string& node, const std::string& options = "") {
@@ -183,7 +183,7 @@ TEST_CASE("--setup shows what it does, misses each right, and --remove leads bac
     CHECK(odd.find(part) != odd.npos);
   }
   hosts.must("n2", "root", "cp -a repmgr.conf /etc/ && mv system /run/systemd/");
-  for (const Command& command : managed_node_commands()) hosts.follow(command);
+  lab.run("install");
   CHECK(hosts.run("n2", "postgres", "/usr/local/bin/primgr --setup").status != 0);  // not root
   const std::string question = " -U app -d postgres -XAtc 'SELECT pg_is_in_recovery()'";
   CHECK(hosts.run("n2", "postgres", "psql -h lb -p 5000" + question).output == "f");

@@ -1,6 +1,6 @@
 #!/bin/bash
 # installation.sh: removes the health check from a cluster with a past, installs it again as README.md says, and follows
-# the manual up to the managed node. Each level ends with a failover.
+# the manual up to the managed node. Each level ends with a failover. No guide may change the timing of the running cluster.
 # play in CI:
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"
@@ -29,6 +29,9 @@ play_removal
 step "README.md: 'The health check'"
 lab/lab install-health-check >/dev/null
 await_healthy
+step "README.md: 'The health check', once more"
+commands_of README.md 'The health check' | grep -v ^root@lb | follow
+expect_timing
 use_key_file
 use_own_role
 recipe doc/upgrade.md 'Upgrade the health check'
@@ -42,6 +45,7 @@ play
 recipe doc/loadbalancer.md 'The generated file'
 play
 await_healthy
+expect_timing
 recipe doc/setup.md 'Check the cluster'
 play
 fail_over_and_count

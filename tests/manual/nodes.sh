@@ -1,7 +1,7 @@
 #!/bin/bash
-# nodes.sh health-check|managed: adds, reinstalls, renames, moves and removes nodes while a client writes.
-# play: health-check
-# play: managed
+# nodes.sh health-check|managed fast|tolerant: adds, reinstalls, renames, moves and removes nodes while a client writes.
+# play: health-check fast
+# play: managed tolerant
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"
 # shellcheck source=tests/manual/library/nodes.sh
@@ -41,7 +41,7 @@ move_standby() {
   after_change
 }
 
-cluster_with_past "$1"
+LAB_TIMING=$2 cluster_with_past "$1"
 start_client
 
 recipe doc/nodes.md 'Add a node'
@@ -52,6 +52,7 @@ must n4 postgres "rm -r $data/*"
 play_at_level
 nodes+=(n4)
 await_votes 4
+expect_timing
 expect_no_errors
 find_primary
 after_change

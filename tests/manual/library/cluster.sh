@@ -124,7 +124,7 @@ route_without_primgr() {
   forget_errors
 }
 
-# raise_lease LEASE DELAY: the first two steps of "Health check intervals" in doc/loadbalancer.md, with these lines of primgr.conf.
+# raise_lease LEASE DELAY: the first two steps of "Change the timing" in doc/loadbalancer.md, with these lines of primgr.conf.
 raise_lease() {
   local line node
   for line; do
@@ -132,6 +132,16 @@ raise_lease() {
       must "$node" root "echo '$line' >>/etc/primgr.conf && systemctl restart primgr"
       await 'all nodes vote again' says "$primary" 'primgr --status' "| ${#nodes[@]} of ${#nodes[@]} |"
     done
+  done
+}
+
+# Each node has the timing of the lab, now and after its next restart.
+expect_timing() {
+  local node lease=4
+  [[ $timing == fast ]] || lease=14
+  for node in "${nodes[@]}"; do
+    says "$node" 'primgr --check-config' "vote_lease = '${lease}s'" || fail "$node is configured with the $timing timing"
+    await "$node runs with the $timing timing" says "$node" 'curl -s localhost:5999/node' "\"voteLeaseSeconds\":$lease"
   done
 }
 
@@ -215,7 +225,7 @@ save_past() {
 
 # choose_level health-check|managed: sets `level`, and the `options` of `lab/lab up` for it.
 choose_level() {
-  options=(--hosts debian --ssh --no-wait --wal-segsize 1 --postgres-set 'shared_buffers = 16MB')
+  options=(--hosts debian --ssh --no-wait --timing "${LAB_TIMING:-fast}" --wal-segsize 1 --postgres-set 'shared_buffers = 16MB')
   level=$1
   case $level in
     managed) ;;
@@ -232,7 +242,7 @@ choose_level() {
 # cluster_with_past health-check|managed [OPTION…]: brings up Debian hosts at that level, with SSH, a tablespace, and pgBackRest with
 # a backup in the stanza `main`. After two failovers, the primary is the last database node, and `instead` calls it n1. A managed
 # cluster has the generated haproxy.cfg, and --max-loss 0 if it has three database nodes. The options are those of `lab/lab up`, such as
-# `--nodes 2 --witness --names n1,n2,w`.
+# `--nodes 2 --witness --names n1,n2,w`. The timing is LAB_TIMING, or else fast.
 cluster_with_past() {
   local options saved lock
   choose_level "$1"

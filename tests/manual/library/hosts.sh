@@ -61,11 +61,12 @@ copy_examples() {
 # The nodes of the cluster, witnesses included. A player that adds or removes a node changes this list.
 nodes=()
 
-# up OPTION…: of `lab/lab up`. Sets `nodes`, and where things are on the hosts: PostgreSQL's `unit`, `pgbin` and `pgport`, and
+# up OPTION…: of `lab/lab up`. Sets `nodes`, `timing`, and where things are on the hosts: PostgreSQL's `unit`, `pgbin` and `pgport`, and
 # repmgr's `conf` and `repmgr_database`.
 up() {
   lab/lab up "$@" >/dev/null
   mapfile -t nodes < <(lab/lab nodes)
+  timing=$(lab/lab env | sed -n 's/^TIMING=//p')
   unit=$(lab/lab env | sed -n 's/^PG_UNIT=//p')
   pgbin=$(lab/lab env | sed -n 's/^HOST_PGBIN=//p')
   pgport=$(lab/lab env | sed -n 's/^PG_PORT=//p')

@@ -31,7 +31,8 @@ prepare_host() {
   must "$name" postgres 'mkdir -p -m 700 space'
   put "$name" /root/primgr.service <deploy/primgr.service
   must "$name" root 'cp /run/lab/primgr .'
-  lab/commands README.md 'The health check' | sed -n "s/^root@n1,n2,n3#/root@$name#/p" | follow
+  lab/commands README.md 'The health check' | sed -n "1d; s/^root@n1,n2,n3#/root@$name#/p" | follow
+  if on "$model" root 'test -e /etc/primgr.conf'; then copy "$model" "$name" /etc/primgr.conf; fi
 }
 
 add_witness() {
