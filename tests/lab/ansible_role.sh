@@ -1,7 +1,8 @@
 #!/bin/bash
 # ansible_role.sh debian|redhat: applies the Ansible role to a lab of its own: in check mode, for real, and once more, which must
 # change nothing. It must refuse an older write section in conf.d. Ansible runs on lb, and reaches the nodes by ssh. As root, in a
-# built checkout. Errors: status 1.
+# built checkout. The cluster on Debian gets the playbook's timing and the other one the fast timing, which later runs must keep.
+# Errors: status 1.
 # It plays 'Ansible' in doc/automation.md.
 # play: debian
 # play: redhat
@@ -28,11 +29,20 @@ play() {
     --private-key /run/lab/ssh/key -e ansible_python_interpreter=/usr/bin/python3 $* \
     >log 2>&1 && grep ' changed=' log || { tail -n 40 log >&2; exit 1; }"
 }
+# has_lease SECONDS: on each node.
+has_lease() {
+  for node in $(lab/lab nodes); do lab/lab on "$node" root "primgr --check-config | grep \"^vote_lease = '$1s'\""; done
+}
+if [[ $1 == debian ]]; then lease=14 first=() other=fast; else lease=4 first=(-e primgr_timing=fast) other=tolerant; fi
 play --check
-lab/lab on n1 root '! command -v primgr'
-play
-play --limit n2,lb -e primgr_check=false
-again=$(play -e primgr_check=false)
+lab/lab on n1 root '! command -v primgr && test ! -e /etc/primgr.conf'
+play "${first[@]}"
+has_lease "$lease"
+# n2 stands for a host that is added or rebuilt.
+lab/lab on n2 root 'systemctl stop primgr && rm -rf /etc/primgr.conf /var/lib/primgr /run/primgr'
+play --limit n2,lb -e primgr_check=false -e "primgr_timing=$other"
+again=$(play -e primgr_check=false -e "primgr_timing=$other")
+has_lease "$lease"
 echo "$again"
 [[ $(grep -c ' changed=0 ' <<<"$again") == 4 ]]
 lab/lab on lb root 'mkdir /etc/haproxy/conf.d && printf "listen old\n    bind :5000\n" >/etc/haproxy/conf.d/old.cfg'

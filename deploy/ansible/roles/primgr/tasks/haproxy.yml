@@ -3,7 +3,7 @@
     url: "{{ primgr_url }}/realPrimary"
   register: primgr_real_primary
   until: primgr_real_primary.status == 200
-  retries: 20
+  retries: 40
   delay: 1
   when: not ansible_check_mode
 
