@@ -1,7 +1,7 @@
 #!/bin/bash
-# pgbouncer.sh health-check|managed: puts PgBouncer both in front of HAProxy and behind it, as doc/other-load-balancers.md says.
-# play in CI: health-check
-# play in CI: managed
+# pgbouncer.sh health-check|managed fast|tolerant: puts PgBouncer both in front of HAProxy and behind it, as doc/other-load-balancers.md says.
+# play in CI: health-check tolerant
+# play in CI: managed fast
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"
 
@@ -15,7 +15,7 @@ replace_check() {
 
 routes_no_writes() { says "$primary" 'primgr --status' 'no load balancer sends writes to it'; }
 
-cluster_with_past "$1"
+LAB_TIMING=$2 cluster_with_past "$1"
 recipe $page "$behind"
 for node in "${nodes[@]}"; do start_pgbouncer "$node" "host=$(address_of "$node")"; done
 lines=$(block $page "$behind" 'option httpchk')

@@ -1,10 +1,12 @@
 #!/bin/bash
-# virtual_ip.sh health-check|managed: lets keepalived hold an address on the primary, with a PgBouncer in front of that address, as
+# virtual_ip.sh health-check|managed fast|tolerant: lets keepalived hold an address on the primary, with a PgBouncer in front of that address, as
 # doc/other-load-balancers.md says.
-# play in CI: health-check
-# play in CI: managed
+# play in CI: health-check tolerant
+# play in CI: managed fast
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"
+# shellcheck source=tests/manual/library/options.sh
+. tests/manual/library/options.sh
 
 readonly page=doc/other-load-balancers.md heading='A virtual IP with keepalived' address=10.99.0.100
 
@@ -25,11 +27,20 @@ prefer_checks() {
   done
 }
 
+raise_delays() {
+  if [[ $timing == tolerant ]]; then
+    play_in_turn switchover_delay
+  else
+    take switchover_delay
+    raise_lease "$(quoted $page "$heading" 'vote_lease =')" "$(quoted $page "$heading" 'check_delay =')"
+  fi
+  says "$primary" 'curl -s localhost:5999/node' '"switchoverDelaySeconds":1.5' || fail 'a switchover waits for keepalived'
+}
+
 play_keepalived() {
-  local settings node
+  local node
   recipe $page "$heading"
-  mapfile -t settings < <(block $page "$heading" vote_lease | grep -v '^#')
-  raise_lease "${settings[@]}"
+  raise_delays
   prepare n1 n2 n3
   prepare n2 n1 n3
   prepare n3 n1 n2
@@ -69,12 +80,20 @@ play_pgbouncer() {
   await 'PgBouncer leads to the primary' writes_to "$primary" 'host=lb port=6432'
 }
 
-cluster_with_past "$1"
+# After a switchover, the address may still be on the old primary, which is a standby by then.
+hook_waits_for_primary() {
+  must "$primary" root "sed 's/address=$address/address=${standbys[0]}/' pgbouncer >on-standby"
+  says "$primary" 'timeout 3 sh on-standby Standby Primary; echo status $?' 'status 124' ||
+    fail 'the hook waits while the address leads to a standby'
+}
+
+LAB_TIMING=$2 cluster_with_past "$1"
 must lb root 'systemctl stop haproxy'
 instead[10.0.0.100]=$address
 play_keepalived
 fails_closed
 play_pgbouncer
+hook_waits_for_primary
 start_client "host=$address keepalives_idle=5"
 fail_over_and_count
 await 'the hook has run on the new primary' says "$primary" "journalctl -u primgr | grep -v none" ', Primary) finished'
