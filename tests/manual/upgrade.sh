@@ -1,9 +1,10 @@
 #!/bin/bash
-# upgrade.sh health-check|managed: rolls primgr back and upgrades it as doc/upgrade.md says, on three nodes and a witness. After a
+# upgrade.sh health-check|managed fast|tolerant: rolls primgr back and upgrades it as doc/upgrade.md says, on three nodes and a witness. After a
 # failover, it removes primgr as doc/setup.md says. OLD_PRIMGR is a built checkout of a release from 2.7.0 on. Without it, a copy of
 # this program stands for the older one.
-# play: health-check
-# play: managed
+# play: health-check tolerant
+# play: managed fast
+# play: managed tolerant
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"
 
@@ -36,6 +37,11 @@ install_on_each() {
     must "$node" root "cmp /run/lab/$1/primgr /proc/\$(systemctl show -P MainPID primgr)/exe"
   done
   await_commits
+}
+
+remove_switchover_delay() {
+  follow <<<"root@n1,n2,n3,w# $(quoted doc/upgrade.md 'Before a downgrade' 'sed -i')"
+  must "$primary" root '! grep switchover_delay /etc/primgr.conf'
 }
 
 prepare_downgrade() {
@@ -89,7 +95,7 @@ remove() {
 
 has_promoted_standby() { [[ $(for node in "${standbys[@]}"; do sql "$node" 'SELECT pg_is_in_recovery()'; done) == *f* ]]; }
 
-cluster_with_past "$1" --nodes 3 --witness --names n1,n2,n3,w
+LAB_TIMING=$2 cluster_with_past "$1" --nodes 3 --witness --names n1,n2,n3,w
 make_versions
 start_client
 recipe doc/upgrade.md 'Check the installed versions'
@@ -104,6 +110,7 @@ rollback_by_package=$taken
 take 'apt-get install'
 rollback_by_package+=$'\n'$taken
 
+[[ $timing == fast ]] || remove_switchover_delay
 if is_managed; then
   prepare_downgrade
   install_on_each old "$rollback_by_copy"
@@ -117,6 +124,7 @@ else
   install_on_each new "$(commands_of doc/upgrade.md 'Upgrade the health check')"
 fi
 await_healthy
+expect_timing
 fail_over_and_count
 rejoin "$old_primary"
 remove
