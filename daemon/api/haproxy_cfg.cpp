@@ -3,12 +3,14 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdint>
 #include <map>
 #include <set>
 
 #include "base/file.hpp"
 #include "base/text.hpp"
 #include "daemon/api/endpoints.hpp"
+#include "node/rules/reads.hpp"
 
 namespace primgr {
 
@@ -122,19 +124,53 @@ resolvers system
     resolve_retries 2000000000
 )";
 
-// The times of the shipped file fit a check_delay of 1 s. The sum of those of the checks grows and
-// shrinks with it, up to a check_delay of 2 s.
+// HAProxy's settings of these names. A check times out after `inter`.
+struct Health_Checks {
+  std::chrono::milliseconds inter, fastinter;
+  std::int64_t fall;
+};
+
+// That of the tolerant timing.
+constexpr Time usual_interval = 500ms;
+
+// Checks that give a silent node up within check_delay, and one that refuses within
+// switchover_delay. deploy/haproxy.cfg has both sums. A longer check_delay gets more checks before
+// it gets slower ones, because silence costs a timeout for each, and a refusal only a pause.
+Health_Checks fit_checks(Time check_delay, Time switchover_delay) {
+  using std::chrono::floor, std::chrono::milliseconds;
+  constexpr std::int64_t most_failures = 11;
+  const auto inter = floor<milliseconds>(std::min(
+      {check_delay * 15 / 100, std::max(usual_interval, check_delay / 14), switchover_delay / 2}));
+  // All pauses between failed checks. A tenth of switchover_delay is left for the answers.
+  const Time pauses = std::min<Time>({check_delay / 5, 400ms, switchover_delay * 4 / 10});
+  const std::int64_t fall = std::min((check_delay - pauses) / inter - 2, most_failures);
+  return {.inter = inter, .fastinter = floor<milliseconds>(pauses / (fall - 1)), .fall = fall};
+}
+
+// In whole seconds if possible, and otherwise in whole milliseconds.
+std::string haproxy_time(Time time) {
+  return time % 1s == 0s ? std::to_string(time / 1s) + "s" : std::to_string(time / 1ms) + "ms";
+}
+
+// The times of the shipped file are those for the default settings.
 Replacements times(const Node_Settings& settings) {
-  const Time delay = std::clamp<Time>(settings.check_delay, 100ms, 2s);
-  const auto milliseconds = [](Time time) { return print_milliseconds(time) + "ms"; };
-  // As long as a standby may be cut off from the primary before another node can be Primary.
-  const Time stale = std::chrono::ceil<std::chrono::seconds>(settings.vote_lease) + 6s;
-  return {{"inter 150ms fastinter 100ms",
-           "inter " + milliseconds(delay * 15 / 100) + " fastinter " + milliseconds(delay / 10)},
-          {"downinter 50ms", "downinter " + milliseconds(std::min<Time>(delay * 15 / 100, 50ms))},
-          {"inter 300ms", "inter " + milliseconds(delay * 3 / 10)},
-          {"timeout connect 500ms", "timeout connect " + milliseconds(delay / 2)},
-          {"delay=10s", "delay=" + std::to_string(std::max<Time>(stale, 10s) / 1s) + "s"}};
+  constexpr Time shortest_delay = 100ms;
+  const Time delay = std::max(settings.check_delay, shortest_delay);
+  const auto [inter, fastinter, fall] =
+      fit_checks(delay, std::max(settings.timing().switchover_delay, shortest_delay));
+  const Time downinter = std::min<Time>(inter, std::max(inter * 3 / 10, 50ms));
+  // TCP must not give a server up sooner than the checks do.
+  const std::int64_t tcp_factor = (inter + usual_interval - 1ms) / usual_interval;
+  return {{"inter 150ms", "inter " + haproxy_time(inter)},
+          {"fastinter 100ms", "fastinter " + haproxy_time(fastinter)},
+          {"fall 3", "fall " + std::to_string(fall)},
+          {"downinter 50ms", "downinter " + haproxy_time(downinter)},
+          {"inter 300ms", "inter " + haproxy_time(2 * inter)},
+          {"connect 500ms", "connect " + haproxy_time(std::min<Time>(delay / 2, 4 * inter))},
+          {"connect 4s", "connect " + haproxy_time(4s * tcp_factor)},
+          {"srvtcpka-cnt 7", "srvtcpka-cnt " + std::to_string(7 * tcp_factor)},
+          {"tcp-ut 10s", "tcp-ut " + haproxy_time(10s * tcp_factor)},
+          {"delay=10s", "delay=" + haproxy_time(default_read_delay(settings.vote_lease))}};
 }
 
 }  // namespace
@@ -164,10 +200,11 @@ std::string make_haproxy_cfg(std::vector<Node> nodes, const Config& config,
 
   std::string text;
   bool all_resolve = true;
-  for (const std::string& line : split(shipped.substr(0, shipped.size() - 1), '\n')) {
+  const std::string adapted = replaced(shipped.substr(0, shipped.size() - 1), general);
+  for (const std::string& line : split(adapted, '\n')) {
     const std::vector<std::string> words = split(trimmed(line), ' ');
     const bool is_node = words[0] == "server" && words.size() > 2 && words[2].starts_with("10.");
-    if (!is_node) text += replaced(line, general) + "\n";
+    if (!is_node) text += line + "\n";
     if (!is_node || words[2] != example_address) continue;
     for (std::size_t i = 0; i < nodes.size(); ++i) {
       const auto& [database, primgr] = places_of(nodes[i], config, peers);

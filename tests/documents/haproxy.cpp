@@ -2,7 +2,6 @@
 
 #include <doctest/doctest.h>
 
-#include <cmath>
 #include <fstream>
 #include <regex>
 #include <set>
@@ -41,6 +40,16 @@ double seconds(const std::string& value) {
 // `inter` for its timer. Each of those checks takes the nodes' `inter` at most.
 bool opens_last(const std::string& inter, const Check_Times& times) {
   return seconds(inter) > 1.5 * times.inter;
+}
+
+// How long HAProxy still uses a node that answers each check at once, with a refusal.
+double time_to_obey(const Check_Times& times) {
+  return times.inter + (times.fall - 1) * times.fastinter;
+}
+
+// The longest silence that has ended when the last of the checks begins.
+double tolerated_silence(const Check_Times& times) {
+  return (times.fall - 1) * (times.timeout + times.fastinter);
 }
 
 // The times of the first default-server line that is no comment.
@@ -91,14 +100,6 @@ TEST_CASE("HAProxy uses no server for longer than check_delay after its last 200
             " timeout check 100ms\n timeout connect 3s\n default-server inter 1s fastinter 1s "
             "fall 2 x\n")
             .delay() == doctest::Approx(1.1 + 1 + 2.2 + 1));
-}
-
-TEST_CASE("README's write section has the check times of the generated file") {
-  const std::string readme = read_file("README.md");
-  const auto begin = readme.find("    listen postgres_write\n");
-  REQUIRE(begin != readme.npos);
-  const std::string section = readme.substr(begin, readme.find("\n\n", begin) - begin);
-  CHECK(check_times(section).delay() == check_times(read_file("deploy/haproxy.cfg")).delay());
 }
 
 namespace {
@@ -157,6 +158,39 @@ Node at_host(int id, const std::string& name, const std::string& host) {
   return node;
 }
 
+// The generated file of a node with that primgr.conf.
+std::string cfg_for(const std::string& conf) {
+  return make_cfg({at_host(1, "n1", "10.0.0.1")}, parse_config(conf, "primgr.conf"));
+}
+
+// From the first `begin` to the end of its paragraph.
+std::string paragraph_from(const std::string& text, const std::string& begin) {
+  const auto at = text.find(begin);
+  REQUIRE(at != text.npos);
+  return text.substr(at, text.find("\n\n", at) - at);
+}
+
+void check_generated_times(int check_ms, int switchover_ms) {
+  const int lease = check_ms / 1000 + 5;
+  const std::string conf = "vote_lease = " + std::to_string(lease) +
+                           "s\ncheck_delay = " + std::to_string(check_ms) +
+                           "ms\nswitchover_delay = " + std::to_string(switchover_ms) + "ms\n";
+  CAPTURE(conf);
+  const std::string cfg = cfg_for(conf);
+  const Check_Times times = check_times(cfg);
+  constexpr double rounding = 1e-6;
+  CHECK(1000 * times.delay() <= check_ms + rounding);
+  CHECK(1000 * time_to_obey(times) <= 0.9 * switchover_ms + rounding);
+  // The checks use the time that they have, unless switchover_delay keeps them short.
+  CHECK(1000 * times.delay() > 0.8 * std::min(check_ms, 7 * switchover_ms));
+  CHECK(times.fall >= 3);
+  CHECK(times.fastinter >= 0.001);
+  CHECK(opens_last(after(paragraph_from(cfg, " server first_checks "), "inter"), times));
+  CHECK(std::stoi(after(cfg, "srvtcpka-cnt")) - 1 > tolerated_silence(times));
+  CHECK(seconds(after(cfg, "tcp-ut")) > 1.8 * tolerated_silence(times));
+  CHECK(count(cfg, "&delay=" + std::to_string(lease + 6) + "s\n") == 1);
+}
+
 }  // namespace
 
 TEST_CASE("/haproxy.cfg is the shipped file with the nodes of the cluster") {
@@ -180,11 +214,11 @@ TEST_CASE("/haproxy.cfg is the shipped file with the nodes of the cluster") {
                                  "n3 10.1.0.3:5432 check port 6003"});
   CHECK(server_lines(cfg, "postgres_read") ==
         std::vector<std::string>{
-            "n1 10.0.0.1:5432 check tcp-ut 5s port 6001", "n2 [fd00::2]:5433 check tcp-ut 5s",
-            "n3 10.1.0.3:5432 check tcp-ut 5s port 6003",
-            "primary1 10.0.0.1:5432 backup tcp-ut 5s track postgres_write/n1",
-            "primary2 [fd00::2]:5433 backup tcp-ut 5s track postgres_write/n2",
-            "primary3 10.1.0.3:5432 backup tcp-ut 5s track postgres_write/n3"});
+            "n1 10.0.0.1:5432 check tcp-ut 10s port 6001", "n2 [fd00::2]:5433 check tcp-ut 10s",
+            "n3 10.1.0.3:5432 check tcp-ut 10s port 6003",
+            "primary1 10.0.0.1:5432 backup tcp-ut 10s track postgres_write/n1",
+            "primary2 [fd00::2]:5433 backup tcp-ut 10s track postgres_write/n2",
+            "primary3 10.1.0.3:5432 backup tcp-ut 10s track postgres_write/n3"});
   CHECK(cfg.find("default-server port 6000 inter") != cfg.npos);
   CHECK(is_taken(cfg));
 
@@ -262,24 +296,34 @@ TEST_CASE("/haproxy.cfg: names and hosts of the database stay text") {
   CHECK(is_taken(cfg));
 }
 
-TEST_CASE("/haproxy.cfg: its times fit check_delay and vote_lease") {
-  const std::vector<Node> nodes = {at_host(1, "n1", "10.0.0.1")};
-  Config config = on_n1();
-  for (const Time delay : {100ms, 333ms, 1000ms, 1500ms, 2000ms, 7000ms, 30000ms}) {
-    CAPTURE(print_duration(delay));
-    config.node.check_delay = delay;
-    config.node.vote_lease = delay + 3s;
-    const std::string cfg = make_cfg(nodes, config);
-    const Check_Times times = check_times(cfg);
-    const double most = std::chrono::duration<double>(std::min<Time>(delay, 2s)).count();
-    CHECK(times.delay() <= most);
-    CHECK(times.delay() > 0.9 * most);
-    const std::string inter = after(cfg.substr(cfg.find("    server first_checks ")), "inter");
-    CHECK(opens_last(inter, times));
-    const auto at = cfg.find("&delay=") + 7;
-    CHECK(seconds(cfg.substr(at, cfg.find('\n', at) - at)) ==
-          std::max(10., std::ceil(std::chrono::duration<double>(delay).count()) + 9));
+TEST_CASE("/haproxy.cfg: its times fit every timing") {
+  for (int check_ms = 30'000; check_ms >= 100; check_ms = check_ms * 9 / 10) {
+    for (int switchover_ms = check_ms; switchover_ms > 100; switchover_ms /= 2)
+      check_generated_times(check_ms, switchover_ms);
+    check_generated_times(check_ms, 100);
   }
+  CHECK(is_taken(cfg_for("check_delay = 0\n")));
+  CHECK(is_taken(cfg_for("vote_lease = 35s\ncheck_delay = 30s\n")));
+}
+
+TEST_CASE("the short sections have the times that are generated for README's timing") {
+  const std::string readme = read_file("README.md");
+  std::smatch printed;
+  REQUIRE(std::regex_search(readme, printed, std::regex("printf '(.*)' >>/etc/primgr.conf")));
+  const std::string cfg = cfg_for(std::regex_replace(printed.str(1), std::regex(R"(\\n)"), "\n"));
+  CHECK(tolerated_silence(check_times(cfg)) > 5);
+  const std::string writes = paragraph_from(readme, " listen postgres_write\n");
+  const std::string reads =
+      paragraph_from(read_file("doc/loadbalancer.md"), " listen postgres_read\n");
+  for (const std::string& section : {writes, reads}) {
+    CHECK(check_times(section).delay() == check_times(cfg).delay());
+    CHECK(time_to_obey(check_times(section)) == time_to_obey(check_times(cfg)));
+  }
+  for (const std::string key : {"downinter", "timeout connect"})
+    CHECK_MESSAGE(after(writes, key) == after(cfg, key), key);
+  const std::string generated_reads = cfg.substr(cfg.find("\nlisten postgres_read"));
+  for (const std::string key : {"httpchk OPTIONS", "timeout connect", "tcp-ut", "check inter"})
+    CHECK_MESSAGE(after(reads, key) == after(generated_reads, key), key);
 }
 
 TEST_CASE("/haproxy.cfg: the checks speak TLS where primgr does") {
@@ -306,7 +350,7 @@ TEST_CASE("each row of times in doc/loadbalancer.md has its sum, and fits togeth
     for (std::istringstream row(line.substr(1)); std::getline(row, line, '|');) {
       cells.push_back(line);
     }
-    REQUIRE(cells.size() == 5);
+    REQUIRE(cells.size() == 7);
     std::string cfg;
     for (std::sregex_iterator at(cells[0].begin(), cells[0].end(), cell), end; at != end; ++at) {
       const std::string setting = (*at)[1];
@@ -314,10 +358,10 @@ TEST_CASE("each row of times in doc/loadbalancer.md has its sum, and fits togeth
     }
     const Check_Times times = check_times(cfg);
     std::smatch found;
-    REQUIRE(std::regex_search(cells[1], found, sum));
+    REQUIRE(std::regex_search(cells[2], found, sum));
     CHECK(times.delay() == doctest::Approx(seconds(found.str(1) + found.str(2))));
     std::vector<std::string> values;
-    for (std::size_t i = 2; i < 5; ++i) {
+    for (std::size_t i = 3; i < cells.size(); ++i) {
       if (std::regex_search(cells[i], found, cell)) values.push_back(found[1]);
     }
     if (values.empty()) {
@@ -326,15 +370,18 @@ TEST_CASE("each row of times in doc/loadbalancer.md has its sum, and fits togeth
       continue;
     }
     ++rows;
-    REQUIRE(values.size() == 3);
+    REQUIRE(std::regex_search(cells[1], found, sum));
+    CHECK(tolerated_silence(times) == doctest::Approx(seconds(found.str(1) + found.str(2))));
+    REQUIRE(values.size() >= 3);
+    if (values.size() > 3) CHECK(time_to_obey(times) < seconds(values[3]));
     const Config config =
         parse_config("check_delay = " + values[0] + "\nvote_lease = " + values[1] + "\n", "it");
     CHECK(times.delay() <= seconds(values[0]));
-    CHECK(config.node.vote_lease == config.node.check_delay + 3s);
+    CHECK(config.node.vote_lease >= config.node.check_delay + 3s);
     // Or reads stop when the host of the primary is lost.
     CHECK(seconds(values[2]) == std::max(10., seconds(values[1]) + 6));
   }
-  CHECK(rows == 4);
+  CHECK(rows == 5);
   CHECK(impossible == 1);
 }
 
