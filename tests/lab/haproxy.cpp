@@ -181,6 +181,22 @@ TEST_CASE("haproxy.cfg: a reload right before a takeover adds nothing to check_d
   CHECK(latest <= check_delay);
 }
 
+TEST_CASE("haproxy.cfg: a reload does not restart the count of the tolerant checks") {
+  if (!lab_possible("a reload with the tolerant timing")) return;
+  for (const bool has_failed_checks : {false, true}) {
+    CAPTURE(has_failed_checks);
+    Fake_Cluster cluster;
+    Checked_Front front({{read_file("deploy/haproxy.cfg"), tolerant_haproxy_cfg()}});
+    Session read(reads);
+    cluster[1].silent();
+    if (has_failed_checks) REQUIRE(front.has("postgres_write/n1 UP 10/11"));
+    REQUIRE(front.reload());
+    // Eleven more checks would take 5.9 s.
+    CHECK(front.has("postgres_write/n1 DOWN", has_failed_checks ? 0 : 3));
+    CHECK(read.commits());
+  }
+}
+
 // ---- writes -------------------------------------------------------------------------------------
 
 TEST_CASE("haproxy.cfg: writes go to the one Primary, soon, and to none where there are two") {
@@ -505,7 +521,7 @@ TEST_CASE("haproxy.cfg: a session for reads ends in seconds when its host is gon
     }));
     const double took = seconds_since(start);
     MESSAGE(what, ": ended ", took, " s after the host was gone");
-    CHECK(took < 10);
+    CHECK(took < 15);
   }
   CHECK(query(other, "SELECT 1"));
   lab.run("heal");

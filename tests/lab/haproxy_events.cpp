@@ -1,4 +1,4 @@
-// One table of events for both configurations that we hand out: the short sections of README.md and
+// The same events for both configurations that we hand out: the short sections of README.md and
 // doc/loadbalancer.md, and the generated file. Each shares its HAProxy with an operator's web
 // servers.
 
@@ -6,11 +6,13 @@
 
 #include <array>
 #include <chrono>
+#include <future>
 #include <memory>
+#include <span>
 #include <string>
+#include <thread>
 
 #include "base/file.hpp"
-#include "config/config.hpp"
 #include "tests/lab/lab.hpp"
 #include "tests/lab/nodes.hpp"
 
@@ -20,13 +22,15 @@ namespace haproxy_events {
 namespace {
 
 constexpr int write_port = 5000, read_port = 5001;
+// The check_delay of the two timings, in seconds.
+constexpr double fast_delay = 1, tolerant_delay = 7;
 
 // ---- the configurations -------------------------------------------------------------------------
 
 struct Configuration {
   std::string text;
-  // What the manual tells the operator to add, so that a reload closes the sessions.
-  std::string for_reloads;
+  // The check_delay that its checks need, in seconds.
+  double check_delay = 0;
   // Whether the primary serves reads while no standby is up.
   bool reads_fall_back = false;
 };
@@ -53,14 +57,14 @@ Configuration short_sections() {
   // Front expects these two paths.
   own += "global\n    stats socket /run/haproxy.sock level admin\n    # /run/haproxy.state\n";
   return {.text = own + primgr::read_file("lab/templates/quickstart/haproxy-wiki.cfg"),
-          .for_reloads = "global\n    hard-stop-after 100ms\n",
+          .check_delay = tolerant_delay,
           .reads_fall_back = false};
 }
 
-Configuration generated_file() {
+Configuration generated_file(const std::string& text, double check_delay) {
   const std::string own_defaults = "defaults\n    timeout connect 5s\n    timeout server 50s\n";
-  return {.text = primgr::read_file("deploy/haproxy.cfg") + own_defaults + web_servers("images", 3),
-          .for_reloads = "",
+  return {.text = text + own_defaults + web_servers("images", 3),
+          .check_delay = check_delay,
           .reads_fall_back = true};
 }
 
@@ -75,6 +79,15 @@ std::string with_setting(std::string text, const std::string& before, const std:
     text.replace(at, before.size(), after);
   }
   return text;
+}
+
+Configuration fast_short_sections() {
+  Configuration fast = short_sections();
+  fast.text = with_setting(fast.text, "inter 500ms fastinter 40ms downinter 150ms fall 11",
+                           "inter 150ms fastinter 100ms fall 3");
+  fast.text = with_setting(fast.text, "/nowhere check inter 1s", "/nowhere check inter 300ms");
+  fast.check_delay = fast_delay;
+  return fast;
 }
 
 // ---- what the events share ----------------------------------------------------------------------
@@ -96,6 +109,19 @@ std::unique_ptr<Session> open_session(int port, const std::string& server) {
 // From now on, no packet reaches that address, and neither end is told.
 void lose_host(const std::string& address) {
   REQUIRE(shell("ip address del " + address + "/32 dev lo").status == 0);
+}
+
+// Drops the packets that match an expression of nftables. REQUIRES: an Own_Network.
+void drop_packets(const std::string& match) {
+  const Ran ran = shell(
+      "nft 'add table ip loss; add chain ip loss input { type filter hook input priority 0; }; "
+      "add rule ip loss input " +
+      match + " drop' 2>&1");
+  REQUIRE_MESSAGE(ran.status == 0, ran.output);
+}
+
+void pass_packets() {
+  REQUIRE(shell("nft delete table ip loss").status == 0);
 }
 
 // ---- the events ---------------------------------------------------------------------------------
@@ -156,7 +182,7 @@ void restart_without_primary(const Configuration& configuration) {
 void plain_reload(const Configuration& configuration) {
   Fake_Cluster cluster;
   cluster[3].silent();
-  Front front(whole_file(configuration.text + configuration.for_reloads));
+  Front front(whole_file(configuration.text));
   start_plainly(front);
   const auto writer = open_session(write_port, "n1"), reader = open_session(read_port, "n2");
   const Clients writers(write_port, 8), readers(read_port, 8);
@@ -207,7 +233,7 @@ void lost_idle_client(const Configuration& configuration) {
 
 void lost_servers(const Configuration& configuration) {
   const Fake_Cluster cluster;
-  Front front(whole_file(configuration.text));
+  Front front(whole_file(with_setting(configuration.text, "tcp-ut 10s", "tcp-ut 4s")));
   start_plainly(front);
   const auto writer = open_session(write_port, "n1"), idle = open_session(read_port, "n2"),
              querying = open_session(read_port, "n2");
@@ -222,7 +248,8 @@ void lost_servers(const Configuration& configuration) {
 }
 
 // HAProxy can still reach the old primary's PostgreSQL. Its primgr answers 509, or not at all.
-void check_partition(const Configuration& configuration, void (Fake_Node::*isolate)()) {
+void check_partition(const Configuration& configuration, void (Fake_Node::*isolate)(),
+                     double limit) {
   Fake_Cluster cluster;
   Front front(whole_file(configuration.text));
   start_plainly(front);
@@ -233,19 +260,85 @@ void check_partition(const Configuration& configuration, void (Fake_Node::*isola
   cluster[2].primary();
   open_session(write_port, "n2");
   INFO(front.log());
-  // The second check_delay allows for a busy machine. tests/documents/haproxy.cpp has the exact
-  // sum.
-  const std::chrono::duration<double> limit = 2 * primgr::Node_Settings().check_delay;
-  CHECK(cluster[1].last_byte() - cluster[1].last_200() < limit.count());
+  // The added second allows for a busy machine. tests/documents/haproxy.cpp has the exact sums.
+  CHECK(cluster[1].last_byte() - cluster[1].last_200() < limit + 1);
   CHECK(cluster[3].connections() == 0);
 }
 
 void partition_from_voters(const Configuration& configuration) {
-  check_partition(configuration, &Fake_Node::unknown);
+  constexpr double switchover_delay = 1;
+  check_partition(configuration, &Fake_Node::unknown, switchover_delay);
 }
 
 void partition_from_checks(const Configuration& configuration) {
-  check_partition(configuration, &Fake_Node::silent);
+  check_partition(configuration, &Fake_Node::silent, configuration.check_delay);
+}
+
+void interruption(const Configuration& configuration) {
+  const Fake_Cluster cluster;
+  Front front(whole_file(configuration.text));
+  start_plainly(front);
+  const auto reader = open_session(read_port, "n2"), writer = open_session(write_port, "n1");
+  Session querying(read_port, 20);
+  // The worst moment is shortly before the first keepalive.
+  std::this_thread::sleep_for(2500ms);
+  drop_packets("ip daddr 10.0.0.0/24");
+  auto query = std::async(std::launch::async, [&] { return querying.commits(); });
+  CHECK_FALSE(writer->ends(4.5));
+  pass_packets();
+  CHECK(query.get());
+  CHECK(writer->commits());
+  CHECK(reader->commits());
+}
+
+void lost_first_packets(const Configuration& configuration) {
+  Fake_Cluster cluster;
+  cluster[3].standby();
+  Front front(whole_file(configuration.text));
+  start_plainly(front);
+  open_session(read_port, "n3");
+  drop_packets("ip daddr 10.0.0.1 tcp dport 5432 tcp flags syn numgen inc mod 2 0");
+  CHECK(Session(write_port).server() == "n1");
+  // One of two readers is first sent to n2.
+  drop_packets("ip daddr 10.0.0.2 tcp dport 5432");
+  const Session first(read_port), second(read_port);
+  CHECK(first.server() == "n3");
+  CHECK(second.server() == "n3");
+}
+
+// `timeout connect` is longer than HAProxy takes to obey a refusal. HAProxy 3.0.11 leaves this
+// client hanging, and other versions disconnect it.
+void late_connection(const Configuration& configuration) {
+  Fake_Cluster cluster;
+  Front front(whole_file(configuration.text));
+  start_plainly(front);
+  open_session(write_port, "n1");
+  drop_packets("tcp dport 5432");
+  auto client = std::async(std::launch::async, [] {
+    Session session(write_port, 2);
+    return session.commits();
+  });
+  CHECK(eventually(20, [] { return !shell("ss -Htn state syn-sent dport 5432").output.empty(); }));
+  cluster[1].unknown();
+  CHECK(front.has("postgres_write/n1 DOWN"));
+  pass_packets();
+  CHECK_FALSE(client.get());
+}
+
+void forgotten_sessions(const Configuration& configuration) {
+  Fake_Cluster cluster;
+  Front front(whole_file(with_setting(configuration.text, "client-fin 30s", "client-fin 100ms")));
+  start_plainly(front);
+  const auto writer = open_session(write_port, "n1"), reader = open_session(read_port, "n2");
+  // Keepalives towards the servers are due within a minute, before a firewall forgets a session.
+  const std::string timers = shell("ss -Htno state established dport 5432").output;
+  CHECK_MESSAGE(count(timers, "keepalive") == 2, timers);
+  CHECK_MESSAGE(count(timers, "min") == 0, timers);
+  const auto sessions = [&] { return count(front.ask("show sess"), " be=postgres_"); };
+  CHECK(sessions() == 2);
+  cluster[1].close_sessions();
+  cluster[2].close_sessions();
+  CHECK(eventually(20, [&] { return sessions() == 0; }));
 }
 
 struct Event {
@@ -253,7 +346,7 @@ struct Event {
   void (*play)(const Configuration&);
 };
 
-constexpr std::array events = {
+constexpr std::array fast_events = {
     Event{"after a restart, clients are served at once", restart_with_primary},
     Event{"a restart admits nobody to a last unchecked server", restart_without_primary},
     Event{"a reload ends the sessions, and admits nobody to an unchecked server", plain_reload},
@@ -263,7 +356,17 @@ constexpr std::array events = {
     Event{"an old primary that cannot be checked loses its clients", partition_from_checks},
 };
 
-void play_events(const Configuration& configuration) {
+constexpr std::array tolerant_events = {
+    Event{"a restart admits nobody to a last unchecked server", restart_without_primary},
+    Event{"an old primary that loses its quorum loses its clients", partition_from_voters},
+    Event{"an old primary that cannot be checked loses its clients", partition_from_checks},
+    Event{"a short interruption closes no session", interruption},
+    Event{"a lost packet or a lost standby fails no connection", lost_first_packets},
+    Event{"a connection that reaches an old primary late cannot write", late_connection},
+    Event{"idle sessions are kept alive, and freed once closed", forgotten_sessions},
+};
+
+void play_events(std::span<const Event> events, const Configuration& configuration) {
   for (const Event& event : events) {
     INFO(std::string(event.outcome));
     event.play(configuration);
@@ -273,11 +376,33 @@ void play_events(const Configuration& configuration) {
 }  // namespace
 
 TEST_CASE("HAProxy events: the short sections protect clients in an operator's file") {
-  if (lab_possible("events with the short sections")) play_events(short_sections());
+  if (lab_possible("events with the short sections"))
+    play_events(fast_events, fast_short_sections());
 }
 
 TEST_CASE("HAProxy events: the generated file protects clients beside an operator's sections") {
-  if (lab_possible("events with the generated file")) play_events(generated_file());
+  if (!lab_possible("events with the generated file")) return;
+  play_events(fast_events, generated_file(primgr::read_file("deploy/haproxy.cfg"), fast_delay));
+}
+
+TEST_CASE("HAProxy events: the tolerant short sections bear silence, and obey a refusal") {
+  if (lab_possible("the tolerant short sections")) play_events(tolerant_events, short_sections());
+}
+
+TEST_CASE("HAProxy events: the tolerant generated file bears silence, and obeys a refusal") {
+  if (!lab_possible("the tolerant generated file")) return;
+  play_events(tolerant_events, generated_file(tolerant_haproxy_cfg(), tolerant_delay));
+}
+
+TEST_CASE("the short sections log their clients where the operator's file says") {
+  if (!lab_possible("the log of the short sections")) return;
+  const Fake_Cluster cluster;
+  Front front(whole_file("global\n    log stdout format raw local0\n" + short_sections().text));
+  start_plainly(front);
+  open_session(write_port, "n1");
+  open_session(read_port, "n2");
+  for (const std::string section : {"(postgres_write/TCP)", "(postgres_read/TCP)"})
+    CHECK_MESSAGE(eventually(20, [&] { return count(front.log(), section) > 0; }), section);
 }
 
 }  // namespace haproxy_events

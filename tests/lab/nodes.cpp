@@ -17,6 +17,9 @@
 #include <sstream>
 
 #include "base/file.hpp"
+#include "config/config.hpp"
+#include "daemon/api/endpoints.hpp"
+#include "tests/world.hpp"
 
 namespace {
 
@@ -80,6 +83,9 @@ void Fake_Node::serve() {
     if (!listening_ && database >= 0) {
       ::close(database);
       database = -1;
+    }
+    if (closing_.exchange(false)) {
+      for (const int fd : std::exchange(sessions, {})) ::close(fd);
     }
     is_listening_ = database >= 0;
     std::vector<pollfd> wait{{silent_ ? -1 : http, POLLIN, 0}, {database, POLLIN, 0}};
@@ -221,6 +227,15 @@ std::string Clients::seen() const {
 }
 
 // ---- HAProxy ------------------------------------------------------------------------------------
+
+std::string tolerant_haproxy_cfg() {
+  std::vector<primgr::Node> nodes = {make_node(1, "n1"), make_node(2, "n2"), make_node(3, "n3")};
+  for (primgr::Node& node : nodes) node.host = "10.0.0." + std::to_string(node.id);
+  const primgr::Config config = primgr::parse_config(
+      "vote_lease = 14s\ncheck_delay = 7s\nswitchover_delay = 1s\n", "primgr.conf");
+  const auto resolve = [](const std::string& host, primgr::Time) { return std::vector{host}; };
+  return primgr::make_haproxy_cfg(nodes, config, config.peers, resolve);
+}
 
 void Front::configure(const Edits& edits) {
   std::string text = primgr::read_file("deploy/haproxy.cfg");

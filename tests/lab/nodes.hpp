@@ -47,6 +47,8 @@ class Fake_Node {
   void silent() { silent_ = true; }
   // Whether port 5432 accepts connections from now on.
   void listen(bool on);
+  // Closes the open sessions of port 5432, as idle_session_timeout does.
+  void close_sessions() { closing_ = true; }
 
   struct Check {
     double when;
@@ -71,6 +73,7 @@ class Fake_Node {
   const int number_;
   std::atomic<Answers> answers_{Answers{503, 503}};
   std::atomic<bool> listening_ = true, is_listening_ = false, silent_ = false, ending_ = false;
+  std::atomic<bool> closing_ = false;
   std::atomic<double> last_200_ = -1, last_byte_ = -1;
   std::atomic<std::size_t> connections_ = 0;
   mutable std::mutex mutex_;  // guards checks_
@@ -128,6 +131,9 @@ class Clients {
 int start_child(const std::string& command);
 // Ends it, by force if it takes longer than 10 s.
 void end_child(int pid);
+
+// The file that the nodes of a Fake_Cluster would generate with the tolerant timing.
+std::string tolerant_haproxy_cfg();
 
 // A HAProxy that runs deploy/haproxy.cfg as Debian's unit does, except for the edits. An edit is a
 // text and its replacement. Only the first occurrence is replaced.

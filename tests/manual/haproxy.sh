@@ -5,6 +5,8 @@
 # play in CI: managed
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"
+# shellcheck source=tests/manual/library/sessions.sh
+. tests/manual/library/sessions.sh
 
 readonly page=doc/loadbalancer.md
 
@@ -51,29 +53,19 @@ play_ipv6() {
   await 'a client writes over IPv4' writes_to "$primary" 'host=lb port=5000'
 }
 
-has_session() { [[ $(on lb root "systemctl is-active session-$1") == active ]]; }
-has_lost_session() { ! has_session "$1"; }
-
-# open_session PORT: it lasts until HAProxy closes it.
-open_session() {
-  await "port $1 admits clients" on lb root "psql -Xc 'SELECT 1' -h lb -p $1 -U app postgres"
-  must lb root "systemd-run --collect --unit session-$1 --property RuntimeMaxSec=600 \
-    sh -c 'while echo \"SELECT 1;\"; do sleep 0.1; done | psql -XAtq -h lb -p $1 -U app postgres >/run/session-$1'"
-  await "the session on port $1 is open" on lb root "test -s /run/session-$1"
-}
-
 play_reload() {
+  local master
   if is_managed; then
     recipe $page 'Reload HAProxy'
     copy_examples lb haproxy.service.conf haproxy-reload
     play
-  else
-    edit_haproxy "s/^global\\n/\$&    $(quoted $page 'Reload HAProxy' hard-stop-after)\\n/m"
-    apply_change
   fi
   open_session 5000
   open_session 5001
-  must lb root 'systemctl reload haproxy'
+  step "an upgrade of HAProxy's package"
+  master=$(on lb root 'systemctl show -P MainPID haproxy')
+  must lb root 'dpkg-reconfigure -f noninteractive haproxy'
+  [[ $(on lb root 'systemctl show -P MainPID haproxy') == "$master" ]] || fail 'the package reloads HAProxy, and does not restart it'
   await 'the reload closes the write session' has_lost_session 5000
   await_commits
   ! is_managed || has_session 5001 || fail 'the reload keeps the read session'
@@ -94,7 +86,7 @@ play_second_instance() {
   await 'the other instance serves its application' on lb root 'curl -fs http://lb:8080'
 }
 
-# With the table's second row.
+# With the table's third row.
 play_slower_checks() {
   local row
   recipe $page 'Health check intervals'
