@@ -295,7 +295,8 @@ TEST_CASE("a load balancer is who goes on for ten seconds, until a minute after 
   // The log has one line for each change of what this node answers, whatever is said.
   check(21, 1s, "w/n1");  // it uses this node in the end
   CHECK(check(100, 1s, "w/n1", 509) == 1);
-  CHECK(check(100, 1s, "w/n1") == 1);
+  // Apart from that, it has one for a dropped Primary in each drop_interval.
+  CHECK(check(100, 1s, "w/n1") == 1 + 100s / Load_Balancers::drop_interval);
   now += 61s;
   CHECK(table.list(now).empty());
   check(9, 2s);

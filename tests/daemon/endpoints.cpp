@@ -474,7 +474,7 @@ TEST_CASE("/node tells a candidate's votes, and a standby's lag") {
   CHECK(told["votes"]["leaseSeconds"] == 2.46);
   CHECK(
       told["votes"]["voters"][1].dump() ==
-      R"({"name":"n2","counts":true,"names":"n1","ageSeconds":0.5,"leaseSeconds":2.46,"error":null,"cause":null})");
+      R"({"name":"n2","counts":true,"names":"n1","ageSeconds":0.5,"leaseSeconds":2.46,"error":null,"cause":null,"voteLeaseSeconds":null})");
   CHECK(told["votes"]["voters"][2]["error"] == "connection refused");
   CHECK(told["replication"].is_null());
   CHECK(told["version"] == PRIMGR_VERSION);

@@ -120,8 +120,9 @@ TEST_CASE("what has changed: at once, or on a restart, by name and without what 
     CAPTURE(key.name);
     const Config defaults, read = changed(key);
     const Config_Changes found = compare(defaults, defaults, read);
+    const char* derived = key.name == std::string("check_delay") ? "switchover_delay;" : "";
     CHECK(printed(found.on_reload) + printed(found.on_restart) ==
-          key.name + (key.on_reload ? " = " + key.type.print(read) : "") + ";");
+          key.name + (key.on_reload ? " = " + key.type.print(read) : "") + ";" + derived);
   }
   const Config_Changes found = compare(parsed("conninfo = 'password=hush'"), started,
                                        parsed("peer.n2 = a\npeer.n3 = b:1\n"

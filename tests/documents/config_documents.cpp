@@ -148,7 +148,9 @@ TEST_CASE("documents: the example says of each key what the program does") {
     CHECK(entry.effect == (key.on_reload ? "reload" : "restart"));
     if (key.name != std::string("conninfo")) CHECK(entry.type.starts_with(type_of(key)));
     const std::string value = key.type.print ? key.type.print({}) : "";
-    if (!value.empty()) CHECK(entry.value == value);
+    const bool is_derived = entry.value == "the value of check_delay";
+    if (!value.empty())
+      CHECK((is_derived ? print_duration(Config().node.check_delay) : entry.value) == value);
   }
 }
 

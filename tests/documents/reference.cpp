@@ -184,7 +184,7 @@ struct Situations {
       send("/replica", "UP; name=drained/n; weight=0/1");
       send("/state", "");
     }
-    send("/leader", "UP; name=other/n");
+    for (int i = 0; i < 2; ++i) send("/leader", "UP; name=other/n");
     send("/leader", "DOWN; name=other/n");
   }
   static History earlier_run() {

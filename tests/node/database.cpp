@@ -795,7 +795,10 @@ TEST_CASE("a refused login of primgr is reported unless another of its users is 
     faked.server.refuse = [&](const std::string& started) {
       return count(started, "second") ? to_second : to_first;
     };
-    for (int look = 0; look < 25; ++look) REQUIRE(look_at(faked, database).login_problem == "");
+    for (int look = 0; look < 25; ++look) {
+      database.look_needed();  // frees the slot of the last probe
+      REQUIRE(look_at(faked, database).login_problem == "");
+    }
     return look_at(faked, database).refuses_own_login;
   };
   const std::string no_entry = pg_error("28000", "no entry");
