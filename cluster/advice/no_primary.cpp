@@ -208,16 +208,17 @@ Advices replace_or_start(const Cluster_View& view, const Advices& start) {
   return wait.empty() || is_overdue(wait) ? start_or_promote(view, start, *best, wait) : wait;
 }
 
-// Whether the voter follows the writer, but within `time` has started or may have voted for the old
-// primary. It asks that node for its position for as long as it follows it.
+// Whether the voter follows the writer, but may have granted another lease within `time`: before
+// the writer's promotion or boot, before its own boot, or while it still followed the old primary.
+// It asks that node for its position for as long as it follows it.
 bool may_be_bound(const Node_Status& voter, const Node_Status& writer, Time time) {
   if (!names_as_primary(voter, writer) || holds_void(voter, writer)) return false;
   const std::optional<Primary_Position>& last = voter.primary_position;
-  return (voter.uptime > 0s && voter.uptime < time) ||
+  return writer.time_in_state < time || (voter.uptime > 0s && voter.uptime < time) ||
          (last && !names_equal(last->name, writer.row.name) && last->age < time);
 }
 
-// Empty: the end of no lease can give the writer its quorum any more.
+// Empty: the voters have had time to answer, and the end of their leases would give no quorum.
 Advices await_leases(const Cluster_View& view, const Node_Status& writer) {
   const Time lease = wait_for_leases(view.all, writer), limit = lease + 2s;
   const auto bound = std::ranges::count_if(writer.voters, [&](const Voter& vote) {
@@ -230,7 +231,8 @@ Advices await_leases(const Cluster_View& view, const Node_Status& writer) {
                    "to {value}.")
                 .with_value(describe_duration(lease))};
   }
-  if (writer.time_in_state >= limit) return {};
+  constexpr Time time_for_answers = 6s;
+  if (writer.time_in_state >= time_for_answers) return {};
   return {{Repair::wait, writer, "Wait: {node} is asking the other nodes for their votes."}};
 }
 

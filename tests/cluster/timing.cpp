@@ -118,6 +118,15 @@ TEST_CASE("a successor is left to wait for as long as the old leases can last") 
   }
 }
 
+TEST_CASE("a long lease delays no step that a voter needs in order to follow") {
+  Timed_Nodes nodes(tolerant_timing);
+  nodes.gone(1);
+  nodes.promote_n2();
+  nodes.down(3, "stopped");
+  nodes.at(2)["stateSeconds"] = 6;
+  CHECK(nodes.next() == "root@n3 primgr --repair start");
+}
+
 TEST_CASE("the missing vote of a node that has booted gets a wait that covers the lease") {
   Timed_Nodes nodes(tolerant_timing);
   nodes.at(1)["problems"] = {"n3 is not voting"};
