@@ -38,8 +38,8 @@ std::vector<Timing_Edit> find_timing_edits(const Cluster_View& view, const Node_
   Timing_Edit lease{print_setting("vote_lease", wanted.vote_lease)};
   // An older daemon would reject switchover_delay.
   Timing_Edit check_delay{print_setting("check_delay", wanted.check_delay)};
-  Timing_Edit both_delays{check_delay.lines + " and " +
-                          print_setting("switchover_delay", wanted.switchover_delay)};
+  Timing_Edit switchover_delay{print_setting("switchover_delay", wanted.switchover_delay)};
+  Timing_Edit both_delays{check_delay.lines + " and " + switchover_delay.lines};
   for (const Node_Status& node : view.all) {
     const std::optional<Time> present = find_vote_lease(view.all, node);
     if (!present || !node.answered || !have_same_voters(view.all, model, node)) continue;
@@ -47,13 +47,15 @@ std::vector<Timing_Edit> find_timing_edits(const Cluster_View& view, const Node_
       lease.nodes.push_back(node.row.name);
       if (!node.timing) check_delay.nodes.push_back(node.row.name);
     }
-    if (node.timing && (needs(node.timing->check_delay, wanted.check_delay) ||
-                        needs(node.timing->switchover_delay, wanted.switchover_delay))) {
+    if (!node.timing) continue;
+    if (needs(node.timing->check_delay, wanted.check_delay)) {
       both_delays.nodes.push_back(node.row.name);
+    } else if (needs(node.timing->switchover_delay, wanted.switchover_delay)) {
+      switchover_delay.nodes.push_back(node.row.name);
     }
   }
-  if (direction == Direction::raise) return {lease, both_delays, check_delay};
-  return {both_delays, check_delay, lease};
+  if (direction == Direction::raise) return {lease, both_delays, check_delay, switchover_delay};
+  return {switchover_delay, both_delays, check_delay, lease};
 }
 
 // `why` has {other} for `model`. REQUIRES: `model` reports its timing.
@@ -146,11 +148,11 @@ Advices timing_differs(const Cluster_View& view) {
     Advices raise = {raise_lease(view, *voter, *winner)};
     if (!primary.timing || !have_same_voters(view.all, primary, *winner)) return raise;
     // The load balancers have to suit the primary's timing already.
-    return or_else(
-        {adopt_timing(view, *winner, primary, Direction::lower,
-                      "Give {node} the timing of {other}. It would get no quorum, because "
-                      "its check_delay is too long for the vote_lease of its voters.")},
-        "If the cluster is to have the timing of {other}", raise);
+    return or_else({adopt_timing(view, *winner, primary, Direction::lower,
+                                 "{node} would get no quorum, because its check_delay is too long "
+                                 "for the vote_lease of its voters. Give {node} the timing of "
+                                 "{other}, provided that the load balancer's checks suit it.")},
+                   "If the cluster is to have the timing of {other}", raise);
   }
   for (const Node_Status* standby : view.standbys) {
     if (Advices advices = raise_delays(view, *standby); !advices.empty() && is_electable(*standby))
