@@ -28,11 +28,13 @@ prefer_checks() {
 }
 
 raise_delays() {
+  local settings
   if [[ $timing == tolerant ]]; then
     play_in_turn switchover_delay
   else
     take switchover_delay
-    raise_lease "$(quoted $page "$heading" 'vote_lease =')" "$(quoted $page "$heading" 'check_delay =')"
+    mapfile -t settings < <(block $page "$heading" vote_lease | grep -v '^#')
+    raise_lease "${settings[@]}"
   fi
   says "$primary" 'curl -s localhost:5999/node' '"switchoverDelaySeconds":1.5' || fail 'a switchover waits for keepalived'
 }
