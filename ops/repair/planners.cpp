@@ -367,18 +367,16 @@ void set_and_reload(const Host& host, const std::string& name, const std::string
                     Plan& plan) {
   plan.set_server_setting("Change " + name, name, value);
   add_reload(host, plan);
+  plan.note("The new " + name +
+            " overrides postgresql.conf until you remove it from postgresql.auto.conf.");
   plan.result = name + " is now '" + value + "' on " + host.name();
 }
 
-void set_and_restart(const Repair_Context& context, const std::string& verb,
-                     const Settings& settings, Plan& plan) {
+void restart_with_new_settings(const Repair_Context& context, Plan& plan) {
   const Host& host = context.host;
-  if (settings.empty()) throw Plan_Error("The server has no setting that needs this change.");
   if (!host.postgres.has_standby_signal) {
     throw Plan_Error("The server of " + host.name() + " is not a standby.");
   }
-  for (const auto& [name, value] : settings)
-    plan.set_server_setting(verb + " " + name, name, value);
   add_stop(host, plan);
   add_standby_start(host, find_timeline_to_hide(context, plan), plan);
   plan.result = "PostgreSQL is running with the new settings on " + host.name();
@@ -410,21 +408,22 @@ void plan_raise_limits(const Repair_Context& context, Plan& plan) {
   for (std::size_t i = 0; i < needed.size(); ++i) {
     if (whole_number(own[i].second) < whole_number(needed[i].second)) raised.push_back(needed[i]);
   }
-  set_and_restart(context, "Raise", raised, plan);
+  if (raised.empty()) throw Plan_Error("The server has no setting that needs this change.");
+  for (const auto& [name, value] : raised) plan.set_server_setting("Raise " + name, name, value);
+  restart_with_new_settings(context, plan);
 }
 
 void plan_clear_recovery_target(const Repair_Context& context, Plan& plan) {
-  Settings cleared;
-  for (const Strings& row : find_recovery_targets(context.host)) {
-    cleared.emplace_back(row.at(0), "");
-  }
-  // With an empty value, PostgreSQL would look for timeline 0, and not start.
   const Query fixed_timeline{local_login(context.host),
                              "SELECT name FROM pg_settings WHERE name = 'recovery_target_timeline' "
                              "AND setting <> 'latest'"};
-  if (!context.host.query(fixed_timeline).empty())
-    cleared.emplace_back("recovery_target_timeline", "latest");
-  set_and_restart(context, "Reset", cleared, plan);
+  if (find_recovery_targets(context.host).empty() && context.host.query(fixed_timeline).empty())
+    throw Plan_Error("The server has no setting that needs this change.");
+  Settings defaults = {{timeline_setting, "latest"}};
+  for (const std::string kind : {"", "_lsn", "_name", "_time", "_xid"})
+    defaults.emplace_back("recovery_target" + kind, "");
+  plan.reset_server_settings(defaults);
+  restart_with_new_settings(context, plan);
 }
 
 void plan_clear_apply_delay(const Repair_Context& context, Plan& plan) {
@@ -435,7 +434,9 @@ void plan_clear_apply_delay(const Repair_Context& context, Plan& plan) {
     plan.add(Action{"Remove the delay from repmgr's configuration", repmgr.editor,
                     Remove_Key{source->second, Syntax::repmgr, source->first}});
   }
-  set_and_reload(context.host, "recovery_min_apply_delay", "0", plan);
+  plan.reset_server_settings({{"recovery_min_apply_delay", "0"}});
+  add_reload(context.host, plan);
+  plan.result = context.host.name() + " no longer delays WAL replay";
   plan.warnings.emplace_back("The standby then replays all WAL that it has been holding back.");
 }
 

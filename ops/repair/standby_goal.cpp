@@ -159,16 +159,12 @@ void ensure_standby_settings(const Standby_Goal& goal, Plan& plan) {
                     host.postgres.owner, Fit_Standby_Settings{needed}});
     return;
   }
-  const auto set = [&](const std::string& description, const Settings& settings) {
-    if (settings.empty()) return;
+  if (const Settings raised = find_low_limits(host, needed); !raised.empty()) {
     plan.add(
-        Action{description, host.postgres.owner,
-               Set_Keys{auto_conf_path(host.postgres.data_directory), Syntax::repmgr, settings}});
-  };
-  set("Raise the limits that are lower than on " + goal.upstream.name,
-      find_low_limits(host, needed));
-  set("Reset recovery_target_timeline, with which it could not follow " + goal.upstream.name,
-      find_timeline_reset(read_server_setting(host, timeline_setting)));
+        Action{"Raise the limits that are lower than on " + goal.upstream.name, host.postgres.owner,
+               Set_Keys{auto_conf_path(host.postgres.data_directory), Syntax::repmgr, raised}});
+  }
+  plan.reset_server_settings(find_timeline_reset(read_server_setting(host, timeline_setting)));
 }
 
 void ensure_replication_settings(const Standby_Goal& goal, Plan& plan) {

@@ -6,6 +6,7 @@
 #include "ops/host/actions/abandoned_timeline.hpp"
 #include "ops/host/actions/auto_conf.hpp"
 #include "ops/host/inspection/server_settings.hpp"
+#include "ops/host/inspection/setting_files.hpp"
 #include "ops/host/system/shell_words.hpp"
 #include "ops/setup/automatic_updates.hpp"
 #include "ops/setup/database_needs.hpp"
@@ -284,8 +285,10 @@ void compare_recovery_target(const Inputs& inputs, Plan& plan) {
     return plan.add(Unchecked{"the configuration has an error"});
   const auto& next = inputs.probes.next_settings;
   if (!next.contains(timeline_setting)) return;
-  for (const auto& [name, value] : find_timeline_reset(next.at(timeline_setting)))
-    plan.set_server_setting("Reset " + name + ", which a restore may have left", name, value);
+  const Settings reset = find_timeline_reset(next.at(timeline_setting));
+  if (!reset.empty() && find_overrides(inputs.host, reset).empty())
+    plan.add(Task{"Remove recovery_target_timeline from the command that starts the server."});
+  plan.reset_server_settings(reset);
 }
 
 void compare_disk(const Inputs& inputs, Plan& plan) {

@@ -38,12 +38,14 @@ WHERE s.context = 'postmaster' OR s.name LIKE 'ssl%'
 // The place of the first error in the files, the versions of repmgr's extension and package, of
 // which repmgr compares two numbers, whether the role $1 could record a promotion, the changed
 // settings that the trial start does not try, and the locales of the databases. pg_file_settings
-// also calls it an error if a valid setting waits for a restart.
+// also calls it an error if a valid setting waits for a restart, or if a recovery target has been
+// removed since the start. That row has no file, and the name is only in its message.
 constexpr const char* own_server_sql = R"(
 WITH errors AS (
   SELECT f.sourcefile, f.sourceline, f.seqno, s.name, s.source FROM pg_file_settings AS f
   LEFT JOIN pg_settings AS s ON s.name = lower(f.name) AND context = 'postmaster'
-  WHERE (SELECT set_config('log_min_messages', 'fatal', true)) IS NOT NULL AND error IS NOT NULL)
+  WHERE (SELECT set_config('log_min_messages', 'fatal', true)) IS NOT NULL AND error IS NOT NULL
+    AND (f.sourcefile IS NOT NULL OR error !~ 'recovery_target'))
 SELECT
   (SELECT coalesce(sourcefile || ':' || sourceline, 'postgresql.conf') FROM errors
    WHERE name IS NULL ORDER BY seqno LIMIT 1),

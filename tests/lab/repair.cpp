@@ -142,6 +142,7 @@ TEST_CASE("repair: settings and sessions that stop replay or writes" *
   lab.sql("n1", "SELECT pg_create_restore_point('here')");
   lab.sql("n1", "CREATE TABLE busy AS SELECT 1 AS n");
   cluster.repair("n3", "clear-recovery-target");
+  CHECK(lab.sql("n3", "SELECT count(*) FROM pg_file_settings WHERE name ~ '^recovery_'") == "0");
 
   // Replay waits for a buffer pin, then for a snapshot, then for a lock.
   cluster.set_and_reload("n3", "max_standby_streaming_delay = -1");

@@ -384,8 +384,16 @@ Row_Cases postgres_cases() {
       {"recovery-target",
        "a timeline",
        on_primary,
+       [](auto& e) {
+         e.probes.next_settings["recovery_target_timeline"] = "1";
+         e.files[e.host.postgres.config_file] = {true, "recovery_target_timeline = 1\n"};
+       },
+       {"Remove recovery_target_timeline"}},
+      {"recovery-target",
+       "a timeline that no file sets",
+       on_primary,
        [](auto& e) { e.probes.next_settings["recovery_target_timeline"] = "1"; },
-       {"recovery_target_timeline = 'latest'"}},
+       {.task = "the command that starts the server"}},
       {"recovery-target",
        "the default",
        on_primary,

@@ -240,6 +240,14 @@ auto with_queued_start(Control_Data::Shutdown shutdown) {
   };
 }
 
+auto with_auto_conf(const std::string& name, const std::string& value) {
+  return [=](Repair_Scene& scene) {
+    scene.settings[name] = value;
+    scene.example.files[scene.postgres.data_directory + "/postgresql.auto.conf"] = {
+        true, name + " = '" + value + "'\n"};
+  };
+}
+
 void fill_disk(Repair_Scene& scene) {
   scene.survey.lack_beside = "it is full";
 }
@@ -427,10 +435,10 @@ std::vector<Plan_Case> standby_cases() {
        "Part of the WAL after 0/2005000 has been recycled"},
       {Repair::rejoin, 1, "n2", [](S& s) { s.settings["max_connections"] = "50"; },
        "max_connections = 100"},
-      {Repair::rejoin, 1, "n2", [](S& s) { s.settings["recovery_target_timeline"] = "1"; },
-       "recovery_target_timeline = 'latest'"},
-      {Repair::clone, 1, "n2", [](S& s) { s.settings["recovery_target_timeline"] = "current"; },
-       "recovery_target_timeline = 'latest'"},
+      {Repair::rejoin, 1, "n2", with_auto_conf("recovery_target_timeline", "1"),
+       "Remove recovery_target_timeline", "latest"},
+      {Repair::clone, 1, "n2", with_auto_conf("recovery_target_timeline", "current"),
+       "Remove recovery_target_timeline", "latest"},
       {Repair::rejoin, 1, "n2", [](S& s) { s.postgres.data.error = "it did not finish in time"; },
        "whether its disk hangs"},
       {Repair::rejoin, 1, "n2", [](S& s) { s.survey.needs_spare_home = true; },
@@ -614,12 +622,14 @@ std::vector<Plan_Case> database_cases() {
          };
        },
        "max_connections = 200"},
-      {Repair::clear_recovery_target, 3, "", has_target, "recovery_target_time = ''\n1. Stop"},
-      {Repair::clear_recovery_target, 3, "", has_timeline, "recovery_target_timeline = 'latest'"},
+      {Repair::clear_recovery_target, 3, "", has_target, "1. Stop", "recovery_target"},
+      {Repair::clear_recovery_target, 3, "", has_timeline, "1. Stop", "recovery_target"},
+      {Repair::clear_recovery_target, 3, "", unchanged, "no setting that needs this change"},
       {Repair::clear_recovery_target, 2, "", has_target, "is not a standby"},
-      {Repair::clear_apply_delay, 3, "",
+      {Repair::allow_writes, 2, "",
        [](S& s) { s.example.database().settings["allow_alter_system"] = {"off"}; },
-       "recovery_min_apply_delay = 0"},
+       "default_transaction_read_only = 'off'"},
+      {Repair::allow_writes, 2, "", unchanged, "overrides postgresql.conf"},
       {Repair::clear_apply_delay, 3, "",
        [](S& s) { s.example.set_repmgr_key("recovery_min_apply_delay", "1h"); },
        "Remove the delay from repmgr"},
@@ -758,6 +768,32 @@ TEST_CASE("no repair relies on Debian's repmgrd service while that is turned off
   CHECK(has(Repair::restart_repmgrd, "", "REPMGRD_ENABLED"));
 }
 
+TEST_CASE("a recovery target is removed wherever it stands, and nothing overrides a later one") {
+  Repair_Scene scene(3);
+  scene.answers["^recovery_target"] = {{"recovery_target_time"}};
+  const std::string auto_conf = scene.postgres.data_directory + "/postgresql.auto.conf";
+  const std::string in_directory = "/etc/postgresql/15/main/conf.d/restore.conf";
+  const std::string harmless =
+      "#recovery_target_name = 'x'\nrecovery_target_timeline = latest\n"
+      "include_dir = 'conf.d'\n";
+  auto& files = scene.example.files;
+  files[auto_conf] = {true, "recovery_target_xid = ''\nrecovery_target_time = '2031-01-01'\n"};
+  files[scene.postgres.config_file] = {true, harmless + "Recovery_Target_Time '2030-01-01'\n"};
+  files[in_directory] = {true, "include '/etc/more.conf'\n"};
+  files["/etc/more.conf"] = {true, "recovery_target_timeline=2\ninclude 'more.conf'\n"};
+  scene.program.output = in_directory + "\n";
+
+  files["/etc/more.conf"].replaceable = false;
+  CHECK(scene.outcome(Repair::clear_recovery_target, "")
+            .starts_with("refused: /etc/more.conf: Remove recovery_target_timeline"));
+
+  files["/etc/more.conf"].replaceable = true;
+  scene.example.write_files(scene.plan(Repair::clear_recovery_target, ""));
+  CHECK(files[auto_conf].text == "");
+  CHECK(files[scene.postgres.config_file].text == harmless);
+  CHECK(files["/etc/more.conf"].text == "include 'more.conf'\n");
+}
+
 TEST_CASE("a plan says what it destroys") {
   CHECK(Repair_Scene(3).plan(Repair::follow, "n2").loss == Loss::none);
   Repair_Scene old_primary(1);
@@ -848,7 +884,7 @@ TEST_CASE("the plans have the actions that were recorded on hosts") {
       {Repair::unregister_node, 2, "n1", answering("node_id, type", {{"1", "primary", "s"}}), ""},
       {Repair::restart_repmgrd, 2, "", [](S& s) { s.host.repmgrd.pid = 0; }, ""},
       {Repair::resume_replay, 2, "", unchanged, ""},
-      {Repair::clear_apply_delay, 2, "", unchanged, ""}};
+      {Repair::clear_apply_delay, 2, "", with_auto_conf("recovery_min_apply_delay", "1h"), ""}};
   for (const Plan_Case& each : recorded) {
     const std::string name = find_repair(each.repair)->name;
     const Json golden = Json::parse(read_file("tests/golden/repair-" + name + ".json"));

@@ -6,6 +6,7 @@
 #include "base/text.hpp"
 #include "ops/host/actions/perform.hpp"
 #include "ops/host/inspection/server_settings.hpp"
+#include "ops/host/inspection/setting_files.hpp"
 #include "ops/host/system/process.hpp"
 
 namespace primgr::ops {
@@ -101,11 +102,12 @@ void perform(const Host& host, const Fit_Standby_Settings& fit) {
   Postgres& postgres = restored.postgres;
   if (postgres.config_file.empty())
     postgres.config_file = postgres.data_directory + "/postgresql.conf";
-  Set_Keys set{auto_conf_path(postgres.data_directory), Syntax::repmgr,
-               find_low_limits(restored, fit.needed)};
-  for (const auto& reset : find_timeline_reset(read_server_setting(restored, timeline_setting)))
-    set.settings.push_back(reset);
+  const Set_Keys set{auto_conf_path(postgres.data_directory), Syntax::repmgr,
+                     find_low_limits(restored, fit.needed)};
   if (!set.settings.empty()) replace_file(postgres.owner, set.path, edit_of(set));
+  const Settings reset = find_timeline_reset(read_server_setting(restored, timeline_setting));
+  for (const auto& [path, key] : find_overrides(restored, reset))
+    replace_file(postgres.owner, path, edit_of(Remove_Key{path, Syntax::repmgr, key}));
 }
 
 }  // namespace primgr::ops

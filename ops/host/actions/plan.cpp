@@ -5,6 +5,7 @@
 
 #include "ops/host/actions/auto_conf.hpp"
 #include "ops/host/inspection/logins.hpp"
+#include "ops/host/inspection/setting_files.hpp"
 #include "ops/host/system/plan_error.hpp"
 #include "ops/host/system/shell_words.hpp"
 
@@ -151,6 +152,13 @@ void Plan::set_server_setting(const std::string& description, const std::string&
   }
   const std::string file = auto_conf_path(postgres.data_directory);
   add(Action{description, postgres.owner, Set_Keys{file, Syntax::repmgr, {{name, value}}}, needs});
+}
+
+void Plan::reset_server_settings(const Settings& defaults) {
+  for (const auto& [path, key] : find_overrides(host_, defaults)) {
+    add(Action{"Remove " + key + ", so that its default applies", host_.postgres.owner,
+               Remove_Key{path, Syntax::repmgr, key}});
+  }
 }
 
 bool Plan::set_repmgr_keys(const std::string& description,

@@ -87,6 +87,8 @@ class Plan {
   // value, so the file is edited directly only where that is forbidden, as repmgr does.
   void set_server_setting(const std::string& description, const std::string& name,
                           const std::string& value, const Follow_Ups& needs = {});
+  // Removes the lines that keep these parameters from having their defaults; see setting_files.hpp.
+  void reset_server_settings(const Settings& defaults);
 
   // A key of repmgr.conf is set in the included file that sets it now, else in repmgr.conf itself.
   // Returns as add() does.
