@@ -173,7 +173,9 @@ class Repair_Command : Reporter {
 
   Evidence gather_evidence_for(const Advice& advice, const ops::Host& host) const {
     if (!consults_servers(advice.repair)) return {};
-    return ops::gather_evidence(host, target_);
+    Evidence evidence = ops::gather_evidence(host, target_);
+    evidence.has_typed_address = !options_.repair_address.host.empty();
+    return evidence;
   }
 
   // The command of that repair, with the address that the operator has typed.

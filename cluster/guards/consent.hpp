@@ -13,10 +13,11 @@ namespace primgr {
 // Which commits a plan destroys. Each value includes those before it.
 enum class Loss {
   none,
-  last_commits,  // those that it made or received after the other node's history had left its own
-  all_data,      // they are deleted before there is a new copy
-  own_timeline,  // all commits since a promotion that the other node has not followed
-  beyond_limit,  // more of the old primary's commits than --max-loss allows
+  last_commits,   // those that it made or received after the other node's history had left its own
+  all_data,       // they are deleted before there is a new copy
+  own_timeline,   // all commits since a promotion that the other node has not followed
+  beyond_limit,   // more of the old primary's commits than --max-loss allows
+  other_cluster,  // the node leaves its cluster for another one, and is registered there
 };
 
 // What the command line and the terminal say.

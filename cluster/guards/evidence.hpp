@@ -70,6 +70,8 @@ struct Evidence {
   bool has_interrupted_rewind = false;
   bool has_files_aside = false;  // a rewind was interrupted before or after pg_rewind
 
+  bool has_typed_address = false;  // the operator has given one after the name of the target
+
   // Null: this host has no address for that node.
   const Server_Evidence* find(const std::string& name) const;
 };

@@ -634,6 +634,29 @@ void check_objections(const Repair_Context& context, Plan& plan) {
   throw Plan_Error(objection->cause);
 }
 
+// Another cluster may have the same node names and the same login. A witness and an empty data
+// directory have no system identifier to compare, so the target's registered address decides there.
+void check_typed_address(const Repair_Context& context, Plan& plan) {
+  const Advice& advice = context.advice;
+  const Server_Evidence* target = context.evidence.find(advice.other->row.name);
+  if (!target || advice.other == advice.on || target->system_identifier.empty()) return;
+  const auto require_consent = [&](const std::string& reason) {
+    plan.loss = Loss::other_cluster;
+    plan.warnings.push_back("Check the address, because it seems to lead to another cluster: " +
+                            advice.fill(reason + ". This would register {node} there."));
+  };
+  const std::string& own = context.evidence.self.system_identifier;
+  const Node known = conninfo_host(advice.other->row.reached_by);
+  if (!own.empty() && !advice.on->is_witness()) {
+    if (own != target->system_identifier)
+      require_consent("its {other} has another system identifier than {node}");
+  } else if (known.host.empty()) {
+    plan.add(Unchecked{"whether the address leads to this node's cluster"});
+  } else if (known.host != target->node.host || known.port != target->node.port) {
+    require_consent("its {other} is not at " + print_address({known.host, known.port}));
+  }
+}
+
 }  // namespace
 
 Plan plan_repair(const Repair_Context& context) {
@@ -669,6 +692,7 @@ Plan plan_repair(const Repair_Context& context) {
         std::to_string(context.evidence.self.timeline) +
         " of {node}. All commits since the promotion that began this timeline are discarded."));
   }
+  if (context.evidence.has_typed_address) check_typed_address(context, plan);
   return plan;
 }
 

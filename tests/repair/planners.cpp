@@ -117,7 +117,8 @@ struct Repair_Scene {
                       .has_standby_signal = postgres.has_standby_signal,
                       .control = postgres.data.control,
                       .has_backup_label = has_backup_label,
-                      .has_interrupted_rewind = postgres.data.has_interrupted_rewind};
+                      .has_interrupted_rewind = postgres.data.has_interrupted_rewind,
+                      .has_typed_address = has_typed_address};
     for (const auto& [name, server] : servers) {
       if (name != host.name()) evidence.others.push_back(server);
     }
@@ -145,7 +146,7 @@ struct Repair_Scene {
   ops::Postgres& postgres = host.postgres;
   Nodes nodes;
   std::map<std::string, Server_Evidence> servers;
-  bool has_backup_label = false;
+  bool has_backup_label = false, has_typed_address = false;
   std::string value;  // of the advice
   std::string login_error;
   // By a part of the statement.
@@ -803,6 +804,39 @@ TEST_CASE("a plan says what it destroys") {
   CHECK(old_primary.plan(Repair::clone, "n2").loss == Loss::all_data);
   old_primary.servers["n1"].timeline = 3;
   CHECK(old_primary.plan(Repair::clone, "n2").loss == Loss::own_timeline);
+}
+
+TEST_CASE("a typed address that leads to another cluster needs --yes") {
+  Repair_Scene scene(3);
+  scene.has_typed_address = true;
+  scene.nodes.at(2)["nodes"][1]["reachedBy"] = "host=db2 port=5432";
+  Server_Evidence& target = scene.servers["n2"];
+  target.node.host = "db2";
+  Repair repair = Repair::clone;
+  const auto consent = [&](bool yes) {
+    return judge_consent({.named = repair, .yes = yes, .can_ask = true},
+                         scene.plan(repair, "n2").loss, false);
+  };
+  SUBCASE("a standby") {}
+  SUBCASE("an empty data directory") {
+    scene.stop_server();
+    scene.postgres.data.control.reset();
+    scene.servers["n3"].system_identifier.clear();
+  }
+  SUBCASE("a witness") {
+    repair = Repair::register_node;
+    scene.nodes.at(2)["nodes"][2]["type"] = "witness";
+    scene.nodes.down(3, "refuses");
+    scene.servers["n3"].role = Server_Evidence::Role::writer;
+    scene.servers["n3"].system_identifier = "9";
+  }
+  CHECK(consent(false) == Consent::given);
+  target.system_identifier = "8";
+  target.node.port = 5433;
+  CHECK(consent(false) == Consent::missing);
+  CHECK(consent(true) == Consent::given);
+  scene.has_typed_address = false;
+  CHECK(consent(false) == Consent::given);
 }
 
 TEST_CASE("with --max-loss 0, a voter's commits are discarded freely only for a majority") {
