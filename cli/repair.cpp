@@ -280,7 +280,9 @@ class Repair_Command : Reporter {
                due.target() == advice.target();
       });
     };
-    if (ops::holds_within(20s, is_resolved)) return;
+    // The advice may last until the node votes again, which can wait for an old lease.
+    const Time patience = std::max<Time>(20s, 16s + config_.node.vote_lease);
+    if (ops::holds_within(patience, is_resolved)) return;
     throw ops::Plan_Error("All steps succeeded, but the problem remains: " +
                           advice.fill(advice.why));
   }
