@@ -162,6 +162,12 @@ void compare_failover_settings(const Inputs& inputs, Plan& plan) {
                                        {"standby", "follow", "--upstream-node-id=%n"})))},
        {"pg_bindir", host.postgres.bindir}});
   correct_bindir(host, plan);
+  // After a veto, a witness no longer waits for a notice. It looks for the new primary among the
+  // active standbys in its copy of repmgr.nodes, which by default is up to 15 s old.
+  if (inputs.is_witness()) {
+    set_missing_keys(inputs, plan, "Keep the witness's copy of repmgr.nodes current",
+                     {{"witness_sync_interval", "1"}});
+  }
 }
 
 // Whether the command names a script that has the two calls of primgr.

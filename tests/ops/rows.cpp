@@ -500,6 +500,19 @@ Row_Cases repmgr_cases() {
        on_primary,
        [](auto& e) { e.set_repmgr_key("failover", "manual"); },
        {}},
+      {"failover-settings",
+       "a witness",
+       on_standby,
+       [](auto& e) { e.make_witness(); },
+       {"witness_sync_interval = 1"}},
+      {"failover-settings",
+       "a witness with an interval of its own",
+       on_standby,
+       [](auto& e) {
+         e.make_witness();
+         e.set_repmgr_key("witness_sync_interval", "15");
+       },
+       {}},
       {"follow-fallback",
        "repmgr's own command",
        on_standby,
