@@ -5,22 +5,30 @@
 readonly HOSTS=(n1 n2 n3)
 # The client to which the functions below refer. A part with a second client sets this for one call.
 writer=writer
+# What the daemons speak. tls.sh changes it.
+scheme=http
 
 # on HOST USER COMMAND: quietly. If it fails, so does the benchmark.
 on() { lab on "$@" >"$TMP/on.log" 2>&1 || fail "$1: this failed: $3: $(tail -n 3 "$TMP/on.log")"; }
 
+# put HOST PATH: writes standard input to that file.
+put() { on "$1" root "echo $(base64 -w 0) | base64 -d >$2"; }
+
 # sql_on HOST SQL: in the database postgres, as superuser.
 sql_on() { lab on "$1" postgres "psql -XAtqc ${2@Q}" 2>/dev/null; }
 
-# wait_for SECONDS WHAT COMMAND…: until the command succeeds. A long wait tries less often, because each try takes processor
-# time from what it waits for.
-wait_for() {
+# succeeds_within SECONDS COMMAND…: repeats the command until it does. A long wait tries less often, because each try takes
+# processor time from what it waits for.
+succeeds_within() {
   local since=$SECONDS
-  until "${@:3}"; do
-    ((SECONDS - since < $1)) || fail "waited for $1 s in vain: $2"
+  until "${@:2}"; do
+    ((SECONDS - since < $1)) || return 1
     if ((SECONDS - since < 10)); then sleep 0.1; else sleep 0.5; fi
   done
 }
+
+# wait_for SECONDS WHAT COMMAND…
+wait_for() { succeeds_within "$1" "${@:3}" || fail "waited for $1 s in vain: $2"; }
 
 seconds_since() { awk "BEGIN { printf \"%.2f\n\", $EPOCHREALTIME - $1 }"; }
 
@@ -104,15 +112,44 @@ lose_host() {
   lab kill "$1"
 }
 
+# silence link|host HOST SECONDS: its link passes nothing for that time. With `host`, its processes stand still too, as in a
+# live migration. One real-time shell does this, because `lab cut` and `lab heal` would add their own time on a busy machine.
+silence() {
+  local freezer=/dev/null
+  [[ $1 == link ]] || freezer=$(findmnt -nf -t cgroup2 -o TARGET)/$LAB-$2/cgroup.freeze
+  lab exec chrt --rr 3 bash -ec "
+    trap 'bridge link set dev v${2#n} state 3; echo 0 >$freezer' EXIT
+    echo 1 >$freezer
+    bridge link set dev v${2#n} state 0
+    sleep $3"
+}
+
+# ask_daemon HOST PATH
+ask_daemon() {
+  local tls=()
+  [[ $scheme == http ]] || tls=(--cacert "$TMP/ca.crt" --cert "$TMP/lb.crt" --key "$TMP/lb.key")
+  lab exec curl -q -fs --max-time 10 --noproxy '*' "${tls[@]}" --resolve "$1:5999:10.99.0.${1#n}" "$scheme://$1:5999$2"
+}
+
 # cluster_json HOST FILTER: that part of /cluster there, by jq.
-cluster_json() { lab exec curl -q -fs --max-time 10 "http://10.99.0.${1#n}:5999/cluster" | jq -r "$2"; }
+cluster_json() { ask_daemon "$1" /cluster | jq -r "$2"; }
 
 is_healthy() { [[ $(cluster_json "$(current_primary)" .verdict.health) == healthy ]]; }
 
-# start_busy_loops SECONDS: BUSY_LOOPS processes that spin, until stop_all or a while after that time.
+# A voter whose primgr has just started may abstain for one vote_lease.
+has_all_votes() { [[ $(ask_daemon "$(current_primary)" /metrics | sed -n 's/^primgr_votes //p') == "${#HOSTS[@]}" ]]; }
+
+is_ready() { has_all_votes && is_healthy; }
+
+# BUSY_LOOPS processes that spin until they are stopped, or the benchmark is gone.
 start_busy_loops() {
   local i
-  for ((i = 0; i < BUSY_LOOPS; i++)); do start "busy$i" -- timeout "$(($1 + 120))" bash -c 'while :; do :; done'; done
+  for ((i = 0; i < BUSY_LOOPS; i++)); do start "busy$i" -- bash -c "while kill -0 $$; do :; done"; done
+}
+
+stop_busy_loops() {
+  local i
+  for ((i = 0; i < BUSY_LOOPS; i++)); do stop "busy$i"; done
 }
 
 # The ticks of all processors so far: those in which they worked, and all of them.
@@ -120,3 +157,34 @@ processor_ticks() { awk '$1 == "cpu" { for (i = 2; i <= 9; i++) all += $i; print
 
 # busy_percent WORKED ALL: how busy the processors have been since those ticks.
 busy_percent() { processor_ticks | awk -v worked="$1" -v all="$2" '{ printf "%d\n", ($1 - worked) / ($2 - all) * 100 + 0.5 }'; }
+
+# ---- measurements that may fail -----------------------------------------------------------------
+
+# keep_host_logs LABEL
+keep_host_logs() {
+  local host kept=$TOOLS/logs-${part:?}-${1//[^[:alnum:]]/-}
+  mkdir -p "$kept"
+  for host in "${HOSTS[@]}" lb; do
+    lab on "$host" root 'primgr --status; journalctl -o short-precise; tail -n 2000 /var/log/postgresql/*.log' >"$kept/$host" 2>&1 || true
+  done
+  cp "$TMP"/*.log "$kept" || true
+  echo "  the logs are in $kept"
+}
+
+# attempt LABEL COMMAND…: runs it in a subshell. If it fails, its cluster is removed, but the part goes on and keeps its other
+# figures. It runs in the background, because bash would ignore `set -e` in a condition.
+attempt() {
+  "${@:2}" &
+  if wait $!; then return; fi
+  printf '\nMISSED: the measurement "%s" failed before its end.\n' "$1" >>"$TMP/failed-attempts"
+  keep_host_logs "$1"
+  end_cluster
+}
+
+# Adds the failed attempts to the part's results. A subshell cannot set `missed`, so that is done here.
+# shellcheck disable=SC2034
+report_attempts() {
+  [[ ! -e $TMP/failed-attempts ]] || tee -a "$TMP/section.md" <"$TMP/failed-attempts"
+  rm -f "$TMP/failed-attempts"
+  ! grep -q MISSED "$TMP/section.md" || missed=1
+}

@@ -1,26 +1,23 @@
 # shellcheck shell=bash disable=SC2153
-# Part of bench/bench: a switchover, a restart, a crash and a lost host while pgbench runs at a steady rate, with the data on
-# a disk. The systems are those of patroni.sh. Both systems bring the old primary back by themselves.
+# Part of bench/bench: a switchover, a crash and a lost host while pgbench runs at a steady rate.
+# The systems are those of patroni.sh. Both systems bring the old primary back by themselves.
 
-readonly LOAD_SCALE=100 LOAD_RATE=500 LOAD_CLIENTS=8 LOAD_SECONDS=15 MAX_LOAD_ROUNDS=5
-readonly LOAD_SETTINGS=(shared_buffers=2GB max_wal_size=4GB wal_keep_size=1GB fsync=on ssl=off wal_log_hints=on archive_mode=on archive_command=/bin/true)
-# A limit against regressions: check_delay is about half of the downtime of a switchover or a crash, and crash recovery and
-# pg_rewind set the time of a rejoin.
-readonly MAX_LOAD_RATIO=1.5
-readonly MAX_LOST_HOST_RATIO=0.42
+readonly LOAD_SCALE=10 LOAD_RATE=500 LOAD_CLIENTS=8 LOAD_SECONDS=3 MAX_LOAD_ROUNDS=5
+readonly LOAD_SETTINGS=(shared_buffers=256MB max_wal_size=4GB wal_keep_size=1GB fsync=on ssl=off wal_log_hints=on archive_mode=on archive_command=/bin/true)
+# The tolerant timing in relation to the fast one.
+readonly MAX_SWITCHOVER_RATIO=1.2 MAX_LOST_HOST_RATIO=1.1
+readonly SILENCES=(0.3 1 5 9)
 
 # The names differ from those in patroni.sh, because both parts collect their figures in the same directory.
-# shellcheck disable=SC2016  # Markdown
 readonly LOAD_CONTENDERS='
-primgr-usual   primgr, `--outage 15s`
-primgr-async   primgr, `--outage 8s`
-patroni-async  Patroni, shortest
-primgr-sync    primgr, `--outage 8s --max-loss 0`
-patroni-sync   Patroni, shortest, `synchronous_mode`'
+primgr-tolerant   primgr, tolerant timing
+primgr-fast       primgr, fast timing
+patroni-shipped   Patroni as it ships
+patroni-shortest  Patroni at its shortest'
 
 # ---- pgbench ------------------------------------------------------------------------------------
 
-readonly PGBENCH_LOGIN='host=10.99.0.254 port=5000 user=app dbname=postgres sslmode=disable connect_timeout=2'
+readonly PGBENCH_LOGIN="$CLIENT_LOGIN port=$WRITE_PORT connect_timeout=2"
 
 # pgbench's own transaction, but the row in the history has a name by which it can be found.
 pgbench_script() {
@@ -40,11 +37,13 @@ END;
 SQL
 }
 
-# pgbench_forever DIRECTORY COMMAND…: pgbench ends when it loses its server. Each run logs its acknowledged commits.
+# pgbench_forever DIRECTORY COMMAND…: pgbench ends when it loses its server. Each run logs its acknowledged commits, under a
+# number that no earlier log has.
 pgbench_forever() {
   local run
   trap 'kill $! 2>/dev/null; exit' TERM
-  for ((run = 1; ; run++)); do
+  while :; do
+    run=$(find "$1" | wc -l)
     "${@:2}" -D run="$run" -D number=0 --log --log-prefix="$1/$run" &
     wait $!
     sleep 0.2
@@ -52,20 +51,15 @@ pgbench_forever() {
 }
 
 fill_database() {
-  wait_for 60 'HAProxy lets clients write' lab write 'SELECT 1' >/dev/null 2>"$TMP/write.log"
-  lab exec "$(postgres_bin)/pgbench" -q -i -I dtGvp -s "$LOAD_SCALE" "$PGBENCH_LOGIN" 2>"$TMP/write.log" ||
+  rm -rf "$TMP/acknowledged.d"
+  mkdir "$TMP/acknowledged.d"
+  lab exec "$(postgres_bin)/pgbench" -q -i -I dtGvp -s "$LOAD_SCALE" "$FIRST_PRIMARY" 2>"$TMP/write.log" ||
     fail "pgbench cannot fill the database: $(tail -n 1 "$TMP/write.log")"
 }
 
-# start_load PGBENCH-OPTION…: pgbench and the writer, until stop_load.
-start_load() {
-  rm -rf "$TMP/acknowledged.d"
-  mkdir "$TMP/acknowledged.d"
+# start_pgbench OPTION…: until `stop pgbench`.
+start_pgbench() {
   pgbench_script >"$TMP/transaction.sql"
-  start_writer 0.05
-  lab write 'TRUNCATE pgbench_history' >/dev/null
-  wait_for 600 'the standbys have caught up' have_replayed_all
-  sql_on "$(current_primary)" CHECKPOINT
   start pgbench lab exec -- bash -c "$(declare -f pgbench_forever); pgbench_forever \"\$@\"" - "$TMP/acknowledged.d" \
     "$(postgres_bin)/pgbench" -n -s "$LOAD_SCALE" -T 86400 -f "$TMP/transaction.sql" "$@" "$PGBENCH_LOGIN"
 }
@@ -86,32 +80,71 @@ stop_load() {
 
 # ---- the systems --------------------------------------------------------------------------------
 
-# loaded_primgr_hosts OUTAGE
+# loaded_primgr_hosts OUTAGE [UP-ARGUMENT]…
 loaded_primgr_hosts() {
-  local up=(--on-disk) setting
+  local up=("${@:2}") setting
   for setting in "${LOAD_SETTINGS[@]}"; do up+=(--postgres-set "${setting%=*} = '${setting#*=}'"); done
   primgr_hosts "$1" "${up[@]}"
   fill_database
 }
 
+# loaded_patroni_hosts SETTINGS
 loaded_patroni_hosts() {
-  patroni_hosts 20,1,3 "$(printf '%s\n' "${LOAD_SETTINGS[@]}" | sed 's/=\(.*\)/: "\1"/' | paste -s -d ,)" --on-disk
+  patroni_hosts "$1" "$(printf '%s\n' "${LOAD_SETTINGS[@]}" | sed 's/=\(.*\)/: "\1"/' | paste -s -d ,)"
   fill_database
 }
 
+contender_hosts() {
+  case $1 in
+    primgr-*) LAB_TIMING=${1#*-} loaded_primgr_hosts '15s --auto-rejoin' ;;
+    patroni-shipped) loaded_patroni_hosts "$PATRONI_DEFAULTS" ;;
+    patroni-shortest) loaded_patroni_hosts "$PATRONI_SHORTEST" ;;
+  esac
+}
+
+# settle_contender NAME
+settle_contender() {
+  wait_for 180 'both standbys stream' both_standbys_stream
+  wait_for 60 'the standbys have caught up' have_replayed_all
+  case $1 in
+    primgr-*) wait_for 60 'the cluster is healthy' is_ready ;;
+    patroni-*) patroni_settle ;;
+  esac
+  wait_for 60 'HAProxy uses only the primary' routes_to_one_server
+}
+
 # ---- the events ---------------------------------------------------------------------------------
+
+# longest_survived_silence NAME: interrupts the primary's link for longer and longer, until that closes a session.
+longest_survived_silence() {
+  local seconds survived="less than ${SILENCES[0]}"
+  settle_contender "$1"
+  for seconds in "${SILENCES[@]}"; do
+    wait_for 60 'both standbys stream' both_standbys_stream
+    wait_for 60 'HAProxy uses only the primary' routes_to_one_server
+    open_sessions "$WRITE_PORT"
+    silence link "$(current_primary)" "$seconds"
+    sleep 2  # a check or a demotion may still be under way
+    wait_for 90 'commits after the silence' has_commits_since "$EPOCHREALTIME" ''
+    if [[ $(count_closed_sessions) != '0 of '* ]]; then
+      echo "$survived"
+      return
+    fi
+    survived=$seconds
+  done
+  echo "$survived or more"
+}
 
 transactions_so_far() { sql_on "$(current_primary)" 'SELECT count(*) FROM pgbench_history'; }
 
 # run_load NAME PAUSE: waits for a healthy cluster, lets the load run, and adds its rate to $TMP/NAME.rate.
 run_load() {
   local before began
-  wait_for 300 'both standbys stream' both_standbys_stream
-  wait_for 300 'the standbys have caught up' have_replayed_all
-  [[ $1 != primgr-* ]] || wait_for 120 'the cluster is healthy' is_healthy
-  [[ $1 != patroni-* ]] || patroni_settle
+  stop pgbench  # it would only slow down the rejoin after the previous event
+  settle_contender "$1"
   # So that a recovery has as much to do in both systems.
   sql_on "$(current_primary)" CHECKPOINT
+  start_pgbench -c "$LOAD_CLIENTS" -R "$LOAD_RATE"
   before=$(transactions_so_far) began=$EPOCHREALTIME
   sleep "$2"
   quotient "$(transactions_so_far) - $before" "$(seconds_since "$began")" >>"$TMP/$1.rate"
@@ -122,105 +155,96 @@ note_estimate() {
   [[ $1 != primgr-* ]] || cluster_json "$(current_primary)" ".sites[0].failover.$3" >>"$TMP/$1.$2-estimate"
 }
 
-# load_round NAME PAUSE: adds a line to each of $TMP/NAME.EVENT.
+contender_units() { if [[ $1 == primgr-* ]]; then echo "$(primgr_units) primgr-rejoin.timer"; else patroni_units; fi; }
+
+# load_round NAME PAUSE: adds a line to each of $TMP/NAME.EVENT, and sets lost_host to the host that it leaves down.
 load_round() {
-  local name=$1 system=${1%-*} old began units
-  units=$("${system}_units")
-  [[ $system != primgr ]] || units+=' primgr-rejoin.timer'
+  local name=$1 system=${1%-*} old began
 
   run_load "$name" "$2"
   old=$(current_primary) began=$EPOCHREALTIME
   "${system}_switchover" "$old"
-  wait_for 120 'commits after the switchover' has_commits_since "$began" "$old"
+  wait_for 60 'commits after the switchover' has_commits_since "$began" "$old"
   longest_gap "$began" >>"$TMP/$name.switchover"
-
-  if [[ $system == primgr ]]; then
-    switchover_phases "$began" "$old" >>"$TMP/primgr.phases"
-    run_load "$name" "$2"
-    time_restart "$name" primgr_restart
-  fi
 
   run_load "$name" "$2"
   note_estimate "$name" crash promotionSeconds
   old=$(current_primary) began=$EPOCHREALTIME
   lab kill "$old"
-  wait_for 180 'commits after the crash' has_commits_since "$EPOCHREALTIME" ''
+  wait_for 90 'commits after the crash' has_commits_since "$EPOCHREALTIME" ''
   longest_gap "$began" >>"$TMP/$name.crash"
 
   run_load "$name" "$2"
   note_estimate "$name" lost lostHostSeconds
   old=$(current_primary) began=$EPOCHREALTIME
-  lose_host "$old" "$units"
-  wait_for 180 'commits after the loss of the host' has_commits_since "$began" "$old"
+  lose_host "$old" "$(contender_units "$name")"
+  wait_for 90 'commits after the loss of the host' has_commits_since "$began" "$old"
   longest_gap "$began" >>"$TMP/$name.lost"
 
-  sleep "$LOAD_SECONDS"
-  lab heal "$old"
-  time_until_streaming "$name.boot" on "$old" root "systemctl start --no-block $units"
-  echo "  $name: switchover, crash, lost host, boot: $(tail -qn 1 "$TMP/$name".{switchover,crash,lost,boot} | xargs)"
+  lost_host=$old
+  echo "  $name, at $SECONDS s: switchover, crash, lost host: $(tail -qn 1 "$TMP/$name".{switchover,crash,lost} | xargs)"
 }
 
 # measure_under_load NAME ROUNDS: the rounds are to meet every phase of the loop that watches the primary.
 measure_under_load() {
-  local round
-  start_load -c "$LOAD_CLIENTS" -R "$LOAD_RATE"
-  for ((round = 0; round < $2; round++)); do load_round "$1" "$(awk "BEGIN { print $LOAD_SECONDS + ($round + 0.5) / $2 }")"; done
-  run_load "$1" 1
-  sed -i '$d' "$TMP/$1.rate"
-  stop_load >"$TMP/$1.commits"
+  local round lost_host period=1
+  [[ $1 != patroni-shipped ]] || period=10
+  contender_hosts "$1"
+  start_writer 0.05
+  longest_survived_silence "$1" >"$TMP/$1.silence"
+  echo "  $1, at $SECONDS s: silence: $(<"$TMP/$1.silence")"
+  for ((round = 0; round < $2; round++)); do
+    if ((round > 0)); then
+      lab heal "$lost_host"
+      on "$lost_host" root "systemctl start --no-block $(contender_units "$1")"
+    fi
+    load_round "$1" "$(awk "BEGIN { print $LOAD_SECONDS + $period * $round / $2 }")"
+  done
+  stop_load | sed 's/ / of /' >"$TMP/$1.commits"
 }
+
+# ---- the results --------------------------------------------------------------------------------
 
 # The greatest error of an estimate, as a share of its tolerance: a third of the measured time and one second.
 estimate_error() {
   local name event
-  for name in primgr-usual primgr-async primgr-sync; do
+  for name in primgr-tolerant primgr-fast; do
     for event in crash lost; do paste "$TMP/$name.$event" "$TMP/$name.$event-estimate"; done
-  done | awk '{ error = ($1 > $2 ? $1 - $2 : $2 - $1) / ($1 / 3 + 1); if (error > most) most = error } END { print most + 0 }'
+  done | awk 'NF == 2 { error = ($1 > $2 ? $1 - $2 : $2 - $1) / ($1 / 3 + 1); if (error > most) most = error } END { print most + 0 }'
 }
 
+# A contender that has failed keeps the rounds that it has completed.
 load_results() {
-  local name label mode
-  table 'write downtime in s: median (longest)' switchover crash 'lost host' 'boot to streaming' 'commits lost' 'transactions/s'
+  local name label commits
+  table 'write downtime in s: median (longest)' switchover crash 'lost host' 'silence survived, s' 'commits lost' 'transactions/s'
   while read -r name label; do
+    [[ -s $TMP/$name.lost ]] || continue
+    commits=unknown
+    [[ ! -s $TMP/$name.commits ]] || commits=$(<"$TMP/$name.commits")
     line "$label" "$(median_and_longest "$name.switchover")" "$(median_and_longest "$name.crash")" \
-      "$(median_and_longest "$name.lost")" "$(median_and_longest "$name.boot")" \
-      "$(sed 's/ / of /' "$TMP/$name.commits")" "$(fixed 0 "$(column "$name.rate" 1)")"
+      "$(median_and_longest "$name.lost")" "$(<"$TMP/$name.silence")" "$commits" "$(fixed 0 "$(column "$name.rate" 1)")"
   done <<<"${LOAD_CONTENDERS#?}"
 
-  switchover_results
-  table 'primgr / Patroni, medians' measured target ''
-  for mode in async:asynchronous 'sync:no loss'; do
-    label=${mode#*:} mode=${mode%:*}
-    target "$label: switchover" "$(ratio_of {primgr,patroni}-"$mode".switchover)" '<=' "$MAX_LOAD_RATIO" ''
-    target "$label: crash" "$(ratio_of {primgr,patroni}-"$mode".crash)" '<=' "$MAX_LOAD_RATIO" ''
-    target "$label: lost host" "$(ratio_of {primgr,patroni}-"$mode".lost)" '<=' "$MAX_LOST_HOST_RATIO" ''
-    target "$label: boot to streaming" "$(ratio_of {primgr,patroni}-"$mode".boot)" '<=' "$MAX_LOAD_RATIO" ''
-  done
+  [[ -s $TMP/primgr-tolerant.lost && -s $TMP/primgr-fast.lost ]] || return 0
   table primgr measured target ''
-  target 'commits lost with --max-loss 0' "$(cut -d ' ' -f 1 "$TMP/primgr-sync.commits")" '==' 0 ''
-  target 'failovers after a restart' "$(count_failovers primgr-{usual,async,sync})" '==' 0 ''
+  target 'tolerant / fast: switchover' "$(ratio_of primgr-{tolerant,fast}.switchover)" '<=' "$MAX_SWITCHOVER_RATIO" ''
+  target 'tolerant / fast: lost host' "$(ratio_of primgr-{tolerant,fast}.lost)" '<=' "$MAX_LOST_HOST_RATIO" ''
   target 'error of the estimate / its tolerance' "$(estimate_error)" '<=' 1 ''
 }
 
 part_load() {
-  local ticks rounds=$((ROUNDS < MAX_LOAD_ROUNDS ? ROUNDS : MAX_LOAD_ROUNDS))
+  local name label ticks rounds=$((ROUNDS < MAX_LOAD_ROUNDS ? ROUNDS : MAX_LOAD_ROUNDS))
   ((EUID == 0)) || fail 'load: the hosts need namespaces: run it as root'
   "$HERE/../tools/install-packages" systemd patroni python3-etcd etcd-server jq
   read -r -a ticks < <(processor_ticks)
+  while read -r name label; do
+    # shellcheck disable=SC2034  # tells end_cluster of the hosts that the subshell makes
+    is_up=$name
+    attempt "$label" measure_under_load "$name" "$rounds" </dev/null
+    end_cluster </dev/null
+  done <<<"${LOAD_CONTENDERS#?}"
 
-  loaded_primgr_hosts 15s
-  primgr_setup --auto-rejoin
-  measure_under_load primgr-usual "$rounds"
-  primgr_setup '--outage 8s'
-  measure_under_load primgr-async "$rounds"
-  primgr_setup '--max-loss 0'
-  measure_under_load primgr-sync "$rounds"
-
-  loaded_patroni_hosts
-  measure_under_load patroni-async "$rounds"
-  patroni_make_synchronous
-  measure_under_load patroni-sync "$rounds"
-
-  section load "Other software: Patroni $(version_of patroni), etcd $(version_of etcd-server), repmgr $(version_of repmgr-common), PostgreSQL $(postgres_version). Each configuration has $rounds rounds. The processors were $(busy_percent "${ticks[@]}") % busy."
+  section load "Other software: Patroni $(version_of patroni), etcd $(version_of etcd-server), repmgr $(version_of repmgr-common), HAProxy $(version_of haproxy), PostgreSQL $(server_version). Each configuration has $rounds rounds. The processors were $(busy_percent "${ticks[@]}") % busy." both
   load_results
+  report_attempts
 }

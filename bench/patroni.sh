@@ -1,6 +1,6 @@
-# shellcheck shell=bash disable=SC2153
+# shellcheck shell=bash disable=SC2153,SC2034
 # Part of bench/bench: primgr with repmgr beside Patroni with etcd, both from the same kind of hosts
-# and behind deploy/haproxy.cfg. Each system has these functions, where SYSTEM is primgr or patroni:
+# and behind HAProxy. Each system has these functions, where SYSTEM is primgr or patroni:
 #
 #   SYSTEM_hosts SETTINGS      new hosts that run it
 #   SYSTEM_settle              waits until it is ready for the next event
@@ -10,12 +10,12 @@
 #   SYSTEM_after_crash OLD     makes the cluster whole again
 #   SYSTEM_rejoin OLD          what an operator has to do after the host of the old primary has booted
 
+readonly PATRONI_DEFAULTS=30,10,10 PATRONI_SHORTEST=20,1,3
 # A name, the system, its settings, and the row's label. Patroni's settings are ttl, loop_wait and retry_timeout. primgr's are
 # --outage, and then --max-loss.
-# shellcheck disable=SC2016  # Markdown
-readonly CONTENDERS='
-primgr-default   primgr   -         primgr, `--setup`
-patroni-default  patroni  30,10,10  Patroni'
+readonly CONTENDERS="
+primgr-default   primgr   -                  primgr, \`--setup\`
+patroni-default  patroni  $PATRONI_DEFAULTS  Patroni"
 readonly MAX_PATRONI_ROUNDS=5 MAX_VETO_RATIO=0.04
 
 # ---- primgr -------------------------------------------------------------------------------------
@@ -40,7 +40,7 @@ primgr_settle() {
   for host in "${HOSTS[@]}"; do
     [[ $host == "$primary" ]] || wait_for 60 "repmgrd on $host watches $primary" watches_primary "$host" "$primary"
   done
-  sleep 4  # a voter whose primgr has just started may abstain for one vote_lease
+  wait_for 60 'all nodes vote' has_all_votes
 }
 
 primgr_switchover() { on "$(next_host "$1")" postgres 'repmgr standby switchover --siblings-follow'; }
@@ -63,9 +63,6 @@ primgr_rejoin() {
 # ---- Patroni ------------------------------------------------------------------------------------
 
 patroni_units() { echo 'etcd patroni'; }
-
-# put HOST PATH: writes standard input to that file.
-put() { on "$1" root "echo $(base64 -w 0) | base64 -d >$2"; }
 
 etcd_environment() {
   local address=10.99.0.${1#n}
@@ -97,6 +94,7 @@ postgresql:
   data_dir: /var/lib/postgresql/patroni
   bin_dir: /usr/lib/postgresql/$(postgres_version)/bin
   parameters: {unix_socket_directories: /var/run/postgresql}
+  basebackup: {checkpoint: fast}
   authentication:
     superuser: {username: postgres}
     replication: {username: replicator}
@@ -104,10 +102,24 @@ postgresql:
 CONF
 }
 
-# The times of the checks stay as they are. Only their port and path are Patroni's.
-patroni_haproxy_cfg() {
-  sed -e 's/ port 5999 / port 8008 /; s|OPTIONS /state$|OPTIONS /primary|; s/&delay=10s$//; s/ 10\.0\.0\./ 10.99.0./' \
+# The example of Patroni's package, with our servers and the lab's statistics. Its limits on connections would make the writer's
+# clients queue.
+patroni_own_checks() {
+  local host
+  sed '/^listen stats/,/^$/d; /^ *server /d; /^ *maxconn /s/100$/1000/' /usr/share/doc/patroni/examples/haproxy.cfg
+  for host in "${HOSTS[@]}"; do echo "    server $host 10.99.0.${host#n}:5432 check port 8008"; done
+}
+
+# The checks of the fast timing. Only their port and path are Patroni's.
+patroni_fast_checks() {
+  sed -e 's/ port 5999 / port 8008 /; s|OPTIONS /state$|OPTIONS /primary|; s/&delay=[0-9]*s$//; s/ 10\.0\.0\./ 10.99.0./' \
     "$HERE/../deploy/haproxy.cfg"
+}
+
+# Patroni's own checks keep a server that is no primary in use for some seconds, also after a start of HAProxy.
+routes_to_one_server() {
+  lab exec curl -q -fs --max-time 5 --unix-socket "$(conf dir)/../haproxy.stats" 'http://haproxy/;csv' |
+    awk -F , '$1 != "postgres_read" && $2 ~ /^n[1-3]$/ && $18 ~ /^UP/ { states = states $18 } END { exit states != "UP" }'
 }
 
 patroni_is_primary() { lab exec curl -q -fso /dev/null --max-time 2 "http://10.99.0.${1#n}:8008/primary"; }
@@ -127,8 +139,10 @@ patroni_hosts() {
   wait_for 120 'Patroni on n1 is the primary' patroni_is_primary n1
   on n1 postgres 'psql -Xq -f /run/lab/clients.sql'
   for host in n2 n3; do on "$host" root 'systemctl start patroni'; done
-  patroni_haproxy_cfg | put lb /etc/haproxy/haproxy.cfg
+  wait_for 120 'Patroni has cloned both standbys' patroni_has_two_replicas
+  if [[ $1 == "$PATRONI_DEFAULTS" ]]; then patroni_own_checks; else patroni_fast_checks; fi | put lb /etc/haproxy/haproxy.cfg
   on lb root 'systemctl restart haproxy'
+  wait_for 60 'HAProxy uses only the primary' routes_to_one_server
 }
 
 patroni_has_two_replicas() {
@@ -260,12 +274,13 @@ part_patroni() {
   "$HERE/../tools/install-packages" systemd patroni python3-etcd etcd-server jq
   read -r -a ticks < <(processor_ticks)
   while read -r name system settings _; do
-    measure_contender "$name" "$system" "$settings" "$rounds" </dev/null
+    LAB_TIMING=tolerant measure_contender "$name" "$system" "$settings" "$rounds" </dev/null
   done <<<"${CONTENDERS#?}"
   # For the time of the veto, which matters most with the shortest timeouts.
   measure_contender primgr-no-loss primgr 8s,0 "$rounds" </dev/null
 
-  section patroni "Other software: Patroni $(version_of patroni), etcd $(version_of etcd-server), repmgr $(version_of repmgr-common), HAProxy $(version_of haproxy). Each configuration has $rounds rounds. The processors were $(busy_percent "${ticks[@]}") % busy, and the hosts had real-time priority."
+  section patroni "Other software: Patroni $(version_of patroni), etcd $(version_of etcd-server), repmgr $(version_of repmgr-common), HAProxy $(version_of haproxy). Each configuration has $rounds rounds. The processors were $(busy_percent "${ticks[@]}") % busy, and the hosts had real-time priority." \
+    'tolerant, but fast in the last table'
   table 'write downtime in s: median (longest)' crash 'lost host' 'old primary returns' 'commits lost'
   while read -r name _ _ label; do
     line "$label" "$(median_and_longest "$name.crash")" "$(median_and_longest "$name.lost")" \

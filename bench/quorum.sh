@@ -33,7 +33,7 @@ plain_check_conf() {
 listen plain
     bind *:$PLAIN_PORT
     mode tcp
-    timeout connect 1s
+    timeout connect 4s
     timeout check 2s
     timeout client 1m
     timeout server 1m
@@ -44,7 +44,7 @@ listen plain
     tcp-check send-binary $(protocol_message Q "SELECT 'recovery=' || pg_is_in_recovery()\x00")
     tcp-check send-binary $(protocol_message X '')
     tcp-check expect binary $(in_hex recovery=false)
-    default-server inter 150ms fastinter 100ms fall 3 rise 1 on-marked-down shutdown-sessions
+    default-server inter 500ms fastinter 40ms downinter 150ms fall 11 rise 1 on-marked-down shutdown-sessions
 CONF
   for host in "${HOSTS[@]}"; do echo "    server $host 10.99.0.${host#n}:5432 check"; done
 }
@@ -70,15 +70,6 @@ start_bulk_load() {
     -c 'CREATE TABLE bulk AS SELECT md5(generate_series(1, 20000000)::text)'
 }
 
-# resumes_alone TIME: whether writes through primgr's check resume in time after a fault at that time.
-resumes_alone() {
-  local deadline=$((SECONDS + OPERATOR_SECONDS))
-  until has_commits_since "$1" n1; do
-    ((SECONDS < deadline)) || return 1
-    sleep 0.5
-  done
-}
-
 # time_quorum FAULT LOAD: adds a line to $TMP/quorum.FAULT.LOAD: the downtime with the plain check and with primgr, their ratio, and
 # 1 if an operator is needed. In that case, primgr's downtime is the time until the benchmark gave up.
 time_quorum() {
@@ -99,7 +90,11 @@ time_quorum() {
 
   writer=plain wait_for 300 'repmgrd promotes a standby' has_commits_since "$began" n1
   plain=$(writer=plain longest_gap "$began")
-  if resumes_alone "$began"; then ours=$(longest_gap "$began"); else ours=$(seconds_since "$began") needs_operator=1; fi
+  if succeeds_within "$OPERATOR_SECONDS" has_commits_since "$began" n1; then
+    ours=$(longest_gap "$began")
+  else
+    ours=$(seconds_since "$began") needs_operator=1
+  fi
   echo "$plain $ours $(quotient "$ours" "$plain") $needs_operator" >>"$TMP/quorum.$1.$2"
   echo "  $1, $2: $plain s with the plain check, $ours s with primgr"
   stop_all
@@ -109,6 +104,7 @@ part_quorum() {
   local fault load label round rounds=$((ROUNDS < MAX_QUORUM_ROUNDS ? ROUNDS : MAX_QUORUM_ROUNDS))
   ((EUID == 0)) || fail 'quorum: the hosts need namespaces: run it as root'
   "$HERE/../tools/install-packages" systemd jq
+  export LAB_TIMING=tolerant
   while read -r fault load _; do
     for ((round = 0; round < rounds; round++)); do time_quorum "$fault" "$load" </dev/null; done
   done <<<"${QUORUM_EVENTS#?}"

@@ -77,7 +77,7 @@ part_restart() {
   measure_restarts restart-short-retry primgr primgr_restart "$rounds"
   stop writer
 
-  patroni_hosts 20,1,3
+  patroni_hosts "$PATRONI_SHORTEST"
   start_writer 0.05
   measure_restarts restart-patroni patroni patroni_restart "$rounds"
   patroni_make_synchronous
@@ -94,4 +94,6 @@ part_restart() {
   table 'repmgr / Patroni, medians' measured target ''
   target asynchronous "$(ratio_of restart-{primgr,patroni}.restart)" '<=' "$MAX_RESTART_RATIO" ''
   target 'no loss / synchronous_mode_strict' "$(ratio_of restart-{no-loss,strict}.restart)" '<=' "$MAX_RESTART_RATIO" ''
+  table primgr measured target ''
+  target "failovers after repmgr's restart" "$(count_failovers restart-{primgr,no-loss,short-retry})" '==' 0 ''
 }
