@@ -10,19 +10,27 @@
 
 readonly page=doc/loadbalancer.md
 
-# play_node_by_node TEXT: the next command, which must fail no write.
+count_timeouts() { on lb root "journalctl -u haproxy | grep -c 'postgres_write/$primary is DOWN, reason: Layer7 timeout' || true"; }
+
+# play_node_by_node TEXT: the next command, which must fail no write. The exception is that of doc/operations.md: on a busy machine,
+# the primary's daemon can be silent for longer than the fast checks bear.
 play_node_by_node() {
-  local hosts node
+  local hosts node timeouts
   take "$1"
   hosts=${taken%%#*}
   hosts=${hosts#root@}
   for node in ${hosts//,/ }; do
+    timeouts=$(count_timeouts)
     follow <<<"root@$node# umask 077; ${taken#* }"
     await 'all nodes vote again' says "$primary" 'primgr --status' '| 3 of 3 |'
+    await_commits
+    if (($(count_timeouts) > timeouts)); then
+      step "  the checks of $primary have timed out, so failed writes are excused"
+      await_reconnection
+    fi
+    expect_no_errors
   done
   await_healthy
-  await_commits
-  expect_no_errors
 }
 
 # expect_checks TEXT: each daemon has a timing for which it generates these checks.
@@ -33,7 +41,7 @@ expect_checks() {
   done
 }
 
-# After a restart of HAProxy, which closes the client's session.
+# After HAProxy has closed the client's session.
 await_reconnection() {
   await_commits
   await_healthy
