@@ -50,6 +50,8 @@ install_on_unusual_hosts() {
 }
 
 LAB_TIMING=tolerant cluster_with_past health-check
+# The package needs no other one, and each run of apt-get would spend most of its time on these lists.
+follow <<<'root@n1,n2,n3# rm -f /var/lib/apt/lists/*_Packages*'
 hand_out_package 2.7.0
 recipe doc/setup.md 'Remove the health check'
 play
