@@ -24,14 +24,6 @@ in_seeded_order() {
   done
 }
 
-# With TLS, each health check is a handshake, which a busy machine does not finish within the usual interval. The hook may starve too.
-allow_for_busy_machine() {
-  on_all_nodes "# echo 'on_change_timeout = 90s' >>/etc/primgr.conf"
-  raise_lease 'vote_lease = 9s' 'check_delay = 6s'
-  edit_haproxy 's/inter 150ms fastinter 100ms/inter 1s fastinter 500ms/g; s/delay=10s/delay=15s/g'
-  apply_change
-}
-
 expect_undisturbed_client() {
   await_commits
   expect_no_errors
@@ -167,8 +159,9 @@ remove_primgr() {
   count_commits
 }
 
-cluster_with_past "$1"
-allow_for_busy_machine
+# With TLS, each health check is a handshake, which a busy machine does not finish within the fast interval. The hook may starve too.
+LAB_TIMING=tolerant cluster_with_past "$1"
+on_all_nodes "# echo 'on_change_timeout = 90s' >>/etc/primgr.conf && systemctl reload primgr"
 start_client
 options=(key tls role fence)
 ! is_managed || options=(key tls fence)
