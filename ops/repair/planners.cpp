@@ -634,8 +634,9 @@ void check_objections(const Repair_Context& context, Plan& plan) {
   throw Plan_Error(objection->cause);
 }
 
-// Another cluster may have the same node names and the same login. A witness and an empty data
-// directory have no system identifier to compare, so the target's registered address decides there.
+// Another cluster may have the same node names and the same login. The target is the right one if
+// it has this node's system identifier, or the address that --status prints. Only the address tells
+// for a witness, and for a data directory that is empty or new.
 void check_typed_address(const Repair_Context& context, Plan& plan) {
   const Advice& advice = context.advice;
   const Server_Evidence* target = context.evidence.find(advice.other->row.name);
@@ -647,12 +648,14 @@ void check_typed_address(const Repair_Context& context, Plan& plan) {
   };
   const std::string& own = context.evidence.self.system_identifier;
   const Node known = conninfo_host(advice.other->row.reached_by);
+  const bool is_at_known_address =
+      !known.host.empty() && known.host == target->node.host && known.port == target->node.port;
+  if (is_at_known_address || own == target->system_identifier) return;
   if (!own.empty() && !advice.on->is_witness()) {
-    if (own != target->system_identifier)
-      require_consent("its {other} has another system identifier than {node}");
+    require_consent("its {other} has another system identifier than {node}");
   } else if (known.host.empty()) {
     plan.add(Unchecked{"whether the address leads to this node's cluster"});
-  } else if (known.host != target->node.host || known.port != target->node.port) {
+  } else {
     require_consent("its {other} is not at " + print_address({known.host, known.port}));
   }
 }

@@ -818,6 +818,9 @@ TEST_CASE("a typed address that leads to another cluster needs --yes") {
                          scene.plan(repair, "n2").loss, false);
   };
   SUBCASE("a standby") {}
+  SUBCASE("a data directory from initdb") {
+    scene.servers["n3"].system_identifier = "9";
+  }
   SUBCASE("an empty data directory") {
     scene.stop_server();
     scene.postgres.data.control.reset();
