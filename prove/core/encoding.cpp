@@ -9,7 +9,7 @@
 //     lost. The order decides only whether a record is written that is already there.
 //   - values that a turn sets at its beginning (Core::turn), because hosts are compared between
 //     turns.
-//   - the age of a look, because a scope takes less time than cache_ttl, or looks at each turn.
+//   - the age of a look, because a scope takes less time than cache_ttl.
 
 #include "prove/core/encoding.hpp"
 

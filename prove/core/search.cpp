@@ -292,6 +292,8 @@ Core_Search::State Core_Search::first_state() {
     settings.check_delay =
         settings_.left_out == Left_Out::check_delay ? Time::zero() : scope_.check_delay;
     settings.switchover_delay = scope_.switchover_delay;
+    // The age of the cache is no part of a state, so a long story must not let it expire.
+    settings.cache_ttl = 24h;
     // A question may follow another one at the same time.
     settings.refresh_interval = Time::zero();
     if (scope_.reads) settings.peer_timeout = 100ms;

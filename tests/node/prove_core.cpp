@@ -234,8 +234,8 @@ TEST_CASE("the search over step() exhausts small scopes, and finds what is left 
 
 TEST_CASE("with all rules, the search over step() finds no violation") {
   bool exhausted = false;
-  for (const char* name :
-       {"takeover", "restart", "leases", "rates", "list", "list-old", "stranger", "history"}) {
+  for (const char* name : {"takeover", "restart", "leases", "rates", "list", "list-old", "stranger",
+                           "history", "tolerant"}) {
     CAPTURE(std::string(name));
     CHECK(search(scope_named(name), Left_Out::nothing, exhausted).empty());
     CHECK(exhausted);
