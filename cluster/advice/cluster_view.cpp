@@ -79,6 +79,11 @@ const Node_Status* Cluster_View::best_standby() const {
   });
 }
 
+bool is_repmgrd_paused(const Cluster_View& view) {
+  return std::ranges::any_of(
+      view.all, [](const Node_Status& node) { return node.notes.repmgrd_paused == true; });
+}
+
 int timeline_of(const Node_Status& node) {
   return node.replication.timeline.value_or(0);
 }

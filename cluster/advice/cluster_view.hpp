@@ -45,6 +45,8 @@ struct Cluster_View {
   Promotion promotion;                     // what repmgrd does when `last` fails
 };
 
+// On any node.
+bool is_repmgrd_paused(const Cluster_View& view);
 // 0: not known.
 int timeline_of(const Node_Status& node);
 // Whether repmgr.nodes on `node` names `primary` as the primary.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/time.hpp"
+#include "cluster/advice/settling.hpp"
 #include "cluster/advice/situations.hpp"
 #include "cluster/advice/succession.hpp"
 #include "cluster/advice/waits.hpp"
@@ -218,22 +219,34 @@ bool may_be_bound(const Node_Status& voter, const Node_Status& writer, Time time
          (last && !names_equal(last->name, writer.row.name) && last->age < time);
 }
 
-// Empty: the voters have had time to answer, and the end of their leases would give no quorum.
+// Empty: the end of the leases would give the writer no quorum.
 Advices await_leases(const Cluster_View& view, const Node_Status& writer) {
   const Time lease = wait_for_leases(view.all, writer), limit = lease + 2s;
   const auto bound = std::ranges::count_if(writer.voters, [&](const Voter& vote) {
     const Node_Status* voter = view.find(vote.name);
     return !vote.counts && voter && may_be_bound(*voter, writer, limit);
   });
-  if (bound > 0 && writer.votes.counted + static_cast<std::size_t>(bound) >= writer.votes.needed) {
-    return {Advice(Repair::wait, writer,
-                   "Wait: {node} gets its votes when earlier leases have expired, which takes up "
-                   "to {value}.")
-                .with_value(describe_duration(lease))};
-  }
-  constexpr Time time_for_answers = 6s;
-  if (writer.time_in_state >= time_for_answers) return {};
-  return {{Repair::wait, writer, "Wait: {node} is asking the other nodes for their votes."}};
+  if (bound == 0 || writer.votes.counted + static_cast<std::size_t>(bound) < writer.votes.needed)
+    return {};
+  return {Advice(Repair::wait, writer,
+                 "Wait: {node} gets its votes when earlier leases have expired, which takes up "
+                 "to {value}.")
+              .with_value(describe_duration(lease))};
+}
+
+// A switchover pauses repmgrd, and shuts the primary down before it promotes the standby. Commits
+// on a primary that is started in between would be lost.
+Advices after_switchover(const Cluster_View& view, Advices steps) {
+  const Node_Status& last = *view.last;
+  if (!is_repmgrd_paused(view) || !last.notes.end.was_shut_down ||
+      last.time_in_state >= time_to_settle)
+    return steps;
+  steps.front().when = "If no switchover or restart is running";
+  steps.insert(steps.begin(), Advice(Repair::wait, last,
+                                     "Wait up to {value}: {node} has just been shut down while "
+                                     "repmgrd is paused, as in a switchover.")
+                                  .with_value(describe_duration(time_to_settle)));
+  return steps;
 }
 
 }  // namespace
@@ -307,6 +320,11 @@ Advices failover_under_way(const Cluster_View& view) {
   for (const Node_Status* writer : view.writers) {
     if (Advices wait = await_leases(view, *writer); !wait.empty()) return wait;
   }
+  constexpr Time time_for_answers = 6s;
+  for (const Node_Status* writer : view.writers) {
+    if (writer->time_in_state >= time_for_answers) continue;
+    return {{Repair::wait, *writer, "Wait: {node} is asking the other nodes for their votes."}};
+  }
   return {};
 }
 
@@ -325,7 +343,7 @@ Advices no_writer(const Cluster_View& view) {
                    "and make the other nodes its standbys.")
                 .with_value(last.notes.recovery_target)};
   }
-  const Advices advices = replace_or_start(view, start);
+  const Advices advices = after_switchover(view, replace_or_start(view, start));
   const auto promoted = std::ranges::find_if(view.all, [&](const Node_Status& node) {
     return &node != &last && is_promoted_without_quorum(node) && !is_overtaken(view, node);
   });

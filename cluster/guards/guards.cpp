@@ -67,11 +67,6 @@ bool has_unfinished_attachment(const Cluster_View& view, const Node_Status& self
   });
 }
 
-bool is_repmgrd_paused(const Cluster_View& view) {
-  return std::ranges::any_of(
-      view.all, [](const Node_Status& node) { return node.notes.repmgrd_paused == true; });
-}
-
 }  // namespace
 
 void describe_without_daemon(Node_Status& self, const Local_Server& server) {

@@ -127,4 +127,15 @@ TEST_CASE("a daemon that could not log in again degrades the cluster, also just 
   CHECK(count(nodes.step().why, "peer rule in pg_hba.conf") == 1);
 }
 
+TEST_CASE("starting the primary that a switchover has just stopped is not the first step") {
+  Settled_Nodes nodes;
+  nodes.down(1, "stopped");
+  nodes.at(1).update({{"shutDown", true}, {"stateSeconds", 1}});
+  for (const int id : {2, 3}) nodes.at(id)["repmgr"]["paused"] = true;
+  CHECK(nodes.next().starts_with("Wait up to 10"));
+  CHECK(nodes.alternative() == "root@n1 primgr --repair start");
+  nodes.at(1)["stateSeconds"] = in_seconds(time_to_settle);
+  CHECK(nodes.next() == "root@n1 primgr --repair start");
+}
+
 TEST_SUITE_END();
