@@ -353,11 +353,12 @@ void add_node_history(History_Rows& rows, const Site_Status& site, const Cluster
   }
 }
 
-// An outage is placed at the time when it began.
+// An outage is placed at the time when it began. If the leases have expired, the successor knows
+// only the latest possible time.
 void add_outages(History_Rows& rows, const Site_Status& site) {
   for (const Outage& outage : site.outages) {
     const std::string details =
-        "for " + describe_duration(outage.lasted) +
+        (outage.next.empty() ? "for " : "for at least ") + describe_duration(outage.lasted) +
         (outage.next.empty() ? " so far" : ", until " + outage.next + " became the primary");
     rows.push_back(
         {at_margin(outage.at), site.name, "", Table::Cell("no primary", Colour::red), details});

@@ -169,7 +169,8 @@ TEST_CASE("--history on a terminal: each date once, and the details wrapped") {
  2026-01-30   |      |            |
  23:00:00.000 | n2   | Standby    | primgr started
  2026-01-31   |      |            |
- 11:59:40.000 |      | no primary | for 8.0 s, until n2 became the primary
+ 11:59:40.000 |      | no primary | for at least 8.0 s, until n2 became the
+              |      |            | primary
  11:59:48.000 | n2   | Primary    | was Standby for 12 h 59 min; took over in
               |      |            | 8.0 s; it has a quorum (2 of 3 votes, 2
               |      |            | needed)
