@@ -77,7 +77,7 @@ play_second_instance() {
   if is_managed; then
     sed '/^listen old_write/,$d' lab/templates/quickstart/haproxy.cfg | put lb /etc/haproxy/haproxy.cfg
   else
-    edit_haproxy 's/^(listen|backend) postgres_\w+\n( .*\n)+//mg'
+    edit_haproxy 's/^(listen|backend) postgres_\w+\n( .*\n)+//mg; s/^ +hard-stop-after .*\n//m'
   fi
   apply_change
   copy_examples lb haproxy-postgres.service haproxy-reload
