@@ -1,8 +1,8 @@
 #!/bin/bash
 # security.sh health-check|managed: the keys and the TLS of doc/security.md, on three nodes and a witness.
-# Each health check is a TLS handshake. At README's interval, two such clusters overload two processors.
-# play serially: health-check
-# play serially: managed
+# Each health check is a TLS handshake. With the fast timing, two such clusters overload two processors.
+# play: health-check
+# play: managed
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"
 # shellcheck source=tests/manual/library/options.sh
@@ -26,7 +26,7 @@ rotate_key_file() {
   await_healthy
 }
 
-cluster_with_past "$1" --nodes 3 --witness --names n1,n2,n3,w
+LAB_TIMING=tolerant cluster_with_past "$1" --nodes 3 --witness --names n1,n2,n3,w
 start_client
 if is_managed; then
   recipe doc/security.md 'A fetched haproxy.cfg'
