@@ -5,7 +5,5 @@
   become: true
   gather_facts: false
   any_errors_fatal: true
-  vars:
-    primgr_timing: tolerant
   roles:
     - primgr

@@ -9,7 +9,7 @@ primgr_nodes: "{{ groups['postgresql'] }}"
 primgr_load_balancers: "{{ groups['haproxy'] | default([]) }}"
 
 # The timing of a new cluster: fast or tolerant. A running cluster keeps its timing, and passes it on to a new node.
-primgr_timing: fast
+primgr_timing: tolerant
 
 # Further arguments of primgr --setup, such as ["--outage", "15s", "--keep", "pg_hba.conf"].
 primgr_setup_arguments: []

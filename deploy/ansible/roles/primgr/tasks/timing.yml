@@ -1,8 +1,10 @@
-# The status is 0 if the node has a timing: it sets one of the keys, has been a member of a cluster, or runs primgr.
+# The status is 0 if the node has a timing: it sets one of the keys, may have been a member of a cluster, or has a daemon that
+# knows the primary. The daemon of a package that was never set up does not.
 - name: Read the timing of the node
   ansible.builtin.shell: &read_timing >-
     grep -sE '^\s*(vote_lease|check_delay|switchover_delay)\b' /etc/primgr.conf ||
-    test -e /var/lib/primgr/voters || systemctl --quiet is-active primgr
+    test -e /var/lib/primgr/voters || grep -qsE '^\s*state_directory\b' /etc/primgr.conf ||
+    { systemctl --quiet is-active primgr && primgr --once primary >/dev/null; }
   register: primgr_own_timing
   changed_when: false
   failed_when: false
@@ -22,7 +24,9 @@
       check_mode: false
 
     - name: Add the timing to primgr.conf
-      ansible.builtin.shell: umask 022 && printf '%s\n' '' {{ primgr_lines | map('quote') | join(' ') }} >>/etc/primgr.conf
+      ansible.builtin.shell: >-
+        umask 022 && printf '%s\n' '' {{ primgr_lines | map('quote') | join(' ') }} >>/etc/primgr.conf &&
+        if systemctl --quiet is-active primgr; then systemctl restart primgr; fi
       vars:
         primgr_presets:
           fast: []
