@@ -42,6 +42,20 @@ rejoin_by() {
   find_primary
 }
 
+# The lab's hosts are Debian's, so Red Hat's command gets their data directory.
+stop_loser_by_hand() {
+  local data version text
+  data=$(sql "$old_primary" 'SHOW data_directory') version=$(cut -d / -f 5 <<<"$data")
+  instead=([/var/lib/pgsql/15/data]=$data [15]=$version)
+  for text in pg_ctlcluster 'kill -QUIT'; do
+    must "$old_primary" root "$(quoted doc/runbook.md 'Split brain' "$text")"
+    await "$old_primary has stopped" on "$old_primary" root "! systemctl is-active postgresql@$version-main && test ! -e $data/postmaster.pid"
+    says "$old_primary" postgres "/usr/lib/postgresql/$version/bin/pg_controldata $data" 'in production' ||
+      fail 'the stop writes no shutdown checkpoint'
+    return_old_primary
+  done
+}
+
 print_next_command() { on "$primary" root 'primgr --status' | grep -m 1 "^    root@$primary# "; }
 count_registered() { sql "$primary" 'SELECT count(*) FROM repmgr.nodes' repmgr; }
 
@@ -74,6 +88,7 @@ start_client
 look_around
 drop_slot
 fail_over_and_count
+stop_loser_by_hand
 rejoin_by doc/runbook.md 'After a failover'
 fail_over_and_count
 rejoin_by doc/repair.md 'Repairs'
