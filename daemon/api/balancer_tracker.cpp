@@ -36,7 +36,8 @@ std::optional<Load_Balancer> Load_Balancers::checked(const Request& check, Check
   const bool has_dropped = state && note_drop(entry, *state, status, now);
   const bool first = entry.checks == 0 || now - entry.last_check > max_silence;
   if (first) entry.first_check = now;
-  if (!first) count_interval(entry, now);
+  // A gap in which checks have failed is a silence, and must not be the start of the average.
+  if (!first && (entry.interval || !state || !state->is_changing)) count_interval(entry, now);
   entry.checks = first ? 1 : entry.checks + 1;
   if (entry.status != status) entry.status_since = now;
   entry.status = status;

@@ -479,4 +479,16 @@ TEST_CASE("a load balancer that obeys the answers has dropped no Primary") {
   CHECK(haproxy.seen().dropped.empty());
 }
 
+TEST_CASE("a silence just after a load balancer has begun to use the node is no slow interval") {
+  Haproxy haproxy;
+  haproxy.interval = 500ms;
+  haproxy.checks(30, 202);
+  haproxy.checks(2, 200);
+  haproxy.now += 5s;
+  haproxy.failures = 2;
+  haproxy.checks(2, 200);
+  CHECK(haproxy.seen().interval == 500ms);
+  CHECK(haproxy.problems(7s, 1s) == "");
+}
+
 TEST_SUITE_END();
