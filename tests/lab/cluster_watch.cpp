@@ -65,7 +65,9 @@ double longest_majority(const std::vector<Majority>& majorities, const std::stri
   return longest;
 }
 
-Cluster_Watch::Cluster_Watch(const Lab& lab) {
+Cluster_Watch::Cluster_Watch(const Lab& lab)
+    : read_check_(std::string("/replica?lag=16MB&delay=") +
+                  (lab.run("env | sed -n 's/^TIMING=//p'") == "fast" ? "10s" : "20s")) {
   for (const std::string& name : lab.nodes()) {
     nodes_.push_back(std::make_unique<Node>());
     Node& node = *nodes_.back();
@@ -92,8 +94,7 @@ void Cluster_Watch::watch_primgr(std::size_t index) {
     const double sent = seconds_now();
     const int status = client.send("GET", "/state", "").status;
     const double received = seconds_now();
-    const int read_status =
-        status == 200 ? 200 : client.send("GET", "/replica?lag=16MB&delay=10s", "").status;
+    const int read_status = status == 200 ? 200 : client.send("GET", read_check_, "").status;
     {
       const std::lock_guard lock(mutex_);
       nodes_[index]->view.status = status;

@@ -114,6 +114,7 @@ class Cluster_Watch {
   void note(std::size_t index, bool reachable, bool in_recovery, const std::string& names,
             const std::string& members);
 
+  const std::string read_check_;  // as HAProxy asks with the lab's timing
   mutable std::mutex mutex_;  // guards views, samples and majorities; never held during a request
   std::vector<std::unique_ptr<Node>> nodes_;
   std::vector<Sample> samples_, read_samples_;
