@@ -8,6 +8,7 @@
 
 #include "base/file.hpp"
 #include "base/text.hpp"
+#include "tests/support.hpp"
 
 using namespace primgr;
 
