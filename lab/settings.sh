@@ -118,22 +118,26 @@ get_haproxy_cfg() {
 # The role primgr, as an operator makes it. PRIMGR may be any release, so older nodes are allowed.
 shipped_role() { psql_on "$1" -q -f "$DIR/primgr.sql" -c 'SELECT primgr.allow_older_nodes()' >>"$DIR/lab.log" 2>&1; }
 
+# print_haproxy_cfg NODE: fails if the answer is late, as it can be on a busy machine.
+print_haproxy_cfg() { haproxy_cfg "$(ask "$1" /haproxy.cfg)"; }
+
 ### The files of deploy/
 
 ## shipped              whether HAProxy runs what primgr makes for this cluster, and the role primgr is as
 ##                      deploy/primgr.sql has it; the differences, if not
 verb_shipped() {
-  local primary twin shipped there pid arguments
+  local primary twin shipped there pid arguments generated
+  primary=$(only_primary shipped)
   if [[ -n $OPT_HAPROXY ]]; then
     pid=$(live_pid haproxy) || fail 'haproxy is not running'
     mapfile -t -d '' arguments <"/proc/$pid/cmdline"
     [[ ${arguments[*]} == *" -f $DIR/haproxy.cfg -f $DIR/haproxy-lab.cfg "* ]] || fail "HAProxy runs something else: ${arguments[*]}"
-    diff -u --label /haproxy.cfg --label 'what runs' <(haproxy_cfg "$(ask "$(only_primary shipped)" /haproxy.cfg)") "$DIR/haproxy.cfg" ||
+    generated=$(eventually print_haproxy_cfg "$primary" && echo .) || fail "$primary does not answer /haproxy.cfg"
+    diff -u --label /haproxy.cfg --label 'what runs' <(printf %s "${generated%.}") "$DIR/haproxy.cfg" ||
       fail "HAProxy does not run what primgr makes for it: the differences are above"
   fi
   # In a transaction that is not committed, the shipped file makes a twin of the role. That writes WAL: who
   # kills the primary right after this may find the standbys at different positions.
-  primary=$(only_primary shipped)
   twin=$(sed -E '/^COMMIT;$/d; s/\<primgr\>/primgr_shipped/g' "$DEPLOY/primgr.sql")
   [[ $(grep -cx 'COMMIT;' "$DEPLOY/primgr.sql") == 1 && $twin == *$'\nBEGIN;\n'* ]] || fail 'deploy/primgr.sql is no transaction'
   shipped=$(psql_on "$primary" -q -At -v role=primgr_shipped -f - < <(
