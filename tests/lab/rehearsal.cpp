@@ -110,14 +110,14 @@ void await_verdict(const Repair_Lab& cluster, const std::string& text, double se
   REQUIRE_MESSAGE(eventually(seconds, is_shown), cluster.status().output);
 }
 
-// `count` ends in `grep -c` on a log of n2. A first rehearsal must have added such a line, and a
+// `search` ends in `grep` on a log of n2. A first rehearsal must have added such a line, and a
 // later one must not.
-void check_silent_rehearsal(const Hosts& hosts, const std::string& count) {
+void check_silent_rehearsal(const Hosts& hosts, const std::string& search) {
   hosts.must("n2", "root", "systemctl restart primgr-rehearsal");
-  const Ran before = hosts.run("n2", "root", count);
+  const Ran before = hosts.run("n2", "root", search);
   REQUIRE_MESSAGE(before.status == 0, before.output);
-  hosts.must("n2", "root", "systemctl restart primgr-rehearsal");
-  CHECK(hosts.run("n2", "root", count).output == before.output);
+  hosts.must("n2", "root", "systemctl start primgr-rehearsal");
+  CHECK(hosts.run("n2", "root", search).output == before.output);
 }
 
 }  // namespace
@@ -154,7 +154,7 @@ TEST_CASE("the rehearsal meets the error of each routine change, and the timer r
   hosts.must("n2", "root", "mv /etc/sudoers.d/repmgr /root && systemctl restart primgr-rehearsal");
   await_verdict(cluster, "n2: the rehearsal failed", 75);
   CHECK(mentions(cluster.status(), "the failover may not work"));
-  check_silent_rehearsal(hosts, "journalctl --sync && journalctl -q -t sudo | grep -c .");
+  check_silent_rehearsal(hosts, "journalctl --sync && journalctl -q -t sudo | grep .");
   CHECK(cluster.lab.metric("n2", "primgr_rehearsal_failed") == 1);
   CHECK(cluster.lab.ask("n2").status == 202);
   hosts.must("n2", "root", "primgr --setup");
@@ -220,8 +220,12 @@ TEST_CASE("the rehearsal keeps secrets, leaves no session, and can be turned off
                  rules +
                  " && systemctl reload 'postgresql@*' && primgr --setup && grep ' primgr '" +
                  rules);
-  check_silent_rehearsal(hosts,
-                         "cat /var/log/postgresql/postgresql-* | grep -c 'no pg_hba.conf entry'");
+  // Whenever the watch needs a new session, it logs the same refusal as a first rehearsal.
+  // Only the daemon logs in as primgr.
+  hosts.must("n2", "root", "systemctl stop primgr-watch");
+  check_silent_rehearsal(
+      hosts, "grep 'no pg_hba.conf entry' /var/log/postgresql/postgresql-* | grep -v primgr@");
+  hosts.must("n2", "root", "systemctl start primgr-watch");
 
   hosts.must("n2", "root", "chmod 644 /etc/repmgr.conf");
   for (const Command& command : commands_of(primgr::read_file("doc/rehearsal.md")))
