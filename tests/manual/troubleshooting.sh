@@ -44,11 +44,12 @@ rejoin_by() {
 
 # The lab's hosts are Debian's, so Red Hat's command gets their data directory.
 stop_loser_by_hand() {
-  local data version text
+  local data version user
+  local -A text=([root]=pg_ctlcluster [postgres]='kill -QUIT')
   data=$(sql "$old_primary" 'SHOW data_directory') version=$(cut -d / -f 5 <<<"$data")
   instead=([/var/lib/pgsql/15/data]=$data [15]=$version)
-  for text in pg_ctlcluster 'kill -QUIT'; do
-    must "$old_primary" root "$(quoted doc/runbook.md 'Split brain' "$text")"
+  for user in root postgres; do
+    must "$old_primary" "$user" "$(quoted doc/runbook.md 'Split brain' "${text[$user]}")"
     await "$old_primary has stopped" on "$old_primary" root "! systemctl is-active postgresql@$version-main && test ! -e $data/postmaster.pid"
     says "$old_primary" postgres "/usr/lib/postgresql/$version/bin/pg_controldata $data" 'in production' ||
       fail 'the stop writes no shutdown checkpoint'
