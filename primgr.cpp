@@ -243,6 +243,7 @@ class Watchdog {
     const std::string target;
     const std::uint64_t number;  // of the question; 0: it is none
     const Deadline deadline;
+    Time connect_limit = Time::max();   // for each address
     std::atomic<bool> aborted = false;  // it is late, or was dropped
     Watchdog& watchdog_;
     // A duplicate, because cpp-httplib may close its own at any time. Guarded by the mutex of the
@@ -299,7 +300,8 @@ Http_Reply get(Watchdog::Call& call, const Tls& tls, const Target& from, Time co
                std::size_t max_body, const std::string& authentication = "") {
   const auto client = make_client(tls, from);
   const Deadline began = std::chrono::steady_clock::now();
-  client->set_connection_timeout(std::max<Time>(connect_timeout, 1ms));
+  client->set_connection_timeout(
+      std::max<Time>(std::min(connect_timeout, call.connect_limit), 1ms));
   client->set_tcp_nodelay(true);
   call.watch_sockets(*client);
   Http_Reply reply;
@@ -361,6 +363,10 @@ class Httplib_Client : public Http_Client {
   void ask(const Question& question, Time timeout, std::function<void(Replied)> done) override try {
     const auto call = std::make_shared<Watchdog::Call>(watchdog_, print_question(question), timeout,
                                                        question.number);
+    // TCP repeats a lost SYN only after a second. By then, the votes from before a silence of 5 s
+    // can have expired, even with the tolerant timing. A request takes two round trips, so half of
+    // its time suffices to connect, and the voter is then asked again.
+    if (question.kind() == Question_Kind::vote) call->connect_limit = timeout / 2;
     threads_.run([=, this] { done(ask(*call, question)); });
   } catch (const std::bad_alloc&) {
     done(read_reply(question, no_reply("out of memory")));

@@ -169,6 +169,21 @@ TEST_CASE("a peer that is not there") {
   CHECK(asker.took < 0.3 + 3);  // a resolver without an answer goes on for 5 s or more
 }
 
+TEST_CASE("a request for a vote waits only half of its time for a connection") {
+  const Black_Hole silent(INADDR_LOOPBACK);
+  const Stderr_Log log(Log_Level::none);
+  const Tls tls({}, log);
+  std::promise<Replied> reply;
+  const auto client = make_http_client({.port = silent.port()}, tls);
+  Node voter = make_node(2, "n2");
+  voter.host = "127.0.0.1";
+  const auto start = Steady::now();
+  client->ask({voter, Vote_Question()}, 8s, [&](Replied r) { reply.set_value(std::move(r)); });
+  CHECK_FALSE(reply.get_future().get().answered);
+  CHECK(seconds_since(start) > 3.9);
+  CHECK(seconds_since(start) < 7.9);
+}
+
 TEST_CASE("every address of a host name is tried") {
   // localhost is ::1 first where IPv6 is there; the peer listens on 127.0.0.1 alone.
   const Raw_Server server(reply_with(http_ok("{}")));
