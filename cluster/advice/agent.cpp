@@ -221,8 +221,9 @@ Advices next_login_would_fail(const Cluster_View& view) {
   const Node_Status& node = view.primary->refuses_own_login ? *view.primary : *found;
   Advices admit = {
       Advice(Repair::by_hand, node,
-             "Let primgr log in to PostgreSQL on {node} again, before either is restarted. The "
-             "server log says why it is refused. Admit its system user by a peer rule in "
+             "Let primgr log in to PostgreSQL on {node} again, before either is restarted. "
+             "pg_hba.conf may now ask for a password, which the server does not log. Its log has "
+             "any other reason. Admit primgr's system user by a peer rule in "
              "pg_hba.conf, and reload PostgreSQL. Or set conninfo in {value}, put the password "
              "into that user's ~/.pgpass, and restart primgr.")
           .with_value(config_file_of(node))};

@@ -178,7 +178,7 @@ Problems find_problems(const Report& report) {
   if (report.refuses_own_login) {
     problems.push_back(
         "PostgreSQL refuses new logins of primgr, so this node will be Down after the next restart "
-        "of either: see the server log");
+        "of PostgreSQL or primgr");
   }
   if (report.notes.faults.archiver_fails == true) {
     problems.push_back(
