@@ -154,6 +154,10 @@ void ensure_standby_settings(const Standby_Goal& goal, Plan& plan) {
   if (keeps_running(goal)) return;
   const Settings needed = query_standby_limits(host, goal.upstream.login);
   if (!has_own_configuration(host)) {
+    // The files outside the data directory are known before the copy.
+    const std::string& config_file = host.postgres.config_file;
+    if (!config_file.empty() && !config_file.starts_with(host.postgres.data_directory + "/"))
+      plan.reset_server_settings({{timeline_setting, "latest"}});
     plan.add(Action{"Raise any limit that is lower than on " + goal.upstream.name +
                         ", and reset recovery_target_timeline",
                     host.postgres.owner, Fit_Standby_Settings{needed}});

@@ -795,6 +795,18 @@ TEST_CASE("a recovery target is removed wherever it stands, and nothing override
   CHECK(files["/etc/more.conf"].text == "include 'more.conf'\n");
 }
 
+TEST_CASE("a clone into an empty directory names the file of a fixed timeline before it copies") {
+  Repair_Scene scene(1);
+  scene.postgres.data = {};
+  scene.postgres.pid = 0;
+  auto& file = scene.example.files[scene.postgres.config_file];
+  file = {true, "recovery_target_timeline = 2\n"};
+  CHECK(scene.outcome(Repair::clone, "n2").find("Remove recovery_target_timeline") !=
+        std::string::npos);
+  file.replaceable = false;
+  CHECK(scene.outcome(Repair::clone, "n2").starts_with("refused: " + scene.postgres.config_file));
+}
+
 TEST_CASE("a plan says what it destroys") {
   CHECK(Repair_Scene(3).plan(Repair::follow, "n2").loss == Loss::none);
   Repair_Scene old_primary(1);
