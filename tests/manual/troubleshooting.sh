@@ -51,7 +51,7 @@ stop_loser_by_hand() {
   for user in root postgres; do
     must "$old_primary" "$user" "$(quoted doc/runbook.md 'Split brain' "${text[$user]}")"
     await "$old_primary has stopped" on "$old_primary" root "! systemctl is-active postgresql@$version-main && test ! -e $data/postmaster.pid"
-    says "$old_primary" postgres "/usr/lib/postgresql/$version/bin/pg_controldata $data" 'in production' ||
+    says "$old_primary" "/usr/lib/postgresql/$version/bin/pg_controldata $data" 'in production' ||
       fail 'the stop writes no shutdown checkpoint'
     return_old_primary
   done
