@@ -12,6 +12,21 @@ count_elections() { standbys_logged repmgrd.log 'active sibling nodes registered
 
 is_undisturbed() { [[ $(current_primary) == n1 ]] && both_standbys_stream && is_ready; }
 
+# Gives each host its own share of the processors, which its threads then compete for, as on a machine of its own. With cgroup v2,
+# the lab's groups already do that. Otherwise the kernel may share them out by session, and each backend is one: HAProxy and each
+# daemon would then get no more than any one backend of any host.
+separate_hosts() {
+  local host pid
+  [[ -e $CPU_GROUPS/cpu.shares ]] || return 0
+  for host in "${HOSTS[@]}" lb; do
+    mkdir -p "$CPU_GROUPS/$LAB-$host"
+    # Some processes end meanwhile.
+    while read -r pid; do
+      echo "$pid" 2>/dev/null >"$CPU_GROUPS/$LAB-$host/cgroup.procs" || true
+    done < <(find "$(findmnt -nf -t cgroup2 -o TARGET)/$LAB-$host" -name cgroup.procs -exec cat {} +)
+  done
+}
+
 # disturbance_table HEADING…: of the columns that the part adds.
 disturbance_table() { table '' 'CPU use' 'sessions closed' 'connections failed' elections 'longest write gap, s' "$@" ''; }
 
@@ -49,6 +64,7 @@ disturbance_row() {
   if [[ -z $is_up ]] || ! succeeds_within 30 is_undisturbed; then
     end_cluster
     "${part}_hosts"
+    separate_hosts
   fi
   use_scheme "$1"
   attempt "$label" measure_row "$3" "$label" "${@:4}"
