@@ -311,18 +311,12 @@ const Database::Statement Database::statements[] = {
      " extract(epoch FROM clock_timestamp() - pg_last_xact_replay_timestamp()) END,"
      " CASE WHEN r THEN pg_is_wal_replay_paused() END, pg_postmaster_start_time(), CASE WHEN r THEN"
      " extract(epoch FROM current_setting('recovery_min_apply_delay')::interval) END,"
-     " CASE WHEN NOT r THEN pg_current_wal_flush_lsn()"
-     // Replaying a WAL switch skips to the end of the segment, which the primary may not have
-     // flushed yet. That position would look like WAL that the primary has lost.
-     " WHEN (replayed - '0/0'::pg_lsn) % segment = 0"
-     " AND replayed - pg_last_wal_receive_lsn() BETWEEN 1 AND segment - 1"
-     " THEN pg_last_wal_receive_lsn()"
      // Without a WAL receiver, what was received may be of an older timeline.
-     " ELSE greatest(replayed, CASE WHEN w.pid IS NOT NULL THEN pg_last_wal_receive_lsn() END) END,"
+     " CASE WHEN r THEN greatest(pg_last_wal_replay_lsn(),"
+     " CASE WHEN w.pid IS NOT NULL THEN pg_last_wal_receive_lsn() END)"
+     " ELSE pg_current_wal_flush_lsn() END,"
      " pg_snapshot_xmin(pg_current_snapshot()), pg_snapshot_xmax(pg_current_snapshot())"
-     " FROM pg_is_in_recovery() AS r LEFT JOIN pg_stat_wal_receiver AS w ON true,"
-     " pg_last_wal_replay_lsn() AS replayed,"
-     " pg_size_bytes(current_setting('wal_segment_size')) AS segment",
+     " FROM pg_is_in_recovery() AS r LEFT JOIN pg_stat_wal_receiver AS w ON true",
      [](Database& database, Result& result) {
        Replication& known = database.facts_.replication;
        Replication read;

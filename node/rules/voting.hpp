@@ -214,13 +214,19 @@ std::vector<Voter> describe_voters(const std::vector<Node>& voters, const Tally&
 // 1. WAL grows while positions are read. So what a server had counts only if that was read after
 //    the voter knew of `received`. What the WAL of another primary has reached does not count.
 // 2. If no standby has more, nobody has the lost rows, and the primary goes on.
+// 3. A standby that replays a WAL switch skips to the end of the segment, and so do the standbys
+//    behind it. The primary may need seconds to flush that padding, which it does in whole pages.
+//    So the end of a page within a segment proves nothing. A server that has lost WAL stands at the
+//    end of a record, which is rarely that of a page, and only until its next record.
 //
 // A server that writes on soon has more WAL again, but not the same. So a voter that has seen this
 // in two reports of the server itself remembers it, and votes only for a Primary on a newer
 // timeline: that of a standby that was promoted. One report is not enough: the clock of a machine
 // that was stopped makes it look newer than it is.
 inline bool has_lost_wal(const Wal_Sample& received, Lsn stored, Time read_at) {
-  return stored < received.lsn && read_at >= received.at;
+  constexpr Lsn page = 0x2000, usual_segment = 0x1000000;
+  const bool may_be_switching = stored % page == 0 && stored % usual_segment != 0;
+  return stored < received.lsn && read_at >= received.at && !may_be_switching;
 }
 
 // The state of the node `self_name`, from what is known at `now` (doc/concepts.md#node-states).

@@ -252,6 +252,24 @@ TEST_CASE("a server has lost WAL if it has less than a standby had before") {
   CHECK_FALSE(has_lost_wal({}, 0, 10s));
 }
 
+TEST_CASE("a primary whose disk stalls within a WAL switch keeps its votes") {
+  Pair nodes;
+  nodes.servers["n1"].wal = 0x227FE000;
+  nodes.servers["n2"].wal = 0x23000000;
+  nodes.turn(40);
+  CHECK(nodes.state("n1") == State::primary);
+  CHECK(nodes["w"].logged("lost WAL") == 0);
+
+  SUBCASE("but not if it goes back to the end of a record") {
+    nodes.servers["n1"].wal = 0x22000148;
+  }
+  SUBCASE("or to the end of the previous segment") {
+    nodes.servers["n1"].wal = 0x22000000;
+  }
+  nodes.turn(40);
+  CHECK(nodes.state("n1") == State::unknown);
+}
+
 TEST_CASE("a primary that has lost WAL which a standby has gets no vote, also when it writes on") {
   Pair nodes;
   nodes.snapshot();
