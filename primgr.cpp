@@ -231,9 +231,12 @@ class Watchdog {
       watchdog_.calls_.remove(this);
     }
 
-    // The sockets that `client` opens belong to the call.
-    void watch_sockets(httplib::ClientImpl& client) {
-      client.set_socket_options([this](socket_t socket) {
+    // The sockets that `client` opens belong to the call. `timeout` is for connecting.
+    void watch_sockets(httplib::ClientImpl& client, Time timeout) {
+      client.set_connection_timeout(std::min(timeout, connect_limit));
+      client.set_socket_options([this, &client, timeout](socket_t socket) {
+        // cpp-httplib has read the limit for TCP by now, and reads it again for the TLS handshake.
+        client.set_connection_timeout(timeout);
         const Mutex_Lock lock(watchdog_.mutex_);
         socket_.reset(fcntl(socket, F_DUPFD_CLOEXEC, 0));
         if (aborted) watchdog_.shut_down(*this);
@@ -243,7 +246,7 @@ class Watchdog {
     const std::string target;
     const std::uint64_t number;  // of the question; 0: it is none
     const Deadline deadline;
-    Time connect_limit = Time::max();   // for each address
+    Time connect_limit = Time::max();   // for TCP, at each address
     std::atomic<bool> aborted = false;  // it is late, or was dropped
     Watchdog& watchdog_;
     // A duplicate, because cpp-httplib may close its own at any time. Guarded by the mutex of the
@@ -300,10 +303,8 @@ Http_Reply get(Watchdog::Call& call, const Tls& tls, const Target& from, Time co
                std::size_t max_body, const std::string& authentication = "") {
   const auto client = make_client(tls, from);
   const Deadline began = std::chrono::steady_clock::now();
-  client->set_connection_timeout(
-      std::max<Time>(std::min(connect_timeout, call.connect_limit), 1ms));
   client->set_tcp_nodelay(true);
-  call.watch_sockets(*client);
+  call.watch_sockets(*client, std::max<Time>(connect_timeout, 1ms));
   Http_Reply reply;
   reply.sent_at = boottime();
   bool too_long = false;

@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "tests/asker.hpp"
+#include "tests/certificates.hpp"
 #include "tests/raw_server.hpp"
 #include "tests/world.hpp"
 
@@ -169,19 +170,23 @@ TEST_CASE("a peer that is not there") {
   CHECK(asker.took < 0.3 + 3);  // a resolver without an answer goes on for 5 s or more
 }
 
-TEST_CASE("a request for a vote waits only half of its time for a connection") {
-  const Black_Hole silent(INADDR_LOOPBACK);
+TEST_CASE("a request for a vote has half of its time for TCP, and all for the TLS handshake") {
+  const Certificates certificates;
   const Stderr_Log log(Log_Level::none);
-  const Tls tls({}, log);
-  std::promise<Replied> reply;
-  const auto client = make_http_client({.port = silent.port()}, tls);
-  Node voter = make_node(2, "n2");
-  voter.host = "127.0.0.1";
-  const auto start = Steady::now();
-  client->ask({voter, Vote_Question()}, 8s, [&](Replied r) { reply.set_value(std::move(r)); });
-  CHECK_FALSE(reply.get_future().get().answered);
-  CHECK(seconds_since(start) > 3.9);
-  CHECK(seconds_since(start) < 7.9);
+  const Tls tls(certificates.config("node").tls, log);
+  const auto seconds_until_timeout = [&](int port, Time timeout) {
+    std::promise<Replied> reply;
+    const auto client = make_http_client({.port = port}, tls);
+    Node voter = make_node(2, "n2");
+    voter.host = "127.0.0.1";
+    const auto start = Steady::now();
+    client->ask({voter, Vote_Question()}, timeout,
+                [&](Replied r) { reply.set_value(std::move(r)); });
+    CHECK(reply.get_future().get().why.cause() == Cause::timed_out);
+    return seconds_since(start);
+  };
+  CHECK(seconds_until_timeout(Black_Hole(INADDR_LOOPBACK).port(), 8s) < 7.9);
+  CHECK(seconds_until_timeout(Raw_Server(nullptr).port(), 2s) > 1.9);
 }
 
 TEST_CASE("every address of a host name is tried") {
