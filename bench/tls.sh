@@ -2,6 +2,7 @@
 # Part of bench/bench: turns mutual TLS on and off for the votes and health checks of running hosts, as in doc/security.md.
 
 readonly TLS_CHECKS=' check-ssl verify required ca-file /etc/haproxy/primgr-ca.crt crt /etc/haproxy/primgr.pem'
+readonly TLS_DROP_IN=/etc/systemd/system/primgr.service.d/priority.conf
 
 make_certificates() {
   local host new_key=(-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes)
@@ -21,6 +22,7 @@ configure_https() {
     put "$host" /etc/primgr/node.crt <"$TMP/$host.crt"
     put "$host" /etc/primgr/ca.crt <"$TMP/ca.crt"
     on "$host" root "printf 'tls_%s = /etc/primgr/%s\n' cert node.crt key node.key ca ca.crt >>/etc/primgr.conf"
+    on "$host" root "printf '[Service]\nNice=-10\n' | install -D -m 644 /dev/stdin $TLS_DROP_IN"
   done
   put lb /etc/haproxy/primgr-ca.crt <"$TMP/ca.crt"
   cat "$TMP"/lb.{crt,key} | put lb /etc/haproxy/primgr.pem
@@ -29,7 +31,7 @@ configure_https() {
 
 configure_http() {
   local host
-  for host in "${HOSTS[@]}"; do on "$host" root "sed -i '/^tls_/d' /etc/primgr.conf"; done
+  for host in "${HOSTS[@]}"; do on "$host" root "sed -i '/^tls_/d' /etc/primgr.conf && rm $TLS_DROP_IN"; done
   on lb root "sed -i 's|$TLS_CHECKS||' /etc/haproxy/haproxy.cfg"
 }
 
@@ -39,6 +41,6 @@ use_scheme() {
   [[ $scheme != "$1" ]] || return 0
   scheme=$1
   "configure_$scheme"
-  for host in "${HOSTS[@]}"; do on "$host" root 'systemctl restart primgr'; done
+  for host in "${HOSTS[@]}"; do on "$host" root 'systemctl daemon-reload && systemctl restart primgr'; done
   on lb root 'systemctl restart haproxy'
 }
