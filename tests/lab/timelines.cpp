@@ -126,8 +126,11 @@ TEST_CASE("a primary that returns waits for a pending promotion, and then overta
 
   lab.run("stop n1");
   REQUIRE(lab.answers("n1", 503));
-  for (const char* voter : {"n2", "w3"})
+  for (const char* voter : {"n2", "w3"}) {
+    // A voter that still takes n1 for the Primary rightly records the void promotion again.
+    REQUIRE(lab.answers(voter, 503, "/realPrimary"));
     CHECK(lab.run_primgr(voter, "--forget-timeline").status == 0);
+  }
   CHECK(lab.answers("n2", 200));
 }
 
