@@ -185,7 +185,9 @@ TEST_CASE("a request for a vote has half of its time for TCP, and all for the TL
     CHECK(reply.get_future().get().why.cause() == Cause::timed_out);
     return seconds_since(start);
   };
-  CHECK(seconds_until_timeout(Black_Hole(INADDR_LOOPBACK).port(), 8s) < 7.9);
+  const double for_tcp = seconds_until_timeout(Black_Hole(INADDR_LOOPBACK).port(), 8s);
+  CHECK(for_tcp > 3.9);
+  CHECK(for_tcp < 7.9);
   CHECK(seconds_until_timeout(Raw_Server(nullptr).port(), 2s) > 1.9);
 }
 
