@@ -23,7 +23,7 @@ separate_hosts() {
     # Some processes end meanwhile.
     while read -r pid; do
       echo "$pid" 2>/dev/null >"$CPU_GROUPS/$LAB-$host/cgroup.procs" || true
-    done < <(find "$(findmnt -nf -t cgroup2 -o TARGET)/$LAB-$host" -name cgroup.procs -exec cat {} +)
+    done < <(find "$(cgroup_of "$host")" -name cgroup.procs -exec cat {} +)
   done
 }
 

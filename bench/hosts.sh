@@ -112,11 +112,14 @@ lose_host() {
   lab kill "$1"
 }
 
+# cgroup_of HOST: its directory in the hierarchy of cgroup v2.
+cgroup_of() { echo "$(findmnt -nf -t cgroup2 -o TARGET)/$LAB-$1"; }
+
 # silence link|host HOST SECONDS: its link passes nothing for that time. With `host`, its processes stand still too, as in a
 # live migration. One real-time shell does this, because `lab cut` and `lab heal` would add their own time on a busy machine.
 silence() {
   local freezer=/dev/null
-  [[ $1 == link ]] || freezer=$(findmnt -nf -t cgroup2 -o TARGET)/$LAB-$2/cgroup.freeze
+  [[ $1 == link ]] || freezer=$(cgroup_of "$2")/cgroup.freeze
   lab exec chrt --rr 3 bash -ec "
     trap 'bridge link set dev v${2#n} state 3; echo 0 >$freezer' EXIT
     echo 1 >$freezer
