@@ -1,6 +1,5 @@
 #!/bin/bash
 # security.sh health-check|managed: the keys and the TLS of doc/security.md, on three nodes and a witness.
-# Each health check is a TLS handshake. With the fast timing, two such clusters overload two processors.
 # play: health-check
 # play: managed
 # shellcheck source=tests/manual/player.sh
@@ -26,6 +25,7 @@ rotate_key_file() {
   await_healthy
 }
 
+await_turn_for_tls
 LAB_TIMING=tolerant cluster_with_past "$1" --nodes 3 --witness --names n1,n2,n3,w
 start_client
 if is_managed; then

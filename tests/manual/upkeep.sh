@@ -159,6 +159,7 @@ remove_primgr() {
   count_commits
 }
 
+await_turn_for_tls
 # With TLS, each health check is a handshake, which a busy machine does not finish within the fast interval. The hook may starve too.
 LAB_TIMING=tolerant cluster_with_past "$1"
 on_all_nodes "# echo 'on_change_timeout = 90s' >>/etc/primgr.conf && systemctl reload primgr"

@@ -50,6 +50,16 @@ use_key_file() {
 
 # ---- TLS
 
+# Each health check is a TLS handshake. Two such clusters overload two processors until checks time out, so the players of one run
+# take turns. The turn ends with the player.
+await_turn_for_tls() {
+  local lock
+  [[ ${LAB_CACHE:-} ]] || return 0
+  mkdir -p "$LAB_CACHE"
+  exec {lock}>"$LAB_CACHE/tls.lock"
+  flock "$lock"
+}
+
 # The load balancer's host stands for that of the CA.
 create_certificates() {
   local host
