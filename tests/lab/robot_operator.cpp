@@ -201,8 +201,9 @@ class Robot {
 
   bool work_by_hand(const std::string& advice) {
     std::vector<Typed_Command> commands = edit_timing(advice);
-    if (commands.empty() && (is_experienced_ || scene_.is_round_of_campaign))
-      commands = follow_manual(advice, cluster_.remaining());
+    const bool knows_manual =
+        is_experienced_ || scene_.is_round_of_campaign || scene_.may_need_work_by_hand;
+    if (commands.empty() && knows_manual) commands = follow_manual(advice, cluster_.remaining());
     if (commands.empty()) return false;
     std::cout << "  " << advice << '\n' << std::flush;
     for (const Typed_Command& command : commands) cluster_.type(command);

@@ -36,7 +36,7 @@ std::string checked_regex(const std::string& text) try {
 bool is_scene_key(const std::string& key) {
   static const std::set<std::string> keys = {"up",   "lost",   "rows",  "allow", "alias", "begins",
                                              "ends", "broken", "fault", "also",  "right", "first",
-                                             "said", "answer", "needs", "lacks"};
+                                             "said", "answer", "needs", "lacks", "manual"};
   return keys.contains(key);
 }
 
@@ -56,6 +56,7 @@ void add_value(Scene& scene, const std::string& key, const std::string& value) {
   if (key == "allow") scene.allow = checked_regex(value);
   if (key == "begins") scene.begins = checked_regex(value);
   if (key == "ends") scene.ends = checked_regex(value);
+  if (key == "manual") scene.may_need_work_by_hand = true;
   if (key == "fault") scene.fault.push_back(value);
   if (key == "lost" || key == "broken") {
     std::set<std::string>& nodes = key == "lost" ? scene.lost : scene.broken;
