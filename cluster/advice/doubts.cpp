@@ -175,14 +175,17 @@ Advices situations::rehearsal_has_failed(const Cluster_View& view) {
   return show_rehearsed_error(*to_correct.front());
 }
 
-// An error that stops a failover also ends repmgrd, or makes it mark its node as inactive. A
-// witness is different: its logins fail because of its old rows, which these repairs replace.
+// An error that stops a failover also ends repmgrd, or makes it mark its node as inactive. With a
+// row that is missing or wrong, it is the other way round: the rehearsal fails until the repair has
+// run. So it is on a witness, whose logins fail because of its old rows.
 Advices with_cause_first(const Advices& advices) {
   if (advices.empty()) return advices;
   const Node_Status& node = *advices.front().on;
   const Repair repair = advices.front().repair;
+  const bool reactivates = repair == Repair::register_node && !node.row.active &&
+                           find_node(node.nodes, node.row.name) != nullptr;
   const bool is_consequence =
-      (repair == Repair::register_node || repair == Repair::restart_repmgrd) && !node.is_witness();
+      (reactivates || repair == Repair::restart_repmgrd) && !node.is_witness();
   const bool has_cause = has_failed_rehearsal(node) && node.rehearsal->stops_failover() &&
                          !needs_setup(*node.rehearsal);
   if (!is_consequence || !has_cause) return advices;

@@ -791,6 +791,27 @@ TEST_CASE("mistakes in files and tables") {
   }
 }
 
+TEST_CASE("a failed rehearsal comes before a registration only if it can have caused the need") {
+  Nodes nodes;
+  for (Json& document : nodes.documents) {
+    document["rehearsal"]["failures"] = {{{"check", "host"}, {"error", "It has failed."}}};
+  }
+  SUBCASE("repmgrd has marked its node as inactive") {
+    nodes.at(1)["nodes"][1]["active"] = false;
+    CHECK(nodes.next() == "root@n2 primgr --rehearse");
+    CHECK(nodes.alternative().ends_with("root@n2 primgr --repair register n1"));
+  }
+  SUBCASE("the row has a wrong host") {
+    nodes.at(1)["elsewhere"] = {{{"name", "n2"}, {"answersAt", "10.0.0.2"}}};
+    CHECK(nodes.next() == "root@n2 primgr --repair register n1");
+  }
+  SUBCASE("no row names the primary") {
+    nodes.at(1)["nodesProblem"] = "it lists no active primary";
+    nodes.at(1)["nodesCause"] = "noPrimaryRow";
+    CHECK(nodes.next() == "root@n1 primgr --repair register");
+  }
+}
+
 TEST_CASE("commits that wait for a standby") {
   Nodes nodes;
   const std::string reset = "root@n1 primgr --repair commit-without-standby";
