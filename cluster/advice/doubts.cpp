@@ -176,8 +176,8 @@ Advices situations::rehearsal_has_failed(const Cluster_View& view) {
 }
 
 // An error that stops a failover also ends repmgrd, or makes it mark its node as inactive. With a
-// row that is missing or wrong, it is the other way round: the rehearsal fails until the repair has
-// run. So it is on a witness, whose logins fail because of its old rows.
+// missing row, it is the other way round: the rehearsal fails until the repair has run. The same
+// holds for a witness, whose logins fail because of its old rows.
 Advices with_cause_first(const Advices& advices) {
   if (advices.empty()) return advices;
   const Node_Status& node = *advices.front().on;

@@ -202,7 +202,8 @@ class Robot {
   bool work_by_hand(const std::string& advice) {
     std::vector<Typed_Command> commands = edit_timing(advice);
     const bool knows_manual =
-        is_experienced_ || scene_.is_round_of_campaign || scene_.may_need_work_by_hand;
+        is_experienced_ || scene_.is_round_of_campaign ||
+        (!scene_.manual.empty() && std::regex_search(advice, std::regex(scene_.manual)));
     if (commands.empty() && knows_manual) commands = follow_manual(advice, cluster_.remaining());
     if (commands.empty()) return false;
     std::cout << "  " << advice << '\n' << std::flush;

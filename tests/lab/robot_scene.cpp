@@ -56,7 +56,7 @@ void add_value(Scene& scene, const std::string& key, const std::string& value) {
   if (key == "allow") scene.allow = checked_regex(value);
   if (key == "begins") scene.begins = checked_regex(value);
   if (key == "ends") scene.ends = checked_regex(value);
-  if (key == "manual") scene.may_need_work_by_hand = true;
+  if (key == "manual") scene.manual = checked_regex(value);
   if (key == "fault") scene.fault.push_back(value);
   if (key == "lost" || key == "broken") {
     std::set<std::string>& nodes = key == "lost" ? scene.lost : scene.broken;

@@ -14,7 +14,7 @@
 //   ends: REGEX      no command can heal this cluster, and the last advice must contain this. That
 //                    takes the place of --check-cluster; the nodes must still serve their clients
 //   broken: NODES    with `ends`: nodes that need not serve any
-//   manual: TEXT     which step without a command it may need. The robot then follows the manual
+//   manual: REGEX    advice without a command that may occur. The robot then follows the manual
 //   fault:           what breaks the cluster, one indented line for each action
 //   also:            commands that must succeed in the end, one indented line for each
 //
@@ -86,7 +86,7 @@ struct Scene {
   std::string begins;
   std::string ends;
   std::set<std::string> broken;
-  bool may_need_work_by_hand = false;
+  std::string manual;
   std::vector<std::string> fault;
   std::vector<Typed_Command> also;
   // The fault may include a repair that completes. In the end, Scene_Cluster::audit() must pass.
