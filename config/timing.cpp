@@ -1,0 +1,27 @@
+#include "config/timing.hpp"
+
+#include "base/error.hpp"
+#include "base/time.hpp"
+
+namespace primgr {
+
+bool is_same_timing(const Timing& one, const Timing& other) {
+  return one.vote_lease == other.vote_lease && one.check_delay == other.check_delay &&
+         one.switchover_delay == other.switchover_delay;
+}
+
+Timing parse_timing_name(const std::string& name) {
+  if (name == "tolerant") return tolerant_timing;
+  if (name == "fast") return default_timing;
+  throw Input_Error("\"" + name + "\" is not tolerant or fast");
+}
+
+std::string describe_timing(const Timing& timing) {
+  if (is_same_timing(timing, tolerant_timing)) return "the tolerant timing";
+  if (is_same_timing(timing, default_timing)) return "the fast timing";
+  return "a timing of its own (vote_lease = " + print_duration(timing.vote_lease) +
+         ", check_delay = " + print_duration(timing.check_delay) +
+         ", switchover_delay = " + print_duration(timing.switchover_delay) + ")";
+}
+
+}  // namespace primgr
