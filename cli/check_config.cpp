@@ -31,6 +31,14 @@ const passwd* daemon_user(const Config& config) {
 
 }  // namespace
 
+void check_named_files(const Config& config, const Stderr_Log& log) {
+  const Tls tls(config.tls, log);
+  if (!config.state_file.empty()) Grant_File::check_writable(config.state_file);
+  if (!config.state_directory.empty()) State_Directory::check(config.state_directory);
+  Change_Hook::check(config.on_change);
+  read_key_file(config.cluster_key_file);
+}
+
 int run_check_config(const Config& config, const Stderr_Log& log) {
   const passwd* user = daemon_user(config);
   const bool changed = user && initgroups(user->pw_name, user->pw_gid) == 0 &&
@@ -40,11 +48,7 @@ int run_check_config(const Config& config, const Stderr_Log& log) {
     if (config.repmgr_id) again.node.node_name.clear();  // root has read it in repmgr_conf
     if (config.found_repmgr_conf) again.repmgr_conf.clear();
     complete_node_name(again, ops::read_repmgr_conf_as_owner);
-    const Tls tls(config.tls, log);
-    if (!config.state_file.empty()) Grant_File::check_writable(config.state_file);
-    if (!config.state_directory.empty()) State_Directory::check(config.state_directory);
-    Change_Hook::check(config.on_change);
-    read_key_file(config.cluster_key_file);
+    check_named_files(config, log);
   } catch (const Input_Error& error) {
     if (!changed) throw;
     throw Input_Error(std::string(error.what()) + " (for the user " + user->pw_name + ")");

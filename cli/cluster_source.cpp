@@ -53,9 +53,7 @@ std::optional<Cluster_Status> ask_trusted_listener(const ops::Host& host) {
 bool load_daemon_keys(const ops::Host& host, Authenticator& authenticator) {
   const ops::Agent& agent = host.agent;
   const ops::User reader = agent.daemon_user.value_or(host.postgres.owner);
-  std::string directory = agent.config.state_directory;
-  if (directory.empty()) directory = "/var/lib/primgr/" + agent.instance;
-  const ops::File_State file = host.file(reader, directory + "/" + keys_file);
+  const ops::File_State file = host.file(reader, agent.state_directory() + "/" + keys_file);
   Saved_Keys saved = parse_saved_keys(file.text.value_or("")).value_or(Saved_Keys());
   const auto read_keys = [&] { return read_key_file(agent.config.cluster_key_file); };
   const ops::Strings file_keys = ops::call_all({{reader, read_keys}}).front().values;

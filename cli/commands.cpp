@@ -59,7 +59,7 @@ int run_prepare_follow(const Options& options) {
 int run_command(const Options& options, const char* httplib_version) {
   const Mode mode = options.mode;
   if (options.help) return print_result(help_for(mode));
-  if (mode == Mode::setup) return run_setup(options);
+  if (options.is({Mode::install, Mode::setup})) return run_setup(options);
   if (mode == Mode::look) return options.watch ? run_repmgrd_watch(options) : run_look(options);
   if (mode == Mode::repair) return run_repair(options);
   if (mode == Mode::validate_failover) return run_validate_failover(options);

@@ -22,9 +22,10 @@ Commands that report:
   -1, --once [WHAT]       print this node's state or the primary, for scripts
 
 Commands that change this host (run them as root):
-  -S, --setup             configure this node for primgr and automatic failover
+  -I, --install           install or upgrade the health check on this node
+                            [--timing NAME] [--keep FILE] [--dry-run] [--remove]
+  -S, --setup             the same, and configure automatic failover
                             [--outage TIME] [--max-loss LIMIT] [--auto-rejoin]
-                            [--keep FILE] [--dry-run] [--remove]
   -r, --repair            run a repair that --status suggests [--unattended]
                             [NAME [NODE [HOST[:PORT]]]] [--yes] [--dry-run]
 
@@ -109,6 +110,15 @@ The reason for Unknown is printed on standard error.
   -j, --json              print the body of the HTTP response instead
 )";
 
+constexpr const char* install_help = R"(usage: primgr --install [OPTION]...
+
+Installs or upgrades the health check: this program, its service, its timing and
+two calls in repmgr's follow_command. It changes nothing in PostgreSQL, and
+shows each step before it applies it. Run it as root on every node. A new
+cluster gets the tolerant timing.
+
+)";
+
 constexpr const char* setup_help = R"(usage: primgr --setup [OPTION]...
 
 Configures what this node still needs for primgr and for automatic failover, and
@@ -122,8 +132,14 @@ shows each step before it applies it. Run it as root on every node.
                           any. Later runs keep the limit
   -A, --auto-rejoin       install a systemd timer that rejoins an old primary,
                           which discards the commits that only it has
+)";
+
+// Both commands have these.
+constexpr const char* installation_options =
+    R"(  -t, --timing NAME       give a new node the timing tolerant or fast, instead
+                          of that of the other nodes
   -K, --keep FILE         do not change this file, but print the lines that it
-                          needs. A path, or a name such as pg_hba.conf. May be
+                          needs. A path, or a name such as repmgr.conf. May be
                           repeated
   -R, --remove            take primgr off this host. repmgr's settings stay, and
                           so does automatic failover
@@ -198,7 +214,7 @@ constexpr const char* prepare_follow_help = R"(usage: primgr --prepare-follow ID
 
 If this standby may have an incomplete WAL record of the old primary from the
 archive, runs primgr --repair follow --unattended. ID is the node_id of the new
-primary. --setup puts this command into repmgr's follow_command.
+primary. --install and --setup put this command into repmgr's follow_command.
 )";
 
 constexpr const char* rehearse_help = R"(usage: primgr --rehearse
@@ -246,8 +262,10 @@ std::string help_for(Options::Mode mode) {
       return check_cluster_help;
     case Mode::once:
       return once_help;
+    case Mode::install:
+      return install_help + std::string(installation_options);
     case Mode::setup:
-      return setup_help;
+      return setup_help + std::string(installation_options);
     case Mode::repair:
       return repair_help + list_repairs();
     case Mode::drain:

@@ -15,6 +15,7 @@
 #include "cluster/advice/repairs.hpp"
 #include "config/loss_limit.hpp"
 #include "config/repmgrd_times.hpp"
+#include "config/timing.hpp"
 #include "ops/host/inspection/host.hpp"
 
 namespace primgr {
@@ -89,6 +90,9 @@ constexpr Option option_table[] = {
     {'v', "validate-failover", Mode::validate_failover, nullptr, 7},
     {'e', "rehearse", Mode::rehearse, nullptr, 8},
     {'P', "prepare-follow", Mode::prepare_follow, nullptr, 8},
+    {'I', "install", Mode::install, nullptr, 9},
+    {'t', "timing", &Options::timing, [](const std::string& value) { parse_timing_name(value); },
+     9},
     {'h', "help", &Options::help}};
 
 // Whether this beginning of the option's name stands for it. It does if it did when the option was
@@ -137,19 +141,23 @@ void apply(Options& options, int letter, char** argv) {
 // Throws Input_Error if options that are each valid contradict each other.
 void check_combinations(const Options& options) {
   if (options.json && !options.is({Mode::once, Mode::status, Mode::history, Mode::check_cluster,
-                                   Mode::setup, Mode::repair})) {
+                                   Mode::install, Mode::setup, Mode::repair})) {
     throw Input_Error(
-        "--json requires --once, --status, --history, --check-cluster, --setup or --repair");
+        "--json requires --once, --status, --history, --check-cluster, --install, --setup or "
+        "--repair");
   }
   if (options.nagios && (!options.is({Mode::check_cluster}) || options.json)) {
     throw Input_Error("--nagios requires --check-cluster, and cannot be used with --json");
   }
-  if (!options.keep.empty() && !options.is({Mode::setup}))
-    throw Input_Error("--keep requires --setup");
-  if (options.dry_run && !options.is({Mode::setup, Mode::repair})) {
-    throw Input_Error("--dry-run requires --setup or --repair");
+  const bool installs = options.is({Mode::install, Mode::setup});
+  if (!options.keep.empty() && !installs) throw Input_Error("--keep requires --install or --setup");
+  if (options.dry_run && !installs && !options.is({Mode::repair})) {
+    throw Input_Error("--dry-run requires --install, --setup or --repair");
   }
-  if (options.remove && !options.is({Mode::setup})) throw Input_Error("--remove requires --setup");
+  if (options.remove && !installs) throw Input_Error("--remove requires --install or --setup");
+  if (!options.timing.empty() && (!installs || options.remove)) {
+    throw Input_Error("--timing requires --install or --setup, and cannot be used with --remove");
+  }
   if ((options.yes || options.unattended) && !options.is({Mode::repair})) {
     throw Input_Error("--yes and --unattended require --repair");
   }

@@ -26,6 +26,7 @@ struct Options {
     undrain,
     check_config,
     example_config,
+    install,
     setup,
     repair,
     validate_failover,
@@ -45,8 +46,9 @@ struct Options {
   bool watch = false;
   bool json = false;
   bool nagios = false;                   // with --check-cluster
-  std::vector<std::string> keep;         // with --setup: the files that it must not change
-  bool dry_run = false, remove = false;  // with --setup
+  std::vector<std::string> keep;         // with --install and --setup: the files to leave alone
+  bool dry_run = false, remove = false;  // with --install and --setup
+  std::string timing;                    // with these too; empty: that of the cluster
   std::string outage;                    // with --setup; empty: leaves repmgr's times as they are
   std::string max_loss;                  // with --setup; empty: leaves the limit as it is
   std::string validated_limit;           // of --validate-failover

@@ -10,15 +10,20 @@
 #include "base/json.hpp"
 #include "base/text.hpp"
 #include "cli/client.hpp"
+#include "cli/installation_probes.hpp"
 #include "cli/rehearse.hpp"
 #include "cli/runner.hpp"
+#include "config/installation.hpp"
 #include "config/repmgrd_times.hpp"
+#include "config/timing.hpp"
 #include "ops/host/actions/apply.hpp"
 #include "ops/host/actions/lock.hpp"
 #include "ops/host/actions/plan_output.hpp"
 #include "ops/host/system/plan_error.hpp"
 #include "ops/host/system/shell_words.hpp"
+#include "ops/setup/next_steps.hpp"
 #include "ops/setup/requirements.hpp"
+#include "ops/setup/timing_choice.hpp"
 
 namespace primgr {
 
@@ -57,8 +62,30 @@ std::vector<Descriptor> lock_for_setup(const Options& options) {
   });
 }
 
-// One run of --setup. As text, each action is shown before it is applied; as JSON, all is printed
-// at the end.
+std::string command_name(const Options& options) {
+  return options.mode == Options::Mode::install ? "--install" : "--setup";
+}
+
+// --install would take the daemon for that of a health check, and leave the rest outdated.
+void refuse_managed_node(const Options& options) {
+  if (!has_been_set_up(options.config_file)) return;
+  ops::Strings command = {ops::primgr_name, "--setup"};
+  if (!options.config_file.empty())
+    command.insert(command.end(), {"--config", options.config_file});
+  if (options.remove) command.emplace_back("--remove");
+  throw std::runtime_error("this host is a managed node, so nothing was changed. Run `" +
+                           ops::quote_command(command) + "` instead, with this program");
+}
+
+Json timing_json(const ops::Timing_Choice& choice) {
+  return {{"voteLeaseSeconds", in_seconds(choice.timing.vote_lease)},
+          {"checkDelaySeconds", in_seconds(choice.timing.check_delay)},
+          {"switchoverDelaySeconds", in_seconds(choice.timing.switchover_delay)},
+          {"source", ops::timing_source_names[static_cast<int>(choice.source)]}};
+}
+
+// One run of --install or --setup. As text, each action is shown before it is applied; as JSON, all
+// is printed at the end.
 class Setup_Run : Reporter {
  public:
   explicit Setup_Run(const Options& options) : options_(options) {}
@@ -66,7 +93,9 @@ class Setup_Run : Reporter {
   void run() {
     if (geteuid() != 0) throw std::runtime_error("run this command as root");
     const std::vector<Descriptor> locks = lock_for_setup(options_);
-    inputs_.host = ops::inspect_host(options_.config_file);
+    if (installs_) refuse_managed_node(options_);
+    inputs_.host = installs_ ? ops::inspect_host_for_health_check(options_.config_file)
+                             : ops::inspect_host(options_.config_file);
     make_plan(ops::Follow_Up_Log(inputs_.host.agent.instance).pending());
     if (options_.dry_run) {
       while (started_ < plan_->actions().size()) begin_action(*plan_, started_ + 1);
@@ -78,10 +107,12 @@ class Setup_Run : Reporter {
     } catch (const ops::Plan_Error& error) {
       applied_ = started_ - 1;
       std::cerr << ops::print_log(error.log);
-      throw std::runtime_error(error.what() + std::string(" Correct that, and run --setup again"));
+      throw std::runtime_error(error.what() + (" Correct that, and run " + command_name(options_)) +
+                               " again");
     }
-    if (!options_.remove)
-      refresh_rehearsal(options_.config_file, applied_ == 0 ? &inputs_ : nullptr);
+    if (options_.remove) return;
+    if (installs_) return report_own_daemon(inputs_.host, *plan_);
+    refresh_rehearsal(options_.config_file, applied_ == 0 ? &inputs_ : nullptr);
   }
 
   void print_ending() const {
@@ -107,6 +138,7 @@ class Setup_Run : Reporter {
                  {"remaining", Json::array()},
                  {"unchecked", Json::array()},
                  {"notes", plan_ ? plan_->notes() : ops::Strings()},
+                 {"timing", timing_ ? timing_json(*timing_) : Json()},
                  {"error", or_null(error)}};
     if (!plan_) return json;
     for (const ops::Action& action : plan_->actions()) {
@@ -135,34 +167,50 @@ class Setup_Run : Reporter {
 
   void make_plan(const ops::Follow_Ups& pending) {
     if (options_.remove) {
-      ops::require_database(inputs_.host);
+      if (!installs_) ops::require_database(inputs_.host);
       ops::plan_removal(inputs_.host, plan_.emplace(inputs_.host, pending, options_.keep));
       return;
     }
+    gather_inputs();
+    if (installs_) require_daemon_can_start(inputs_.host);
+    ops::Plan plan(inputs_.host, pending, options_.keep);
+    ops::plan_setup(inputs_, plan);
+    plan.forget_never_tried();
+    timing_ = ops::choose_timing(inputs_);
+    for (const std::string& warning : plan.warnings) plan.note("Warning: " + warning);
+    if (installs_) {
+      plan.reload_repmgrd();
+      ops::add_next_steps(inputs_, timing_->timing, plan);
+    } else {
+      note_downtime(timing_->timing, plan);
+    }
+    plan_.emplace(std::move(plan));
+  }
+
+  void gather_inputs() {
     inputs_ = ops::gather_inputs(inputs_.host);
     if (!options_.max_loss.empty()) inputs_.max_loss = parse_loss_limit(options_.max_loss);
-    inputs_.auto_rejoin = options_.auto_rejoin;
-    inputs_.kept = options_.keep;
-    inputs_.find_older_nodes = [this] { return find_older_nodes(inputs_); };
+    if (!options_.timing.empty()) inputs_.timing = parse_timing_name(options_.timing);
     if (!options_.outage.empty()) {
       inputs_.outage = parse_duration(options_.outage, shortest_outage, longest_outage);
     }
-    ops::Plan& plan = plan_.emplace(inputs_.host, pending, options_.keep);
-    ops::plan_setup(inputs_, plan);
-    plan.forget_never_tried();
-    for (const std::string& warning : plan.warnings) plan.note("Warning: " + warning);
-    const auto failover = plan.repmgr_settings().find("failover");
-    const bool is_automatic =
-        failover != plan.repmgr_settings().end() && failover->second == "automatic";
-    if (is_automatic && !plan.actions().empty()) {
-      const bool is_witness = inputs_.host.row() && inputs_.is_witness();
-      Repmgrd_Times times = read_times(plan.repmgr_settings());
-      times.vote_lease = inputs_.host.agent.config.node.vote_lease;
-      times.check_delay = inputs_.host.agent.config.node.check_delay;
-      const std::string text = describe_failover(times, is_witness);
-      for (const std::string& line : split(text, '\n')) {
-        if (!line.empty()) plan.note(line);
-      }
+    inputs_.auto_rejoin = options_.auto_rejoin;
+    inputs_.kept = options_.keep;
+    inputs_.find_older_nodes = [this] { return find_older_nodes(inputs_); };
+    inputs_.has_membership = has_stored_membership(inputs_.host.agent);
+    inputs_.ask_peers = [this] {
+      if (!peers_) peers_ = ask_peer_daemons(inputs_.host);
+      return *peers_;
+    };
+  }
+
+  void note_downtime(const Timing& timing, ops::Plan& plan) const {
+    if (ops::planned_value(plan, "failover") != "automatic" || plan.actions().empty()) return;
+    Repmgrd_Times times = read_times(plan.repmgr_settings());
+    times.vote_lease = timing.vote_lease;
+    times.check_delay = timing.check_delay;
+    for (const std::string& line : split(describe_failover(times, inputs_.is_witness()), '\n')) {
+      if (!line.empty()) plan.note(line);
     }
   }
 
@@ -179,15 +227,18 @@ class Setup_Run : Reporter {
     if (options_.dry_run) return "This was a dry run. Nothing was changed on " + node() + ".";
     const std::string done = "Done on " + node() + ".";
     if (!tasks.empty()) return done + " See above for what remains to be done.";
-    if (options_.remove) return done;
+    if (options_.remove || installs_) return done;
     return done + " When all nodes are set up, configure HAProxy and run `" +
            ops::quote_command(inputs_.host.primgr_command({"--check-cluster"})) + "`.";
   }
 
   const Options& options_;
+  const bool installs_ = options_.mode == Options::Mode::install;
   const Terminal terminal_ = find_terminal(STDOUT_FILENO);
   ops::Inputs inputs_;
-  std::optional<ops::Plan> plan_;  // refers to `inputs_`
+  std::optional<ops::Plan> plan_;                       // refers to `inputs_`
+  std::optional<std::vector<ops::Peer_Daemon>> peers_;  // they are asked once at most
+  std::optional<ops::Timing_Choice> timing_;
   std::size_t started_ = 0, applied_ = 0;
 };
 
@@ -214,7 +265,7 @@ int run_setup(const Options& options) {
   Setup_Run setup(options);
   const auto report_failure = [&](const std::exception& error) {
     if (options.json) std::cout << dump(setup.to_json(error.what())) << std::endl;
-    return std::string("--setup: ") + error.what();
+    return command_name(options) + ": " + error.what();
   };
   try {
     setup.run();

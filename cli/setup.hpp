@@ -1,4 +1,5 @@
-// `primgr --setup`: plans what is missing on this host, shows the plan, and applies it.
+// `primgr --install` and `primgr --setup`: plan what is missing on this host, show the plan, and
+// apply it.
 
 #pragma once
 

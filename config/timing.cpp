@@ -16,9 +16,13 @@ Timing parse_timing_name(const std::string& name) {
   throw Input_Error("\"" + name + "\" is not tolerant or fast");
 }
 
+std::string timing_name(const Timing& timing) {
+  if (is_same_timing(timing, tolerant_timing)) return "tolerant";
+  return is_same_timing(timing, default_timing) ? "fast" : "";
+}
+
 std::string describe_timing(const Timing& timing) {
-  if (is_same_timing(timing, tolerant_timing)) return "the tolerant timing";
-  if (is_same_timing(timing, default_timing)) return "the fast timing";
+  if (const std::string name = timing_name(timing); !name.empty()) return "the " + name + " timing";
   return "a timing of its own (vote_lease = " + print_duration(timing.vote_lease) +
          ", check_delay = " + print_duration(timing.check_delay) +
          ", switchover_delay = " + print_duration(timing.switchover_delay) + ")";

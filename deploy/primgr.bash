@@ -24,14 +24,16 @@ _primgr() {
     -1 | --once) words='state primary real-primary --json --config --log-level' ;;
     -n | --look) words='--config --listen' ;;
     -x | --lost | -X | --found | -T | --forget-timeline | -d | --drain | -D | --undrain) words='--config' ;;
-    -S | --setup) words='--json --keep --auto-rejoin --outage --max-loss --dry-run --remove --config --help' ;;
+    -t | --timing) words='tolerant fast' ;;
+    -I | --install) words='--json --timing --keep --dry-run --remove --config --help' ;;
+    -S | --setup) words='--json --timing --keep --auto-rejoin --outage --max-loss --dry-run --remove --config --help' ;;
     -r | --repair)
       words='start stop restart promote follow rejoin clone switchover register unregister unpause-repmgrd restart-repmgrd
         enable-failover remove-invalid-setting set-node-name set-consensus reset-conninfo grant-role resume-replay raise-limits
         clear-recovery-target clear-apply-delay cancel-queries unlock-nodes allow-writes commit-without-standby
         wait-for-any-standby drop-slots archive-wal --yes --dry-run --json --unattended --config --help'
       ;;
-    *) words='--setup --keep --auto-rejoin --nagios --outage --max-loss --validate-failover --prepare-follow --rehearse --dry-run --remove --config --listen --log-level --log-format --once --status --watch --history --check-cluster --url --json --look --lost --found --forget-timeline --drain --undrain --check-config --example-config --repair --yes --unattended --version --help' ;;
+    *) words='--install --setup --timing --keep --auto-rejoin --nagios --outage --max-loss --validate-failover --prepare-follow --rehearse --dry-run --remove --config --listen --log-level --log-format --once --status --watch --history --check-cluster --url --json --look --lost --found --forget-timeline --drain --undrain --check-config --example-config --repair --yes --unattended --version --help' ;;
   esac
   mapfile -t COMPREPLY < <(compgen -W "$words" -- "$word")
 }

@@ -58,8 +58,7 @@ if [ -d /run/systemd/system ]; then
   [ "$1" -gt 1 ] || systemctl --quiet preset primgr.service
 fi
 if [ "$1" -eq 1 ]; then
-  echo 'primgr: for the health check alone, set User=postgres below [Service] with: systemctl edit primgr'
-  echo 'primgr: then run: systemctl enable --now primgr'
+  echo 'primgr: for the health check alone, run as root: primgr --install'
   echo 'primgr: for a managed node, with automatic failover, run as root instead: primgr --setup'
 fi
 

@@ -240,13 +240,8 @@ bool seems_set_up(const Inputs& inputs, const Registered_Node& node) {
 
 void compare_other_nodes(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
-  // They have no installed program yet, unless it comes from a package.
-  const Agent& agent = host.agent;
-  const bool is_copy = !agent.own_program.empty() && agent.own_program != agent.program;
-  // In a directory such as /tmp, another user of those hosts could put a program at that path.
-  const std::string copy = agent.is_in_private_directory ? agent.own_program : "/root/primgr";
   Task task{.description = "Set up the other nodes, in any order.",
-            .commands = {setup_command(inputs, is_copy ? copy : primgr_name)}};
+            .commands = {command_for_other_nodes(inputs)}};
   for (const Registered_Node& node : inputs.database().nodes) {
     if (node.active && &node != host.row() && !seems_set_up(inputs, node))
       task.nodes.push_back(node.name);

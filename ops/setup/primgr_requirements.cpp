@@ -10,6 +10,7 @@
 #include "ops/setup/rehearsal.hpp"
 #include "ops/setup/rejoin_timer.hpp"
 #include "ops/setup/requirements.hpp"
+#include "ops/setup/timing_choice.hpp"
 
 namespace primgr::ops {
 
@@ -127,6 +128,15 @@ void remove_owner_from_drop_ins(const Host& host, const Follow_Ups& restart, Pla
   }
 }
 
+// A managed node runs the daemon as primgr. The health check keeps the user that it finds.
+std::string planned_user(const Host& host) {
+  if (!host.installs_health_check) return primgr_name;
+  const std::string& name = host.agent.daemon_user->name;
+  if (!is_safe_user_name(name))
+    throw Input_Error("the name of the user \"" + name + "\" is not safe for systemd");
+  return name;
+}
+
 void compare_unit(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const Agent& agent = host.agent;
@@ -134,12 +144,15 @@ void compare_unit(const Inputs& inputs, Plan& plan) {
   const Follow_Ups restart = {Follow_Up::reload_systemd, Follow_Up::restart_primgr};
   const std::string path = unit_path(agent), drop_ins = drop_in_directory(agent);
   const std::string present = host.file({}, path).text.value_or("");
-  if (postpone_change_of_user(inputs, plan)) return;
-  remove_owner_from_drop_ins(host, restart, plan);
+  const std::string user = planned_user(host);
+  if (!host.installs_health_check) {
+    if (postpone_change_of_user(inputs, plan)) return;
+    remove_owner_from_drop_ins(host, restart, plan);
+  }
   if (!agent.is_packaged) {
     plan.add(Action{"Install the systemd unit of this version",
                     {},
-                    Write_File{path, unit_text(agent)},
+                    Write_File{path, unit_text(agent, user)},
                     restart});
   } else if (agent.program != copied_program &&
              present.find(std::string("\nExecStart=") + copied_program) != present.npos) {
@@ -150,6 +163,14 @@ void compare_unit(const Inputs& inputs, Plan& plan) {
     }
     plan.add(Action{
         "Remove the old unit, which overrides the package's unit", {}, Remove_Path{path}, restart});
+  }
+  // The package's unit names primgr. The user that systemd reports may be that of the old unit.
+  if (agent.is_packaged && host.installs_health_check &&
+      user != (has_action(plan, "unit") ? primgr_name : agent.unit.user)) {
+    plan.add(Action{"Let the service run as " + user,
+                    {},
+                    Write_File{drop_ins + "/user.conf", "[Service]\nUser=" + user + "\n"},
+                    restart});
   }
   const bool is_configured =
       agent.unit.command.find(" " + agent.config_path + " ") != std::string::npos;
@@ -203,7 +224,14 @@ void compare_peer_rule(const Inputs& inputs, Plan& plan) {
   plan.reload_postgres();
 }
 
-// The daemon cannot read the data directory, and perhaps not repmgr.conf.
+// With a conninfo, the daemon tries no other role than the one named there.
+std::string with_own_role(const Inputs& inputs, const std::string& conninfo) {
+  Conninfo_Values login = inputs.database().superuser.conninfo;
+  return conninfo_with(conninfo, {{"user", login["user"]}}, true).value_or(conninfo);
+}
+
+// Only the server's owner can read the data directory, where the server notes its socket. Another
+// user may not even read repmgr.conf.
 void compare_configuration(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const Agent& agent = host.agent;
@@ -217,19 +245,18 @@ void compare_configuration(const Inputs& inputs, Plan& plan) {
   const std::string found =
       reads_repmgr_conf ? local_conninfo(repmgr.conf.conninfo) : Node_Settings().conninfo;
   const std::string actual = local_conninfo(repmgr.conf.conninfo, host.postgres.socket);
-  const bool needs_conninfo =
-      !config.has_conninfo && conninfo_values(actual) != conninfo_values(found);
-  if (needs_conninfo) set.settings.emplace_back("conninfo", actual);
+  const bool is_owner = planned_user(host) == host.postgres.owner.name;
+  const bool needs_conninfo = !config.has_conninfo && !(is_owner && reads_repmgr_conf) &&
+                              conninfo_values(actual) != conninfo_values(found);
+  if (needs_conninfo)
+    set.settings.emplace_back("conninfo", is_owner ? with_own_role(inputs, actual) : actual);
 
   // With another port in conninfo, primgr takes a repmgr.conf that it finds for another cluster's.
   if (config.repmgr_conf.empty() && (needs_conninfo || !agent.instance.empty())) {
     set.settings.emplace_back("repmgr_conf", repmgr.conf_path);
   }
-  const std::string text = host.file(agent.config_editor, agent.config_path).text.value_or("");
-  if (!agent.instance.empty() && config.listen.port != config.peers.port &&
-      !find_setting(text, Syntax::primgr, "peer_port")) {
-    set.settings.emplace_back("peer_port", std::to_string(config.listen.port));
-  }
+  if (const int port = planned_peer_port(agent); port != config.peers.port)
+    set.settings.emplace_back("peer_port", std::to_string(port));
   if (set.settings.empty()) return;
   plan.add(Action{"Configure primgr for this node and its server",
                   agent.config_editor,
@@ -243,12 +270,20 @@ void compare_service(const Inputs& inputs, Plan& plan) {
   const Unit& unit = agent.unit;
   if (!host.has_systemd) {
     const std::string start = quote_command(host.primgr_command({}, agent.program));
-    plan.add(Task{.description = "This host has no systemd. Start primgr now, and at each boot.",
-                  .commands = {{"root", "setsid runuser -u primgr -- " + start + " &"}}});
+    plan.add(Task{
+        .description = "This host has no systemd. Start primgr now, and at each boot.",
+        .commands = {{"root", "setsid runuser -u " + planned_user(host) + " -- " + start + " &"}}});
     return;
   }
   const bool will_exist = unit.exists || has_action(plan, "unit") || agent.is_packaged;
   if (!will_exist && !host.file({}, unit_path(agent)).exists) return;  // its file is kept
+  // A daemon that has run would keep the default timing.
+  if (!unit.active && has_task(plan, "timing")) {
+    plan.add(
+        Task{.description = "primgr is not started until it has its timing. Run this again then.",
+             .commands = {setup_command(inputs)}});
+    return;
+  }
   if (!unit.active) {
     plan.add(Action{"Start primgr, now and at each boot",
                     {},
@@ -347,6 +382,9 @@ Requirements primgr_requirements() {
        Needed_By::managed_node},
       {"configuration", "primgr's configuration identifies this node and its server",
        "the daemon would not find its node or its server", Severity::none, compare_configuration},
+      {"timing", "a new node has the timing of its cluster",
+       "its votes might not count, or the health checks might be too slow for it", Severity::none,
+       compare_timing},
       {"service", "primgr is running, and starts at boot", "nothing would answer the health checks",
        Severity::none, compare_service},
       {"database-login", "primgr can open a new connection to PostgreSQL",

@@ -1,5 +1,7 @@
 #include "ops/setup/primgr_unit.hpp"
 
+#include <algorithm>
+
 #include "base/text.hpp"
 #include "ops/host/system/shell_words.hpp"
 
@@ -27,10 +29,12 @@ std::string unit_path(const Agent& agent) {
          ".service";
 }
 
-std::string unit_text(const Agent& agent) {
-  if (agent.instance.empty()) return shipped_unit;
+std::string unit_text(const Agent& agent, const std::string& user) {
+  Strings shipped = split(shipped_unit, '\n');
+  std::ranges::replace(shipped, std::string("User=") + primgr_name, "User=" + user);
+  if (agent.instance.empty()) return joined(shipped, "\n");
   Strings lines = {"# One of several primgr on a host, with /etc/primgr/NAME.conf."};
-  for (const std::string& line : split(shipped_unit, '\n')) {
+  for (const std::string& line : shipped) {
     if (line.starts_with('#')) continue;  // the comments name the paths of primgr.service
     const bool is_directory = line.ends_with("Directory=primgr");
     lines.push_back(is_directory ? line + "/%i"

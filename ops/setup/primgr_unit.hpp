@@ -10,7 +10,7 @@ namespace primgr::ops {
 
 // Where the unit is on a host without a package: primgr.service, or primgr@.service.
 std::string unit_path(const Agent& agent);
-std::string unit_text(const Agent& agent);
+std::string unit_text(const Agent& agent, const std::string& user = primgr_name);
 
 // The directory for drop-ins of this cluster's unit.
 std::string drop_in_directory(const Agent& agent);

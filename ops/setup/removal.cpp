@@ -1,4 +1,4 @@
-// --setup --remove: takes primgr off this host. What repmgr needs stays.
+// --remove: takes primgr off this host. What repmgr needs stays.
 
 #include "config/repmgrd_times.hpp"
 #include "ops/host/inspection/saved_nodes.hpp"
@@ -79,15 +79,17 @@ void note_hook(const Host& host, Plan& plan) {
       "primary now, as \"Remove the fence\" in the manual describes.");
 }
 
-void note_what_stays(const Host& host, Plan& plan) {
+void note_what_is_left(const Host& host, Plan& plan) {
   const Agent& agent = host.agent;
-  const bool is_last = agent.other_units.empty();
-  if (!agent.is_packaged || !agent.instance.empty()) {
-    const std::string remove = quote_command({"rm", "-f", agent.config_path});
-    plan.add(Task{.description = "Unless you plan to reinstall primgr, remove what is left of it.",
-                  .commands = {{"root", remove + (is_last && !agent.is_packaged ? "; userdel primgr"
-                                                                                : "")}}});
-  }
+  if (agent.is_packaged && agent.instance.empty()) return;
+  const bool has_own_user = !host.installs_health_check || agent.has_system_user;
+  const bool deletes_user = has_own_user && agent.other_units.empty() && !agent.is_packaged;
+  plan.add(Task{.description = "Unless you plan to reinstall primgr, remove what is left of it.",
+                .commands = {{"root", quote_command({"rm", "-f", agent.config_path}) +
+                                          (deletes_user ? "; userdel primgr" : "")}}});
+}
+
+void note_what_stays(const Host& host, Plan& plan) {
   if (!host.postgres.database->in_recovery) {
     plan.add(
         Task{.description =
@@ -101,13 +103,23 @@ void note_what_stays(const Host& host, Plan& plan) {
             "the rule in /etc/sudoers.d/repmgr, "
             "wal_keep_size, synchronous_standby_names, and the postgresql.conf for pg_rewind in "
             "the data directory.");
-  if (!is_last)
-    plan.note("The program, its units and its user stay, because other clusters use them.");
 }
 
-}  // namespace
+void remove_follow_fallback(const Host& host, Plan& plan) {
+  plan.begin("follow-fallback");
+  plan.set_repmgr_keys(
+      "Remove primgr from follow_command",
+      {{"follow_command", without_follow_fallback(host.repmgr.conf.value("follow_command"))}});
+}
 
-void plan_removal(const Host& host, Plan& plan) {
+void remove_health_check(const Host& host, Plan& plan) {
+  remove_follow_fallback(host, plan);
+  plan.reload_repmgrd();
+  plan.begin("service");
+  remove_service(host, plan);
+}
+
+void remove_managed_node(const Host& host, Plan& plan) {
   plan.begin("auto-rejoin");
   plan_rejoin_timer_removal(host, plan);
   plan.begin("rehearsal");
@@ -121,10 +133,7 @@ void plan_removal(const Host& host, Plan& plan) {
       "Remove the saved addresses of the nodes", {}, Remove_Path{saved_nodes_path(host.agent)}});
   plan.begin(host.loss_limit() ? "max-loss" : "validation-command");
   plan_veto_removal(host, plan);
-  plan.begin("follow-fallback");
-  plan.set_repmgr_keys(
-      "Remove primgr from follow_command",
-      {{"follow_command", without_follow_fallback(host.repmgr.conf.value("follow_command"))}});
+  remove_follow_fallback(host, plan);
   plan.begin("event-command");
   remove_event_command(host, plan);
   // repmgrd would run the program that is about to be removed.
@@ -140,9 +149,22 @@ void plan_removal(const Host& host, Plan& plan) {
                                    host.repmgr.database, primgr_name},
                   {Follow_Up::reload_postgres}});
   plan.reload_postgres();
+}
+
+}  // namespace
+
+void plan_removal(const Host& host, Plan& plan) {
+  if (host.installs_health_check) {
+    remove_health_check(host, plan);
+  } else {
+    remove_managed_node(host, plan);
+  }
   plan.begin("removal");
   note_hook(host, plan);
-  note_what_stays(host, plan);
+  note_what_is_left(host, plan);
+  if (!host.installs_health_check) note_what_stays(host, plan);
+  if (!host.agent.other_units.empty())
+    plan.note("The program, its units and its user stay, because other clusters use them.");
 }
 
 }  // namespace primgr::ops

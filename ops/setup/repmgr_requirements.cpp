@@ -14,6 +14,7 @@
 #include "ops/setup/repmgrd_log.hpp"
 #include "ops/setup/repmgrd_service.hpp"
 #include "ops/setup/requirements.hpp"
+#include "ops/setup/timing_choice.hpp"
 #include "ops/setup/watch_service.hpp"
 
 namespace primgr::ops {
@@ -182,6 +183,28 @@ bool has_fallback_in_script(const Host& host, const std::string& command) {
   });
 }
 
+// For a command that primgr does not recognize in full. --install is the one occasion to say it, so
+// there it is a task with the line. `is_single`: the calls can stand around the command as it is.
+void leave_fallback_to_operator(const Host& host, const std::string& command, bool is_single,
+                                Plan& plan) {
+  const std::string why =
+      "repmgr cannot follow if the primary fails in the middle of a WAL record. To continue then, "
+      "give the follow_command in ";
+  const std::string for_script =
+      " If it runs a script, put those two calls inside the script instead, as the manual's "
+      "failover.md shows.";
+  const std::string& path = host.repmgr.conf_path;
+  if (!host.installs_health_check) {
+    return plan.note(why + path + " the form `" + with_follow_fallback(host, "YOUR_COMMAND") +
+                     "`." + for_script);
+  }
+  const std::string line = with_follow_fallback(host, is_single ? command : "YOUR_COMMAND");
+  plan.add(
+      Task{.description = why + path + " two calls of primgr, and reload repmgrd." + for_script,
+           .file = host.repmgr.conf.files.at("follow_command"),
+           .lines = summarize(Set_Keys{path, Syntax::repmgr, {{"follow_command", line}}}).lines});
+}
+
 // A bulk load makes it likely that the primary fails in the middle of a WAL record.
 void compare_follow_fallback(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
@@ -194,18 +217,13 @@ void compare_follow_fallback(const Inputs& inputs, Plan& plan) {
   require_follow_privileges(inputs, plan);
   if (is_inside || command == with_follow_fallback(host, command)) return;
   const auto parts = split_commands(without_follow_fallback(command));
-  const bool can_append = is_plain_follow(command) && parts && parts->size() == 1 &&
-                          command.find('#') == command.npos && !trimmed(command).ends_with('&');
-  if (can_append) {
+  const bool is_single = parts && parts->size() == 1 && command.find('#') == command.npos &&
+                         !trimmed(command).ends_with('&');
+  if (is_single && is_plain_follow(command)) {
     plan.set_repmgr_keys("Let primgr follow the new primary if repmgr refuses to",
                          {{"follow_command", with_follow_fallback(host, command)}});
   } else {
-    plan.note(
-        "repmgr cannot follow if the primary fails in the middle of a WAL record. To continue "
-        "then, give the follow_command in " +
-        host.repmgr.conf_path + " the form `" + with_follow_fallback(host, "YOUR_COMMAND") +
-        "`. If it runs a script, put those two calls inside the script instead, as the manual's "
-        "failover.md shows.");
+    leave_fallback_to_operator(host, command, is_single, plan);
   }
 }
 
@@ -248,7 +266,7 @@ void compare_outage(const Inputs& inputs, Plan& plan) {
   plan.set_repmgr_keys(
       "Set repmgr's timeouts for a write downtime of " + print_duration(*inputs.outage),
       {settings.begin(), settings.end()});
-  if (const Time lease = inputs.host.agent.config.node.vote_lease; lease > *inputs.outage) {
+  if (const Time lease = choose_timing(inputs).timing.vote_lease; lease > *inputs.outage) {
     plan.note(
         "Warning: --outage " + print_duration(*inputs.outage) +
         " cannot be met with vote_lease = " + print_duration(lease) +
@@ -305,9 +323,7 @@ void compare_repmgrd_boot(const Inputs& inputs, Plan& plan) {
   if (!host.has_systemd) return plan.skip("this host has no systemd");
   if (!inputs.database().preloads_repmgr()) return plan.skip("the server has not loaded repmgr");
   if (unit.is_unknown) return plan.add(Unchecked{"only root can inspect its unit on this host"});
-  if (has_action(plan, "repmgrd-service") ||
-      std::ranges::count(plan.tasks(), "repmgrd-service", &Task::requirement) > 0)
-    return;
+  if (has_action(plan, "repmgrd-service") || has_task(plan, "repmgrd-service")) return;
   if (!unit.enabled || is_repmgrd_service_off(host)) compare_repmgrd_service(inputs, plan);
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <stdexcept>
 
+#include "config/timing.hpp"
 #include "ops/host/inspection/logins.hpp"
 #include "ops/host/system/shell_words.hpp"
 
@@ -69,12 +70,19 @@ Inputs gather_inputs(Host host) {
     throw std::runtime_error(host.name() + " (node_id " + std::to_string(host.repmgr.conf.node_id) +
                              ") is not in repmgr.nodes: register it in repmgr first");
   }
-  Probes probes = probe_host(host);
+  Probes probes = host.installs_health_check ? Probes() : probe_host(host);
   return {std::move(host), std::move(probes)};
+}
+
+bool is_part_of_health_check(const Requirement& requirement) {
+  const Strings names = {"program", "unit",    "configuration",
+                         "timing",  "service", "follow-fallback"};
+  return std::ranges::count(names, requirement.name) > 0;
 }
 
 void plan_setup(const Inputs& inputs, Plan& plan) {
   for (const Requirement& requirement : requirements()) {
+    if (inputs.host.installs_health_check && !is_part_of_health_check(requirement)) continue;
     plan.begin(requirement.name);
     requirement.compare(inputs, plan);
   }
@@ -113,13 +121,18 @@ bool has_action(const Plan& plan, const std::string& requirement) {
   return std::ranges::count(plan.actions(), requirement, &Action::requirement) > 0;
 }
 
+bool has_task(const Plan& plan, const std::string& requirement) {
+  return std::ranges::count(plan.tasks(), requirement, &Task::requirement) > 0;
+}
+
 std::string planned_value(const Plan& plan, const std::string& key) {
   const auto found = plan.repmgr_settings().find(key);
   return found == plan.repmgr_settings().end() ? "" : found->second;
 }
 
 Typed_Command setup_command(const Inputs& inputs, const std::string& program) {
-  Strings arguments = {"--setup"};
+  Strings arguments = {inputs.host.installs_health_check ? "--install" : "--setup"};
+  if (inputs.timing) arguments.insert(arguments.end(), {"--timing", timing_name(*inputs.timing)});
   if (inputs.outage)
     arguments.insert(arguments.end(), {"--outage", print_duration(*inputs.outage)});
   if (inputs.max_loss)
@@ -127,6 +140,20 @@ Typed_Command setup_command(const Inputs& inputs, const std::string& program) {
   if (inputs.auto_rejoin) arguments.emplace_back("--auto-rejoin");
   for (const std::string& file : inputs.kept) arguments.insert(arguments.end(), {"--keep", file});
   return {"root", quote_command(inputs.host.primgr_command(arguments, program)), true};
+}
+
+Typed_Command command_for_other_nodes(const Inputs& inputs) {
+  const Agent& agent = inputs.host.agent;
+  const bool is_copy = !agent.own_program.empty() && agent.own_program != agent.program;
+  // In a directory such as /tmp, another user of those hosts could put a program at that path.
+  const std::string copy = agent.is_in_private_directory ? agent.own_program : "/root/primgr";
+  return setup_command(inputs, is_copy ? copy : primgr_name);
+}
+
+int planned_peer_port(const Agent& agent) {
+  const Config& config = agent.config;
+  return agent.instance.empty() || config.peers.is_port_set ? config.peers.port
+                                                            : config.listen.port;
 }
 
 }  // namespace primgr::ops

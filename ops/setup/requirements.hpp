@@ -1,6 +1,7 @@
-// What must hold on a node, as one table. --setup applies its rows, --check-cluster reports them,
-// and doc/requirements.md lists them. A new requirement is one row, with its function, in one of
-// the files *_requirements.cpp.
+// What must hold on a node, as one table. --setup applies its rows, --install applies a few of
+// them,
+// --check-cluster reports them, and doc/requirements.md lists them. A new requirement is one row,
+// with its function, in one of the files *_requirements.cpp.
 
 #pragma once
 
@@ -16,17 +17,37 @@
 
 namespace primgr::ops {
 
+// What answers at the port of primgr on another node.
+struct Peer_Daemon {
+  enum class Kind {
+    silent,      // not even its host
+    absent,      // the connection is refused
+    new_daemon,  // it has no membership yet
+    member,
+    unclear,  // an older version, another program, or another node's daemon
+  };
+
+  std::string name;
+  Kind kind = Kind::silent;
+  Timing timing = {};    // of a member
+  std::string why = {};  // it is silent or unclear
+};
+
 // All that a requirement may look at. The host has a database, and this node is registered in it.
 struct Inputs {
   Host host = {};
   Probes probes = {};
   std::optional<Time> outage = {};          // of --outage
   std::optional<Loss_Limit> max_loss = {};  // of --max-loss
+  std::optional<Timing> timing = {};        // of --timing
   bool auto_rejoin = false;                 // --auto-rejoin was given
   Strings kept = {};                        // of --keep
   // Asks this host's daemon which registered nodes do not answer with this version or a later one.
   // None: that is not known.
   std::function<std::optional<Strings>()> find_older_nodes = [] { return std::nullopt; };
+  bool has_membership = false;  // this node's daemon has stored one
+  // Asks the other registered nodes.
+  std::function<std::vector<Peer_Daemon>()> ask_peers = [] { return std::vector<Peer_Daemon>(); };
   // What the daemons report. --setup does not know that, nor does a user who cannot ask them.
   std::optional<std::set<std::string>> running_nodes = {};  // since before the probes began
   std::set<std::string> balancer_addresses = {};
@@ -83,14 +104,17 @@ Requirements postgres_requirements();
 Requirements repmgr_requirements();
 Requirements cluster_requirements();
 
-// Inspects and probes this host. Throws std::runtime_error if the server does not answer or the
-// node is not registered, and what inspect_host() throws.
+// Probes this host, except for --install. Throws std::runtime_error if the server does not answer
+// or the node is not registered, and what inspect_host() throws.
 Inputs gather_inputs(Host host);
 
 // Throws std::runtime_error, with advice, if the host has no database.
 void require_database(const Host& host);
 
-// Adds what is missing for all requirements.
+// Whether --install applies the row.
+bool is_part_of_health_check(const Requirement& requirement);
+
+// Adds what is missing for all requirements, or for those of --install.
 void plan_setup(const Inputs& inputs, Plan& plan);
 
 // What is missing for one requirement, so that no other planned change hides it.
@@ -109,13 +133,20 @@ void plan_removal(const Host& host, Plan& plan);
 // and otherwise adds to the plan that the row cannot be checked.
 bool require_repmgrd_environment(const Host& host, Plan& plan);
 
-// Whether the plan has an action for that requirement.
+// Whether the plan has an action, or a task, for that requirement.
 bool has_action(const Plan& plan, const std::string& requirement);
+bool has_task(const Plan& plan, const std::string& requirement);
 
 // The value that a key of repmgr.conf will have after the actions planned so far; empty: none.
 std::string planned_value(const Plan& plan, const std::string& key);
 
-// The command that sets this cluster up with the options of this run, for the operator to type.
+// The command of this run with its options, for the operator to type. Outside --install, that is
+// --setup.
 Typed_Command setup_command(const Inputs& inputs, const std::string& program = primgr_name);
+// The same for nodes that have no installed program yet, unless it comes from a package.
+Typed_Command command_for_other_nodes(const Inputs& inputs);
+
+// The port at which this node's daemon will ask the others.
+int planned_peer_port(const Agent& agent);
 
 }  // namespace primgr::ops

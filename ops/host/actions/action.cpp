@@ -134,6 +134,10 @@ Operation_Summary describe(const End_Process& end) {
   return {"end-process", {}, {}, "kill " + std::to_string(end.pid)};
 }
 
+Operation_Summary describe(const Reload_Process& reload) {
+  return {"reload-process", {}, {}, "kill -HUP " + std::to_string(reload.pid)};
+}
+
 Operation_Summary describe(const Wait_For_Repmgrd& /*wait*/) {
   return {"wait"};
 }

@@ -128,6 +128,11 @@ struct End_Process {
   int pid;
 };
 
+// Sends SIGHUP.
+struct Reload_Process {
+  int pid;
+};
+
 // Waits until the server knows the process of repmgrd.
 struct Wait_For_Repmgrd {};
 
@@ -271,7 +276,7 @@ using Operation =
                  Delete_Old_Data, Take_Base_Backup, Install_Copy, Archive_Wal, Rewrite_Auto_Conf,
                  Edit_Primary_Conninfo, Append_Line, Record_Diverged_Wal, Archive_Kept_Wal,
                  Fit_Standby_Settings, Skip_Partial_Record, Unshare_Kept_Wal, Hide_Timeline,
-                 Resume_Restore_Command, Move_Kept_Wal>;
+                 Resume_Restore_Command, Move_Kept_Wal, Reload_Process>;
 
 template <class Type, class... Types>
 concept One_Of = (std::is_same_v<Type, Types> || ...);

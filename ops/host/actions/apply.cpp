@@ -114,14 +114,23 @@ void perform(const User& user, const Control_Unit& control) {
   ops::perform(user, Run_Program{arguments, {}, unit_limit});
 }
 
-void perform(const User& user, const End_Process& end) {
-  const std::string process = "process " + std::to_string(end.pid);
-  call_as(user, [&] {
-    if (end.pid > 1 && (kill(end.pid, SIGTERM) == 0 || errno == ESRCH)) return Strings();
-    throw std::runtime_error("the user " + user.name + " cannot end " + process);
+// A process that has ended needs no signal. `verb` is for the message.
+void send_signal(const User& user, int pid, int signal, const std::string& verb) {
+  do_as(user, [&] {
+    if (pid > 1 && (kill(pid, signal) == 0 || errno == ESRCH)) return;
+    throw std::runtime_error("the user " + user.name + " cannot " + verb + " process " +
+                             std::to_string(pid));
   });
+}
+
+void perform(const User& user, const End_Process& end) {
+  send_signal(user, end.pid, SIGTERM, "end");
   if (holds_within(30s, [&] { return !inspect_process(end.pid); })) return;
-  throw std::runtime_error(process + " does not end");
+  throw std::runtime_error("process " + std::to_string(end.pid) + " does not end");
+}
+
+void perform(const User& user, const Reload_Process& reload) {
+  send_signal(user, reload.pid, SIGHUP, "reload");
 }
 
 void perform(const Host& host, const Wait_For_Repmgrd& /*wait*/) {

@@ -109,6 +109,15 @@ void Plan::reload_postgres() {
              Follow_Up::reload_postgres});
 }
 
+void Plan::reload_repmgrd() {
+  if (!is_due(Follow_Up::restart_repmgrd) || host_.repmgrd.pid == 0) return;
+  add(Action{"Reload the configuration of repmgrd",
+             host_.postgres.owner,
+             Reload_Process{host_.repmgrd.pid},
+             {},
+             Follow_Up::restart_repmgrd});
+}
+
 void Plan::restart_repmgrd(bool has_unit) {
   const Repmgrd& repmgrd = host_.repmgrd;
   const User& owner = host_.postgres.owner;

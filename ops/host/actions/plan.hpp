@@ -80,6 +80,8 @@ class Plan {
   // Add these follow-ups if they are due.
   void reload_systemd();
   void reload_postgres();
+  // In place of a restart, for changes that repmgrd takes on SIGHUP, such as that of a command.
+  void reload_repmgrd();
   // Adds a start or restart of repmgrd, unless the plan has one. Without a unit, that is a task.
   void restart_repmgrd(bool has_unit);
 

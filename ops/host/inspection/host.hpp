@@ -152,6 +152,11 @@ struct Agent {
   Unit rejoin_timer = {};  // of --auto-rejoin
   Unit rehearsal_timer = {};
   Unit watch_service = {};  // of repmgrd; a rehearsal does not inspect it
+
+  // That of the configuration, or else that of the unit.
+  std::string state_directory() const {
+    return config.state_directory.empty() ? "/var/lib/primgr/" + instance : config.state_directory;
+  }
 };
 
 struct Host {
@@ -165,10 +170,11 @@ struct Host {
 
   // Of this process:
   bool is_root = false;
-  bool is_rehearsal = false;       // it runs every minute, so its cost must be small and fixed
-  bool avoids_own_server = false;  // see inspect_host_without_login()
-  Environment passwords = {};      // PGPASSWORD and PGPASSFILE
-  std::string stamp = {};          // the time of the inspection, for file names: 20261225T215153
+  bool is_rehearsal = false;           // it runs every minute, so its cost must be small and fixed
+  bool avoids_own_server = false;      // see inspect_host_without_login()
+  bool installs_health_check = false;  // see inspect_host_for_health_check()
+  Environment passwords = {};          // PGPASSWORD and PGPASSFILE
+  std::string stamp = {};  // the time of the inspection, for file names: 20261225T215153
 
   // All I/O of planners goes through these, and changes nothing. Tests replace them.
   std::function<File_State(const User&, const std::string& path)> file = inspect_file;
@@ -215,6 +221,11 @@ Host inspect_host(const std::string& config_file, bool is_rehearsal = false);
 // The same for a server that must write no WAL, which then counts as one that does not answer. With
 // wal_log_hints or data checksums, any query of the catalog can write WAL by setting hint bits.
 Host inspect_host_without_login(const std::string& config_file);
+
+// The same for --install, which needs no superuser. Database_Facts then has no `hba`, and its
+// `superuser` is any login that may read repmgr.nodes. Agent::daemon_user is the user that will run
+// the daemon.
+Host inspect_host_for_health_check(const std::string& config_file);
 
 // The first part of inspect_host(): only primgr.conf, repmgr.conf, and the server's owner and data
 // directory. It does not wait for the server. Throws Input_Error.

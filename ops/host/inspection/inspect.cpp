@@ -86,6 +86,26 @@ std::optional<User> find_daemon_user(const Agent& agent) {
   return find_user(primgr_name);
 }
 
+// A package's unit names the user primgr, whether or not the server admits that user.
+bool has_only_package_user(const Host& host) {
+  const Agent& agent = host.agent;
+  const std::optional<Database_Facts>& database = host.postgres.database;
+  return agent.is_packaged && agent.unit.user == primgr_name && !agent.config.has_conninfo &&
+         database &&
+         host.query({database->superuser, "SELECT to_regrole('primgr') IS NULL"}) == Rows{{"t"}};
+}
+
+// The state directories of a host's clusters are nested, so their daemons have to share a user.
+User choose_health_check_user(const Host& host) {
+  const Agent& agent = host.agent;
+  for (const std::string& name : agent.unit.active ? Strings() : agent.other_units) {
+    const Unit other = inspect_unit(name);
+    if (const auto user = other.active ? find_user(other.user) : std::nullopt) return *user;
+  }
+  const bool keeps_user = agent.unit.exists && agent.daemon_user && !has_only_package_user(host);
+  return keeps_user ? *agent.daemon_user : host.postgres.owner;
+}
+
 // The daemon runs in a sandbox without /home and /tmp. Until its user exists, nobody stands in.
 bool daemon_can_read(const Host& host) {
   const std::string& path = host.repmgr.conf_path;
@@ -94,8 +114,9 @@ bool daemon_can_read(const Host& host) {
   }
   // --setup moves the daemon of the health check to its own user.
   const Agent& agent = host.agent;
-  const bool keeps_user = !agent.unit.exists || (has_been_set_up(agent.config_path) &&
-                                                 agent.unit.user != host.postgres.owner.name);
+  const bool keeps_user =
+      host.installs_health_check || !agent.unit.exists ||
+      (has_been_set_up(agent.config_path) && agent.unit.user != host.postgres.owner.name);
   const User reader =
       (keeps_user ? agent.daemon_user : find_user(primgr_name)).value_or(user_with_id(nobody));
   return call_all({{reader, [&] { return Strings{read_repmgr_conf(path).node_name}; }}})
@@ -162,6 +183,7 @@ void inspect_agent(Host& host) {
       agent.program = line.substr(line.find('=') + 1);
     }
   }
+  if (host.installs_health_check) agent.daemon_user = choose_health_check_user(host);
   if (host.is_rehearsal) return;  // the rest is only for --setup
   agent.watch_service = inspect_own_unit("primgr-watch", agent.instance, "");
   std::error_code error;
@@ -198,6 +220,13 @@ Host inspect_host(const std::string& config_file, bool is_rehearsal) {
 Host inspect_host_without_login(const std::string& config_file) {
   Host host = inspect_configuration(config_file);
   host.avoids_own_server = true;
+  inspect_beyond_configuration(host);
+  return host;
+}
+
+Host inspect_host_for_health_check(const std::string& config_file) {
+  Host host = inspect_configuration(config_file);
+  host.installs_health_check = true;
   inspect_beyond_configuration(host);
   return host;
 }

@@ -118,8 +118,34 @@ Login find_superuser(const Host& host) {
                            " as a superuser: " + why);
 }
 
+// In the order of the daemon, and last as repmgr itself logs in.
+Login find_reader_of_nodes(const Host& host) {
+  std::vector<Login> logins = socket_logins(host, host.postgres.socket);
+  logins.push_back(login_by(host, host.repmgr.conf.conninfo));
+  std::string why;
+  for (const Login& login : logins) {
+    why = host.try_query({login, "SELECT count(*) FROM repmgr.nodes"}).error;
+    if (why.empty()) return login;
+  }
+  throw Login_Error("the user " + host.postgres.owner.name +
+                    " cannot read repmgr.nodes, not even with the conninfo of " +
+                    host.repmgr.conf_path + ": " + why);
+}
+
+Hba read_server_hba(const Host& host, const Database_Facts& facts) {
+  // The server would read a FIFO or a device without end.
+  const File_State hba = inspect_file(host.postgres.owner, facts.setting("hba_file"));
+  if (!hba.text) {
+    throw std::runtime_error(hba.exists ? hba.error
+                                        : facts.setting("hba_file") + " does not exist");
+  }
+  return read_hba(run_query(hba_query(facts.superuser, primgr_name, host.is_rehearsal)),
+                  primgr_name);
+}
+
 Database_Facts read_database(const Host& host) {
-  Database_Facts facts{find_superuser(host)};
+  Database_Facts facts{host.installs_health_check ? find_reader_of_nodes(host)
+                                                  : find_superuser(host)};
   const Login& login = facts.superuser;
   const std::vector<Query_Result> results = run_queries(
       {{login, "SELECT pg_is_in_recovery()"},
@@ -147,14 +173,9 @@ Database_Facts read_database(const Host& host) {
                     .upstream = whole_number(row.at(6)).value_or(0)};
     facts.nodes.push_back({with_address(node, row.at(4)), row.at(4), row.at(5)});
   }
-  // The server would read a FIFO or a device without end.
-  const File_State hba = inspect_file(host.postgres.owner, facts.setting("hba_file"));
-  if (!hba.text) {
-    throw std::runtime_error(hba.exists ? hba.error
-                                        : facts.setting("hba_file") + " does not exist");
-  }
-  facts.hba = read_hba(run_query(hba_query(login, primgr_name, host.is_rehearsal)), primgr_name);
-  if (facts.preloads_repmgr()) {
+  if (!host.installs_health_check) facts.hba = read_server_hba(host, facts);
+  // Only a privileged role sees shared_preload_libraries. Without the library, this finds no row.
+  if (facts.preloads_repmgr() || !facts.settings.contains("shared_preload_libraries")) {
     const Rows rows =
         run_query({login, "SELECT repmgr.get_repmgrd_pid() WHERE repmgr.repmgrd_is_running()"});
     facts.repmgrd_pid = rows.empty() ? 0 : whole_number(rows[0].at(0)).value_or(0);

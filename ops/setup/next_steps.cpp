@@ -1,0 +1,87 @@
+#include "ops/setup/next_steps.hpp"
+
+#include <algorithm>
+
+#include "base/text.hpp"
+#include "config/timing.hpp"
+#include "ops/host/system/shell_words.hpp"
+#include "ops/setup/timing_choice.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+void add_other_nodes(const Inputs& inputs, Plan& plan) {
+  plan.begin("other-nodes");
+  Task task{.description = "Install primgr on the other nodes, in any order.",
+            .commands = {command_for_other_nodes(inputs)}};
+  for (const Peer_Daemon& peer : inputs.ask_peers()) {
+    if (peer.kind == Peer_Daemon::Kind::absent) task.nodes.push_back(peer.name);
+  }
+  if (!task.nodes.empty()) plan.add(std::move(task));
+  if (const std::string silence = describe_silence(inputs); !silence.empty())
+    plan.note("Warning: " + silence + ".");
+}
+
+std::string describe_price(const Timing& timing) {
+  if (is_same_timing(timing, default_timing))
+    return "Sessions can then be closed if the primary's host is silent for half a second.";
+  const std::string price = "a crash of the primary stops writes for at least " +
+                            print_duration(timing.check_delay) + ", and the loss of its host for " +
+                            print_duration(timing.vote_lease) + ".";
+  return is_same_timing(timing, tolerant_timing)
+             ? "Sessions survive 5s of silence from a host, but " + price
+             : "With it, " + price;
+}
+
+// Those of the findings of --status that repmgr's quickstart leaves, by the same facts.
+Strings find_missing_settings(const Inputs& inputs) {
+  const Host& host = inputs.host;
+  const Repmgr_Conf& conf = host.repmgr.conf;
+  Strings missing;
+  if (conf.value("failover") != "automatic" || inputs.is_witness()) return missing;
+  const bool finds_pg_ctl = std::ranges::any_of(
+      conf.paths_of("pg_ctl"),
+      [&](const std::string& path) { return host.file(host.postgres.owner, path).exists; });
+  if (conf.follows_with_pg_ctl() && !finds_pg_ctl) missing.emplace_back("pg_bindir");
+  const Node limits = conninfo_host(host.row()->conninfo);
+  if (limits.user_timeout == 0 || limits.keepalives_idle == 0)
+    missing.emplace_back("timeouts in conninfo");
+  return missing;
+}
+
+std::string print_sections_url(const Inputs& inputs) {
+  const Config& config = inputs.host.agent.config;
+  const std::vector<Node_Host> hosts = hosts_of(*inputs.host.row());
+  const std::string host = hosts.empty() ? inputs.host.name() : hosts.front().name;
+  return (config.tls.cert.empty() ? "http://" : "https://") +
+         print_address({host, config.listen.port}) + "/haproxy.cfg?sections";
+}
+
+}  // namespace
+
+void add_next_steps(const Inputs& inputs, const Timing& timing, Plan& plan) {
+  const Host& host = inputs.host;
+  add_other_nodes(inputs, plan);
+  if (host.agent.is_packaged && !host.agent.is_installed) {
+    plan.note("Warning: the service runs " + host.agent.program +
+              " of the package, which differs from this program. To upgrade, install a newer "
+              "package.");
+  }
+  const bool is_new = has_action(plan, "timing") || has_task(plan, "timing");
+  plan.note(host.name() + (is_new ? " gets " : " has ") + describe_timing(timing) + ". " +
+            describe_price(timing));
+  if (!inputs.has_membership) {
+    plan.note("When every node has primgr, put the lines of " + print_sections_url(inputs) +
+              " into haproxy.cfg, in place of the section that routes writes today.");
+  }
+  std::string check = "`" + quote_command(host.primgr_command({"--status"})) +
+                      "` must end in HEALTHY, with the votes of all nodes.";
+  if (const Strings missing = find_missing_settings(inputs); !missing.empty()) {
+    check += " It will report DEGRADED, and say what to set, until " + host.repmgr.conf_path +
+             " has " + joined(missing, " and ") + ".";
+  }
+  plan.note(check);
+}
+
+}  // namespace primgr::ops

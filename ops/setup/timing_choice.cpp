@@ -1,0 +1,137 @@
+#include "ops/setup/timing_choice.hpp"
+
+#include <algorithm>
+#include <stdexcept>
+
+#include "base/error.hpp"
+#include "base/text.hpp"
+#include "config/timing.hpp"
+#include "ops/host/inspection/saved_nodes.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+using Timing_Source = Timing_Choice::Source;
+
+std::string read_config_text(const Host& host) {
+  return host.file(host.agent.config_editor, host.agent.config_path).text.value_or("");
+}
+
+// Only the keys that differ from their defaults.
+Set_Keys set_timing(const Agent& agent, const Timing& timing) {
+  Set_Keys set{agent.config_path, Syntax::primgr, {}};
+  const auto add = [&](const char* key, Time value, Time default_value) {
+    if (value != default_value) set.settings.emplace_back(key, print_duration(value));
+  };
+  add("vote_lease", timing.vote_lease, default_timing.vote_lease);
+  add("check_delay", timing.check_delay, default_timing.check_delay);
+  add("switchover_delay", timing.switchover_delay, timing.check_delay);
+  return set;
+}
+
+// Whether the daemon would run with exactly that timing, beside the other keys of its file.
+bool is_accepted(const Host& host, const Timing& timing) try {
+  const std::string text = edit_of(set_timing(host.agent, timing))(read_config_text(host));
+  return is_same_timing(parse_config(text, host.agent.config_path).node.timing(), timing);
+} catch (const Input_Error&) {
+  return false;
+}
+
+bool has_timing_key(const Host& host) {
+  const std::string text = read_config_text(host);
+  return std::ranges::any_of(
+      Strings{"vote_lease", "check_delay", "switchover_delay"},
+      [&](const std::string& key) { return find_setting(text, Syntax::primgr, key).has_value(); });
+}
+
+// The Debian package starts the daemon at once. If the cluster has the role primgr, a new node then
+// stores the membership before any command can give it a timing.
+bool was_only_started_by_package(const Host& host) {
+  const Agent& agent = host.agent;
+  return agent.is_packaged && agent.unit.user == primgr_name &&
+         !host.file({}, saved_nodes_path(agent)).exists;
+}
+
+Timing_Choice find_timing_of_cluster(const Inputs& inputs) {
+  const auto unknown = [](const std::string& doubt) {
+    return Timing_Choice{default_timing, Timing_Source::unknown, doubt};
+  };
+  if (const std::string silence = describe_silence(inputs); !silence.empty())
+    return unknown(silence);
+  std::optional<Peer_Daemon> first;
+  for (const Peer_Daemon& peer : inputs.ask_peers()) {
+    if (peer.kind == Peer_Daemon::Kind::unclear)
+      return unknown(peer.name + " does not tell its timing (" + peer.why + ")");
+    if (peer.kind != Peer_Daemon::Kind::member) continue;
+    if (!first) first = peer;
+    if (is_same_timing(peer.timing, first->timing)) continue;
+    return unknown(first->name + " has " + describe_timing(first->timing) + ", but " + peer.name +
+                   " has " + describe_timing(peer.timing));
+  }
+  if (!first) {
+    return {inputs.host.installs_health_check ? tolerant_timing : default_timing,
+            Timing_Source::new_cluster};
+  }
+  if (is_accepted(inputs.host, first->timing)) return {first->timing, Timing_Source::cluster};
+  return unknown(first->name + " has " + describe_timing(first->timing) + ", which " +
+                 inputs.host.agent.config_path + " cannot have");
+}
+
+}  // namespace
+
+Timing_Choice choose_timing(const Inputs& inputs) {
+  const Host& host = inputs.host;
+  Timing_Choice own{host.agent.config.node.timing(), Timing_Source::node};
+  if (has_timing_key(host)) return own;
+  if (!inputs.has_membership) {
+    return inputs.timing ? Timing_Choice{*inputs.timing, Timing_Source::option}
+                         : find_timing_of_cluster(inputs);
+  }
+  if (!was_only_started_by_package(host)) return own;
+  // Taking the timing that all other members have cannot cost a vote.
+  const Timing_Choice others = find_timing_of_cluster(inputs);
+  return others.source == Timing_Source::cluster ? others : own;
+}
+
+void compare_timing(const Inputs& inputs, Plan& plan) {
+  const Host& host = inputs.host;
+  const Agent& agent = host.agent;
+  const auto [timing, source, doubt] = choose_timing(inputs);
+  if (inputs.timing && !is_same_timing(*inputs.timing, timing)) {
+    throw Input_Error(host.name() + " has " + describe_timing(timing) +
+                      ", and a change on one node can stop writes. Leave --timing out, or follow "
+                      "\"Change the timing\" in the manual's loadbalancer.md");
+  }
+  if (source == Timing_Source::unknown) {
+    const std::string why = "the timing of the cluster is not known, because " + doubt + ". ";
+    if (host.installs_health_check) {
+      throw std::runtime_error(why +
+                               "Correct that, or name the timing with --timing tolerant or "
+                               "--timing fast");
+    }
+    plan.warnings.push_back(why +
+                            "This node gets the fast timing. If the others have another "
+                            "one, see \"Change the timing\" in the manual's loadbalancer.md.");
+  }
+  const Set_Keys set = set_timing(agent, timing);
+  if (source == Timing_Source::node || set.settings.empty()) return;
+  plan.add(Action{"Give this node " + describe_timing(timing) +
+                      (source == Timing_Source::cluster ? ", like the other nodes" : ""),
+                  agent.config_editor,
+                  set,
+                  {Follow_Up::restart_primgr}});
+}
+
+std::string describe_silence(const Inputs& inputs) {
+  const std::vector<Peer_Daemon> peers = inputs.ask_peers();
+  const auto is_silent = [](const Peer_Daemon& peer) {
+    return peer.kind == Peer_Daemon::Kind::silent;
+  };
+  if (peers.empty() || !std::ranges::all_of(peers, is_silent)) return {};
+  return "no other node answers (" + peers.front().name + ": " + peers.front().why +
+         "); a firewall may block TCP port " +
+         std::to_string(planned_peer_port(inputs.host.agent)) + " between the nodes";
+}
+
+}  // namespace primgr::ops

@@ -1,0 +1,40 @@
+// The row "timing". The timing belongs to the cluster, and a change on one node can stop writes. So
+// a node that has a timing keeps it, and a new node takes that of the others.
+
+#pragma once
+
+#include <string>
+
+#include "ops/setup/requirements.hpp"
+
+namespace primgr::ops {
+
+struct Timing_Choice {
+  enum class Source {
+    node,         // it has one already
+    option,       // --timing
+    cluster,      // the other nodes
+    new_cluster,  // no other node has a membership
+    unknown,      // the other nodes do not tell, so the defaults stay
+  };
+
+  Timing timing;
+  Source source;
+  std::string doubt = {};  // why the source is unknown, as a clause
+};
+
+// For programs, by Source.
+inline constexpr const char* timing_source_names[] = {"node", "option", "cluster", "new",
+                                                      "unknown"};
+
+// The timing that this node is to have. It asks the other nodes only if their answers matter.
+Timing_Choice choose_timing(const Inputs& inputs);
+
+// Throws Input_Error if --timing contradicts the node's timing, and std::runtime_error if --install
+// would have to guess.
+void compare_timing(const Inputs& inputs, Plan& plan);
+
+// Says that no other node answers, and suggests the firewall. Empty: one does, or there is none.
+std::string describe_silence(const Inputs& inputs);
+
+}  // namespace primgr::ops

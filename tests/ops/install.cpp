@@ -1,0 +1,238 @@
+// The plans of --install, and the timing that --install and --setup choose.
+
+#include <doctest/doctest.h>
+
+#include <set>
+
+#include "base/error.hpp"
+#include "config/timing.hpp"
+#include "ops/host/actions/plan_output.hpp"
+#include "ops/setup/next_steps.hpp"
+#include "ops/setup/timing_choice.hpp"
+#include "tests/ops/example_host.hpp"
+#include "tests/support.hpp"
+
+using namespace primgr;
+
+TEST_SUITE_BEGIN("install");
+
+namespace {
+
+using Peer = ops::Peer_Daemon;
+using Peers = std::vector<Peer>;
+
+constexpr const char* config_path = "/etc/primgr.conf";
+constexpr const char* service_path = "/etc/systemd/system/primgr.service";
+constexpr Timing other_timing{{9s, 6s}, 6s};
+
+Peer member(const char* name, const Timing& timing) {
+  return {name, Peer::Kind::member, timing};
+}
+
+// n2 of repmgr's quickstart, on which --install runs, or else --setup.
+struct New_Node : Example_Host {
+  explicit New_Node(const Peers& peers = {{"n1", Peer::Kind::absent}, {"n3", Peer::Kind::absent}},
+                    bool installs = true)
+      : Example_Host(2) {
+    host.installs_health_check = installs;
+    host.agent.daemon_user = host.postgres.owner;
+    host.repmgrd.pid = 77;
+    database().superuser.conninfo["user"] = "postgres";
+    set_repmgr_key("failover", "automatic");
+    set_repmgr_key("follow_command", "repmgr standby follow");
+    inputs.ask_peers = [peers] { return peers; };
+  }
+
+  void write_config(const std::string& text) {
+    files[config_path] = {.exists = true, .text = text};
+    host.agent.config = parse_config(text, config_path);
+  }
+
+  // As the daemon would read it after the plan.
+  Timing planned_timing() {
+    write_files(plan());
+    return parse_config(files[config_path].text.value_or(""), config_path).node.timing();
+  }
+
+  std::string print_next_steps() const {
+    ops::Plan ending(host);
+    ops::add_next_steps(inputs, ops::choose_timing(inputs).timing, ending);
+    std::string text;
+    for (const ops::Task& task : ending.tasks()) text += ops::print_task(task, host.name());
+    for (const std::string& note : ending.notes()) text += note + "\n";
+    return text;
+  }
+};
+
+}  // namespace
+
+TEST_CASE("--install changes the program, the unit, the timing and follow_command, and no more") {
+  New_Node node;
+  ops::Plan plan = node.plan();
+  plan.reload_repmgrd();
+  std::set<std::string> files;
+  ops::Strings commands;
+  for (const ops::Action& action : plan.actions()) {
+    const ops::Operation_Summary summary = ops::summarize(action.operation);
+    if (summary.file.empty()) commands.push_back(summary.command);
+    if (!summary.file.empty()) files.insert(summary.file);
+  }
+  CHECK(files ==
+        std::set<std::string>{ops::copied_program, service_path, config_path, "/etc/repmgr.conf"});
+  CHECK(commands ==
+        ops::Strings{"systemctl daemon-reload", "systemctl enable --now primgr", "kill -HUP 77"});
+  CHECK(plan.actions().back().user.name == "postgres");
+  CHECK(plan.tasks().empty());
+
+  std::map<std::string, std::string> settings = node.host.repmgr.conf.settings;
+  settings["follow_command"] =
+      "/usr/local/bin/primgr --prepare-follow %n; repmgr standby follow || /usr/local/bin/primgr "
+      "--repair follow --unattended";
+  CHECK(plan.repmgr_settings() == settings);
+  node.write_files(plan);
+  CHECK(count(node.files[service_path].text.value_or(""), "\nUser=postgres\n") == 1);
+}
+
+TEST_CASE("--install gives a package's unit the daemon's user in a drop-in, unless it has it") {
+  New_Node node;
+  node.host.agent.is_packaged = true;
+  node.host.agent.unit = {.name = "primgr", .exists = true, .user = "primgr"};
+  CHECK(count(node.print_row("unit").actions, "user.conf:\n      [Service]\n      User=postgres") ==
+        1);
+  node.host.agent.daemon_user = ops::User{"primgr", 900};
+  CHECK(node.print_row("unit").all().empty());
+  node.host.agent.daemon_user = ops::User{"a\nExecStart=b", 900};
+  CHECK_THROWS_AS(node.print_row("unit"), Input_Error);
+}
+
+TEST_CASE("--install sets a conninfo only if the owner's daemon cannot find the socket itself") {
+  New_Node node;
+  node.host.postgres.socket = {{"host", "/tmp"}, {"port", "5432"}};
+  CHECK(count(node.print_row("unit").actions, "PrivateTmp=no") == 1);
+  CHECK(node.print_row("configuration").all().empty());
+  node.host.repmgr.is_readable_by_daemon = false;
+  const std::string actions = node.print_row("configuration").actions;
+  CHECK_MESSAGE(count(actions, "user=postgres") == 1, actions);
+  CHECK(count(actions, "user=primgr") == 0);
+}
+
+TEST_CASE("--install prints the line for a follow_command that it does not recognize") {
+  New_Node node;
+  node.set_repmgr_key("follow_command", "/etc/follow.sh %n");
+  CHECK(node.print_row("follow-fallback").actions.empty());
+  CHECK(
+      count(node.print_row("follow-fallback").tasks,
+            "follow_command = '/usr/local/bin/primgr --prepare-follow %n; /etc/follow.sh %n || ") ==
+      1);
+  node.set_repmgr_key("follow_command", "repmgr standby follow; true");
+  CHECK(count(node.print_row("follow-fallback").tasks, "%n; YOUR_COMMAND || ") == 1);
+
+  node.own_database.denied_functions = node.primary_database.denied_functions = {{"f()"}};
+  CHECK(count(node.print_row("follow-fallback").tasks, "GRANT EXECUTE") == 1);
+}
+
+TEST_CASE("a new node takes the timing that the members report") {
+  for (const bool installs : {true, false}) {
+    for (const Timing& timing : {tolerant_timing, default_timing, other_timing}) {
+      // A daemon without a membership may be that of a package, with its defaults.
+      New_Node node({{"n0", Peer::Kind::new_daemon}, member("n1", timing), {"n3"}}, installs);
+      CHECK(is_same_timing(node.planned_timing(), timing));
+    }
+  }
+}
+
+TEST_CASE("a new cluster gets the tolerant timing from --install, and the defaults from --setup") {
+  for (const Peers& peers : {Peers(), Peers{{"n1", Peer::Kind::absent}, {"n3"}},
+                             Peers{{"n1", Peer::Kind::new_daemon}}}) {
+    CHECK(is_same_timing(New_Node(peers).planned_timing(), tolerant_timing));
+    CHECK(New_Node(peers, false).print_row("timing").all().empty());
+  }
+}
+
+TEST_CASE("if the other nodes do not tell one timing, --install stops and --setup warns") {
+  const std::pair<Peers, const char*> cases[] = {
+      {{member("n1", tolerant_timing), member("n3", default_timing)}, "n3 has the fast timing"},
+      {{member("n1", tolerant_timing), {"n3", Peer::Kind::unclear}}, "n3 does not tell"},
+      {{{"n1"}, {"n3"}}, "a firewall may block TCP port 5999"},
+      {{member("n1", {{4s, 50s}, 1s})}, "cannot have"},
+      {{member("n1", {{2s, 1s}, 1s})}, "cannot have"},
+      {{member("n1", {{14s, 7s}, 8s})}, "cannot have"}};
+  for (const auto& [peers, why] : cases) {
+    New_Node node(peers);
+    CHECK_THROWS_WITH(node.plan(), doctest::Contains(why));
+    CHECK_THROWS_WITH(node.plan(), doctest::Contains("--timing"));
+    node.inputs.timing = tolerant_timing;
+    CHECK(is_same_timing(node.planned_timing(), tolerant_timing));
+
+    const Printed_Plan setup = New_Node(peers, false).print_row("timing");
+    CHECK(setup.actions.empty());
+    CHECK(count(setup.remarks, why) == 1);
+  }
+}
+
+TEST_CASE("a node keeps its timing, and refuses another --timing") {
+  for (const bool installs : {true, false}) {
+    for (const char* text : {"", "vote_lease = 4s\n", "check_delay = 500ms\n"}) {
+      New_Node node({member("n1", tolerant_timing)}, installs);
+      node.write_config(text);
+      node.inputs.has_membership = *text == '\0';
+      CHECK(node.print_row("timing").all().empty());
+      node.inputs.timing = tolerant_timing;
+      CHECK_THROWS_WITH_AS(node.plan(), doctest::Contains("Change the timing"), Input_Error);
+    }
+  }
+}
+
+TEST_CASE("a new node whose package has started the daemon still takes the cluster's timing") {
+  for (const bool has_members : {true, false}) {
+    New_Node node(has_members ? Peers{member("n1", tolerant_timing)} : Peers(), false);
+    node.host.agent.is_packaged = node.inputs.has_membership = true;
+    node.host.agent.unit.user = "primgr";
+    CHECK(count(node.print_row("timing").actions, "vote_lease = '14s'") == (has_members ? 1 : 0));
+    node.files["/var/lib/primgr-nodes"].exists = true;
+    CHECK(node.print_row("timing").all().empty());
+  }
+}
+
+TEST_CASE("the daemon is not started while the timing is left to the operator") {
+  const Printed_Plan plan = New_Node().print_plan({"primgr.conf"});
+  CHECK(count(plan.tasks, "vote_lease = '14s'") == 1);
+  CHECK(count(plan.tasks, "primgr --install") == 1);
+  CHECK(count(plan.actions, "enable") == 0);
+}
+
+TEST_CASE("--install ends with the timing, its price, and what is next") {
+  New_Node node;
+  node.inputs.timing = tolerant_timing;
+  const std::string text = node.print_next_steps();
+  for (const char* part :
+       {"root@n1,n3# primgr --install --timing tolerant", "the tolerant timing", "at least 7s",
+        "http://n2:5999/haproxy.cfg?sections", "has pg_bindir and timeouts in conninfo"}) {
+    CHECK_MESSAGE(count(text, part) == 1, text);
+  }
+  CHECK(count(text, "firewall") == 0);
+
+  node.inputs.ask_peers = [] { return Peers{{"n1"}, {"n3"}}; };
+  node.register_conninfo(2, limited_conninfo(2));
+  node.set_repmgr_key("service_reload_command", "reload");
+  node.set_repmgr_key("service_restart_command", "restart");
+  CHECK(count(node.print_next_steps(), "firewall") == 1);
+  CHECK(count(node.print_next_steps(), "DEGRADED") == 0);
+}
+
+TEST_CASE("--install --remove restores follow_command first, and needs no database") {
+  New_Node node;
+  const ops::Plan installation = node.plan();
+  node.write_files(installation);
+  node.set_repmgr_key("follow_command", installation.repmgr_settings().at("follow_command"));
+  node.files[ops::copied_program].exists = true;
+  node.host.postgres.database.reset();
+  const Printed_Plan plan = node.print_removal();
+  const std::size_t restored = plan.actions.find("follow_command = 'repmgr standby follow'\n");
+  CHECK(restored < plan.actions.find("kill -HUP 77"));
+  CHECK(plan.actions.find("kill -HUP 77") < plan.actions.find("rm -r /usr/local/bin/primgr"));
+  CHECK(count(plan.actions, "rm -r /usr/local/bin/primgr") == 1);
+  CHECK(count(plan.tasks, "rm -f /etc/primgr.conf\n") == 1);
+}
+
+TEST_SUITE_END();
