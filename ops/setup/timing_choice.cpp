@@ -38,7 +38,9 @@ bool is_accepted(const Host& host, const Timing& timing) try {
   return false;
 }
 
+// A key may also set its default.
 bool has_timing_key(const Host& host) {
+  if (!is_same_timing(host.agent.config.node.timing(), default_timing)) return true;
   const std::string text = read_config_text(host);
   return std::ranges::any_of(
       Strings{"vote_lease", "check_delay", "switchover_delay"},
