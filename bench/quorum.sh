@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2153
 # Part of bench/bench: the price of the quorum. Two clients write during the same failover of a cluster that has only the health
-# check: one through the HAProxy lines of README.md, and one through an HAProxy that asks for pg_is_in_recovery().
+# check: one through primgr's short sections, and one through an HAProxy that asks for pg_is_in_recovery().
 
 readonly MAX_QUORUM_RATIO=1.10 MAX_QUORUM_ROUNDS=3
 readonly PLAIN_PORT=5010 QUORUM_PACE=0.2 QUORUM_LOAD_SECONDS=3
@@ -26,7 +26,7 @@ protocol_message() {
   printf '%s%08x%s' "$(in_hex "$1")" "$((${#body} / 2 + 4))" "$body"
 }
 
-# It has the intervals of README.md. HAProxy itself logs in, because a psql for each check would load the machine.
+# It has the intervals of the tolerant timing. HAProxy itself logs in, because a psql for each check would load the machine.
 plain_check_conf() {
   local host
   cat <<CONF

@@ -71,6 +71,17 @@ std::string read_problem(const Lag& lag, const Request& request, std::optional<L
   return lag_problem(lag, max_bytes, max_delay, recent, vote_lease);
 }
 
+// Why clients must not be routed to these nodes by primgr's answers yet; empty: they may be. The
+// primary of another site counts, because a load balancer may be prepared for a site of standbys.
+std::string find_routing_obstacle(const std::vector<Node>& nodes,
+                                  const std::vector<std::string>& primaries) {
+  if (primaries.empty()) return "no primary is known yet; primgr --status explains why";
+  const auto is_listed = [&](const std::string& name) { return find_node(nodes, name) != nullptr; };
+  return std::ranges::count_if(primaries, is_listed) > 1
+             ? "several nodes are primaries; primgr --status explains what to do"
+             : "";
+}
+
 // The page for browsers, web/page.html.
 constexpr std::string_view page =
 #include "page.html.inc"
@@ -392,7 +403,7 @@ void Endpoints::read_conf_ahead(const Report& report) {
   look_up_conf(process_.repmgr_confs, path, boottime());
 }
 
-// `site`: only the nodes of that site.
+// `site`: only the nodes of that site. `sections`: only the sections for an operator's own file.
 Answer Endpoints::haproxy(const Request& request) {
   std::vector<Node> nodes = node_.get_all_nodes();
   if (nodes.empty()) return {503, error_body("repmgr.nodes has not been read yet")};
@@ -401,12 +412,19 @@ Answer Endpoints::haproxy(const Request& request) {
     std::erase_if(nodes, [&](const Node& node) { return node.site != site; });
     if (nodes.empty()) return {404, error_body("repmgr.nodes has no location of that name")};
   }
+  const bool wants_sections = request.params.contains("sections");
+  if (wants_sections) {
+    const std::string obstacle =
+        find_routing_obstacle(nodes, process_.port_guess().believed_claimants(node_));
+    if (!obstacle.empty()) return {503, error_body(obstacle)};
+  }
   const Peer_Addresses peers = process_.peers.get();
   const Wait_Limiter::Slot slot(waiting_for_nodes_, request.client_address);
   const auto resolve = [&](const std::string& host, Time timeout) {
     return resolve_(host, slot ? timeout : Time::zero());
   };
-  return {200, make_haproxy_cfg(std::move(nodes), process_.config, peers, resolve),
+  const auto make = wants_sections ? make_haproxy_sections : make_haproxy_cfg;
+  return {200, make(std::move(nodes), process_.config, peers, resolve),
           "text/plain; charset=utf-8"};
 }
 

@@ -52,6 +52,12 @@ Answer get_lists(const Repmgr_Node& node, const Params& params);
 std::string make_haproxy_cfg(std::vector<Node> nodes, const Config& config,
                              const Peer_Addresses& peers, const Resolve& resolve);
 
+// `/haproxy.cfg?sections`: as make_haproxy_cfg(), but only the sections for an operator's own file,
+// made from deploy/haproxy-sections.cfg. Their names and their ports depend on `peers.port`, so
+// that they do not collide with those of another cluster on the same hosts.
+std::string make_haproxy_sections(std::vector<Node> nodes, const Config& config,
+                                  const Peer_Addresses& peers, const Resolve& resolve);
+
 // The table of endpoints, and the counters of their answers.
 //
 // Thread-safe. Votes, /cluster and /haproxy.cfg block (see get_reported_primary(), Cluster and

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdint>
+#include <iterator>
 #include <map>
 #include <set>
 
@@ -16,11 +17,14 @@ namespace primgr {
 
 namespace {
 
-constexpr std::string_view shipped =
+constexpr std::string_view shipped_file =
 #include "haproxy.cfg.inc"
     ;
+constexpr std::string_view shipped_sections =
+#include "haproxy-sections.cfg.inc"
+    ;
 
-// The example of the shipped file. It has further nodes, whose lines are left out.
+// The example of the shipped files. They have further nodes, whose lines are left out.
 constexpr std::string_view example_name = "n1", example_address = "10.0.0.1:5432",
                            example_primary = "primary1";
 
@@ -116,6 +120,7 @@ std::map<std::string, std::string> addresses_of(const std::set<std::string>& hos
   return known;
 }
 
+constexpr std::string_view example_resolvers = "resolvers system";
 constexpr std::string_view resolvers = R"(
 # Some host names did not resolve when this file was generated. HAProxy keeps querying DNS for them, and uses each node as
 # soon as it has an address. The number of retries is so high because HAProxy drops an address from /etc/hosts after the last.
@@ -152,7 +157,7 @@ std::string haproxy_time(Time time) {
   return time % 1s == 0s ? std::to_string(time / 1s) + "s" : std::to_string(time / 1ms) + "ms";
 }
 
-// The times of the shipped file are those for the default settings.
+// The times of the shipped files are those for the default settings.
 Replacements times(const Node_Settings& settings) {
   constexpr Time shortest_delay = 100ms;
   const Time delay = std::max(settings.check_delay, shortest_delay);
@@ -173,21 +178,46 @@ Replacements times(const Node_Settings& settings) {
           {"delay=10s", "delay=" + haproxy_time(default_read_delay(settings.vote_lease))}};
 }
 
-}  // namespace
+constexpr std::string_view verified_checks =
+    "check-ssl verify required ca-file /etc/haproxy/primgr-ca.crt crt /etc/haproxy/primgr.pem";
 
-std::string make_haproxy_cfg(std::vector<Node> nodes, const Config& config,
-                             const Peer_Addresses& peers, const Resolve& resolve) {
+// The options of a server for health checks over TLS. REQUIRES: primgr uses TLS.
+std::string tls_options(const Tls_Files& tls) {
+  return std::string(tls.ca.empty() ? "check-ssl verify none" : verified_checks);
+}
+
+// The port for writes of the cluster whose daemons have that port. The next one is for reads, so
+// each step from the default port moves it by two. It wraps around within the unprivileged ports
+// that Linux does not give to outgoing connections.
+int write_port_for(int peer_port) {
+  constexpr int default_write_port = 5000, lowest = 1024, range = 32768 - lowest;
+  const int offset = default_write_port - lowest + 2 * (peer_port - Peer_Addresses().port);
+  return lowest + (offset % range + range) % range;
+}
+
+// The names and ports that let the sections of several clusters share a file. The name of a
+// variable begins with that of its section.
+Replacements names_and_ports(int peer_port) {
+  const bool is_default = peer_port == Peer_Addresses().port;
+  const std::string suffix = is_default ? "" : "_" + std::to_string(peer_port);
+  const int write_port = write_port_for(peer_port);
+  return {{"postgres_write", "postgres_write" + suffix},
+          {"postgres_read", "postgres_read" + suffix},
+          {"postgres_start", "postgres_start" + suffix},
+          // HAProxy refuses a second section of the same name, and `system` is a common one.
+          {example_resolvers, "resolvers postgres_dns" + suffix},
+          {"5000", std::to_string(write_port)},
+          {"5001", std::to_string(write_port + 1)}};
+}
+
+// A shipped file with the nodes, the port and the timing of a cluster, and with the replacements
+// that only this file needs.
+std::string adapt(std::string_view shipped, Replacements general, std::vector<Node> nodes,
+                  const Config& config, const Peer_Addresses& peers, const Resolve& resolve) {
   std::erase_if(nodes, [](const Node& node) { return node.type == "witness"; });
   const std::vector<std::string> names = server_names(nodes);
-  Replacements general = times(config.node);
+  std::ranges::move(times(config.node), std::back_inserter(general));
   general.emplace_back("server port 5999", "server port " + std::to_string(peers.port));
-  const bool tls = !config.tls.cert.empty();
-  if (tls) general.emplace_back("#default-server check-ssl", "default-server check-ssl");
-  if (tls && config.tls.ca.empty()) {
-    general.emplace_back(
-        "verify required ca-file /etc/haproxy/primgr-ca.crt crt /etc/haproxy/primgr.pem",
-        "verify none");
-  }
 
   std::set<std::string> hosts;
   for (const Node& node : nodes) {
@@ -223,16 +253,34 @@ std::string make_haproxy_cfg(std::vector<Node> nodes, const Config& config,
       if (is_checked && primgr.port != peers.port) text += " port " + std::to_string(primgr.port);
       if (address == addresses.end()) {
         all_resolve = false;
-        text +=
-            " init-addr libc,none resolvers system resolve-prefer ipv4 resolve-opts allow-dup-ip";
+        text += " init-addr libc,none " + replaced(example_resolvers, general) +
+                " resolve-prefer ipv4 resolve-opts allow-dup-ip";
       } else if (address->second != database.host) {
         text += " init-addr libc," + address->second;
       }
       text += "\n";
     }
   }
-  if (!all_resolve) text += resolvers;
+  if (!all_resolve) text += replaced(resolvers, general);
   return text;
+}
+
+}  // namespace
+
+std::string make_haproxy_cfg(std::vector<Node> nodes, const Config& config,
+                             const Peer_Addresses& peers, const Resolve& resolve) {
+  Replacements tls;
+  if (!config.tls.cert.empty()) {
+    tls = {{"#default-server", "default-server"}, {verified_checks, tls_options(config.tls)}};
+  }
+  return adapt(shipped_file, std::move(tls), std::move(nodes), config, peers, resolve);
+}
+
+std::string make_haproxy_sections(std::vector<Node> nodes, const Config& config,
+                                  const Peer_Addresses& peers, const Resolve& resolve) {
+  Replacements own = names_and_ports(peers.port);
+  if (!config.tls.cert.empty()) own.emplace_back("rise 1", "rise 1 " + tls_options(config.tls));
+  return adapt(shipped_sections, std::move(own), std::move(nodes), config, peers, resolve);
 }
 
 }  // namespace primgr

@@ -96,6 +96,34 @@ TEST_CASE("/haproxy.cfg has the nodes of the cluster, or of one site") {
   CHECK(served.ask("GET", "/haproxy.cfg?site=b").status == 404);
 }
 
+TEST_CASE("/haproxy.cfg?sections answers only while clients can be routed to a primary") {
+  World world(World::named("n2"));
+  const Served served(world);
+  const auto ask = [&](const std::string& site = "") {
+    return served.ask("GET", "/haproxy.cfg?sections" + site);
+  };
+  CHECK(ask().status == 503);
+  auto nodes = make_site(3);
+  for (Node& node : nodes) node.host = "10.0.0." + std::to_string(node.id);
+  nodes[2].site = "west";
+  world.look(make_facts(nodes, true));
+  CHECK(ask().status == 503);
+  CHECK(ask("&site=west").status == 503);
+  CHECK(served.ask("GET", "/haproxy.cfg").status == 200);
+
+  world.states["n1"] = {200, R"({"state":"Primary"})", ""};
+  world.pass(1s);
+  CHECK(ask().body == read_file("deploy/haproxy-sections.cfg"));
+  CHECK(count(ask("&site=west").body, ":5432 check") == 2);
+  CHECK(ask("&site=east").status == 404);
+
+  // Each site has its own primary.
+  world.states["n3"] = world.states["n1"];
+  world.pass(1s);
+  CHECK(ask().status == 503);
+  CHECK(ask("&site=west").status == 200);
+}
+
 TEST_CASE("/leader, /read-write, /master, OPTIONS and HEAD /primary: 200 on the Primary alone") {
   World world;
   const Served served(world);

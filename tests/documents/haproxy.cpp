@@ -14,6 +14,7 @@
 #include "daemon/api/endpoints.hpp"
 #include "repmgr_node.hpp"
 #include "tests/balancer.hpp"
+#include "tests/matches.hpp"
 #include "tests/state_folder.hpp"
 #include "tests/support.hpp"
 #include "tests/world.hpp"
@@ -158,9 +159,30 @@ Node at_host(int id, const std::string& name, const std::string& host) {
   return node;
 }
 
+std::string make_sections(const std::vector<Node>& nodes, const Config& config = on_n1()) {
+  return make_haproxy_sections(nodes, config, config.peers, resolve);
+}
+
+std::vector<Node> example_nodes() {
+  return {at_host(1, "n1", "10.0.0.1"), at_host(2, "n2", "10.0.0.2"), at_host(3, "n3", "10.0.0.3")};
+}
+
 // The generated file of a node with that primgr.conf.
 std::string cfg_for(const std::string& conf) {
-  return make_cfg({at_host(1, "n1", "10.0.0.1")}, parse_config(conf, "primgr.conf"));
+  return make_cfg(example_nodes(), parse_config(conf, "primgr.conf"));
+}
+
+std::string sections_for(const std::string& conf) {
+  return make_sections(example_nodes(), parse_config(conf, "primgr.conf"));
+}
+
+// An operator's file that has those lines before its first `defaults`, and a common name for its
+// own resolvers.
+std::string in_own_file(const std::string& sections) {
+  std::string own = read_file("lab/templates/quickstart/haproxy.cfg");
+  own.erase(own.find("listen old_write\n"));
+  own.insert(own.find("\ndefaults\n") + 1, sections);
+  return own + "resolvers system\n    nameserver own 127.0.0.1:53\n";
 }
 
 // From the first `begin` to the end of its paragraph.
@@ -168,6 +190,22 @@ std::string paragraph_from(const std::string& text, const std::string& begin) {
   const auto at = text.find(begin);
   REQUIRE(at != text.npos);
   return text.substr(at, text.find("\n\n", at) - at);
+}
+
+// REQUIRES: both are for the same timing.
+void check_same_times(const std::string& sections, const std::string& cfg) {
+  const std::string writes = paragraph_from(sections, "listen postgres_write\n");
+  const std::string reads = paragraph_from(sections, "listen postgres_read\n");
+  for (const std::string& section : {writes, reads}) {
+    CHECK(check_times(section).delay() == check_times(cfg).delay());
+    CHECK(time_to_obey(check_times(section)) == time_to_obey(check_times(cfg)));
+    CHECK(after(section, "downinter") == after(cfg, "downinter"));
+  }
+  CHECK(after(writes, "timeout connect") == after(cfg, "timeout connect"));
+  CHECK(after(reads, "srvtcpka-cnt") == after(cfg, "srvtcpka-cnt"));
+  const std::string generated_reads = cfg.substr(cfg.find("\nlisten postgres_read"));
+  for (const std::string key : {"httpchk OPTIONS", "timeout connect", "tcp-ut", "check inter"})
+    CHECK_MESSAGE(after(reads, key) == after(generated_reads, key), key);
 }
 
 void check_generated_times(int check_ms, int switchover_ms) {
@@ -189,13 +227,13 @@ void check_generated_times(int check_ms, int switchover_ms) {
   CHECK(std::stoi(after(cfg, "srvtcpka-cnt")) - 1 > tolerated_silence(times));
   CHECK(seconds(after(cfg, "tcp-ut")) > 1.8 * tolerated_silence(times));
   CHECK(count(cfg, "&delay=" + std::to_string(lease + 6) + "s\n") == 1);
+  check_same_times(sections_for(conf), cfg);
 }
 
 }  // namespace
 
 TEST_CASE("/haproxy.cfg is the shipped file with the nodes of the cluster") {
-  std::vector<Node> nodes = {at_host(1, "n1", "10.0.0.1"), at_host(2, "n2", "10.0.0.2"),
-                             at_host(3, "n3", "10.0.0.3")};
+  std::vector<Node> nodes = example_nodes();
   const std::string shipped = read_file("deploy/haproxy.cfg");
   CHECK(make_cfg(nodes) == shipped);
 
@@ -294,6 +332,7 @@ TEST_CASE("/haproxy.cfg: names and hosts of the database stay text") {
   CHECK(different.size() == usable);
   CHECK(count(cfg, "\n") == count(read_file("deploy/haproxy.cfg"), "\n") + 3 * nodes.size() - 9);
   CHECK(is_taken(cfg));
+  CHECK(is_taken(in_own_file(make_sections(nodes))));
 }
 
 TEST_CASE("/haproxy.cfg: its times fit every timing") {
@@ -306,24 +345,50 @@ TEST_CASE("/haproxy.cfg: its times fit every timing") {
   CHECK(is_taken(cfg_for("vote_lease = 35s\ncheck_delay = 30s\n")));
 }
 
-TEST_CASE("the short sections have the times that are generated for README's timing") {
-  const std::string readme = read_file("README.md");
-  std::smatch printed;
-  REQUIRE(std::regex_search(readme, printed, std::regex("printf '(.*)' >>/etc/primgr.conf")));
-  const std::string cfg = cfg_for(std::regex_replace(printed.str(1), std::regex(R"(\\n)"), "\n"));
-  CHECK(tolerated_silence(check_times(cfg)) > 5);
-  const std::string writes = paragraph_from(readme, " listen postgres_write\n");
-  const std::string reads =
-      paragraph_from(read_file("doc/loadbalancer.md"), " listen postgres_read\n");
-  for (const std::string& section : {writes, reads}) {
-    CHECK(check_times(section).delay() == check_times(cfg).delay());
-    CHECK(time_to_obey(check_times(section)) == time_to_obey(check_times(cfg)));
+TEST_CASE("the manual shows the short sections that a node with the tolerant timing prints") {
+  const std::string sections =
+      sections_for("vote_lease = 14s\ncheck_delay = 7s\nswitchover_delay = 1s\n");
+  CHECK(tolerated_silence(check_times(sections)) > 5);
+  std::string block;
+  for (const std::string& line : split(sections, '\n'))
+    block += line.empty() ? "\n" : "    " + line + "\n";
+  INFO(block);
+  CHECK(count(read_file("doc/loadbalancer.md"), "?sections'\n" + block) == 1);
+}
+
+TEST_CASE("the short sections have the nodes of the cluster, but no witness") {
+  std::vector<Node> nodes = example_nodes();
+  nodes[1].host = "fd00::2";
+  nodes[2].port = 5001;
+  nodes.push_back(at_host(4, "w", "10.0.0.4"));
+  nodes.back().type = "witness";
+  const std::string sections = make_sections(nodes);
+  CHECK(count(sections, " server n2 [fd00::2]:5432 check") == 2);
+  CHECK(count(sections, " server n3 10.0.0.3:5001 check") == 2);
+  CHECK(count(sections, "10.0.0.4") == 0);
+  CHECK(is_taken(in_own_file(sections)));
+}
+
+TEST_CASE("the short sections of clusters with different ports share no name and no port") {
+  std::vector<Node> nodes = example_nodes();
+  nodes[2].host = "n3.example.invalid";
+  std::string all;
+  std::set<std::string> taken;
+  for (const int port : {5999, 6999, 6000, 5998, 15999, 5000, 1, 65535}) {
+    CAPTURE(port);
+    Config config = on_n1();
+    config.listen.port = config.peers.port = port;
+    const std::string sections = make_sections(nodes, config);
+    CHECK(count(sections, "default-server port " + std::to_string(port) + " inter") == 2);
+    const std::vector<std::string> found = matches(sections, R"((postgres_\w+|bind \S+))");
+    for (const std::string& name : std::set(found.begin(), found.end()))
+      CHECK_MESSAGE(taken.insert(name).second, name);
+    all += sections;
   }
-  for (const std::string key : {"downinter", "timeout connect"})
-    CHECK_MESSAGE(after(writes, key) == after(cfg, key), key);
-  const std::string generated_reads = cfg.substr(cfg.find("\nlisten postgres_read"));
-  for (const std::string key : {"httpchk OPTIONS", "timeout connect", "tcp-ut", "check inter"})
-    CHECK_MESSAGE(after(reads, key) == after(generated_reads, key), key);
+  CHECK(count(all, "\nlisten postgres_write\n    bind *:5000\n") == 1);
+  CHECK(count(all, "\nlisten postgres_write_6999\n    bind *:7000\n") == 1);
+  CHECK(count(all, "\nlisten postgres_read_6999\n    bind *:7001\n") == 1);
+  CHECK(is_taken(in_own_file(all)));
 }
 
 TEST_CASE("/haproxy.cfg: the checks speak TLS where primgr does") {
@@ -333,7 +398,11 @@ TEST_CASE("/haproxy.cfg: the checks speak TLS where primgr does") {
   const std::string cfg = make_cfg(nodes, config);
   CHECK(cfg.find("\n    default-server check-ssl verify none\n") != cfg.npos);
   CHECK(is_taken(cfg));
+  CHECK(count(make_sections(nodes, config), " rise 1 check-ssl verify none") == 2);
+  CHECK(is_taken(in_own_file(make_sections(nodes, config))));
   config.tls.ca = "ca";
+  CHECK(count(make_sections(nodes, config), " rise 1 check-ssl verify required ca-file /etc/") ==
+        2);
   CHECK(make_cfg(nodes, config)
             .find("\n    default-server check-ssl verify required ca-file /etc/haproxy/") !=
         cfg.npos);
@@ -350,7 +419,7 @@ TEST_CASE("each row of times in doc/loadbalancer.md has its sum, and fits togeth
     for (std::istringstream row(line.substr(1)); std::getline(row, line, '|');) {
       cells.push_back(line);
     }
-    REQUIRE(cells.size() == 7);
+    REQUIRE(cells.size() == 6);
     std::string cfg;
     for (std::sregex_iterator at(cells[0].begin(), cells[0].end(), cell), end; at != end; ++at) {
       const std::string setting = (*at)[1];
@@ -372,14 +441,12 @@ TEST_CASE("each row of times in doc/loadbalancer.md has its sum, and fits togeth
     ++rows;
     REQUIRE(std::regex_search(cells[1], found, sum));
     CHECK(tolerated_silence(times) == doctest::Approx(seconds(found.str(1) + found.str(2))));
-    REQUIRE(values.size() >= 3);
-    if (values.size() > 3) CHECK(time_to_obey(times) < seconds(values[3]));
+    REQUIRE(values.size() >= 2);
+    if (values.size() > 2) CHECK(time_to_obey(times) < seconds(values[2]));
     const Config config =
         parse_config("check_delay = " + values[0] + "\nvote_lease = " + values[1] + "\n", "it");
     CHECK(times.delay() <= seconds(values[0]));
     CHECK(config.node.vote_lease >= config.node.check_delay + 3s);
-    // Or reads stop when the host of the primary is lost.
-    CHECK(seconds(values[2]) == std::max(10., seconds(values[1]) + 6));
   }
   CHECK(rows == 5);
   CHECK(impossible == 1);

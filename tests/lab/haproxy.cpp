@@ -1,5 +1,5 @@
 // deploy/haproxy.cfg and what belongs to it, with a real HAProxy: each of its lines does what its
-// comment says. What it has in common with README's lines is in haproxy_events.cpp.
+// comment says. What it has in common with the short sections is in haproxy_events.cpp.
 
 #include <doctest/doctest.h>
 

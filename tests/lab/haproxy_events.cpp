@@ -1,6 +1,5 @@
-// The same events for both configurations that we hand out: the short sections of README.md and
-// doc/loadbalancer.md, and the generated file. Each shares its HAProxy with an operator's web
-// servers.
+// The same events for both configurations that we hand out: the short sections and the generated
+// file. Each shares its HAProxy with an operator's web servers.
 
 #include <doctest/doctest.h>
 
@@ -35,30 +34,30 @@ struct Configuration {
   bool reads_fall_back = false;
 };
 
-// The first block of code on a page that shows haproxy.cfg.
-std::string lines_of(const std::string& page) {
-  const std::string text = primgr::read_file(page);
-  const auto begin = text.find("    # /etc/haproxy/haproxy.cfg\n");
-  REQUIRE(begin != std::string::npos);
-  return text.substr(begin, text.find("\n\n", begin) + 1 - begin);
-}
-
 // A few of them delay the first checks of the nodes. With many, those begin almost together.
 std::string web_servers(const std::string& backend, int number) {
   return "backend " + backend + "\n    server-template web " + std::to_string(number) +
          " 127.0.0.1:8080 check inter 30s\n";
 }
 
-// The lab's haproxy.cfg and its conf.d, edited as README.md says.
-Configuration short_sections() {
+// The lab's haproxy.cfg and its conf.d, edited as the comments of the sections say.
+Configuration short_sections(const std::string& sections, double check_delay) {
   std::string own = primgr::read_file("lab/templates/quickstart/haproxy.cfg");
   own.erase(own.find("listen old_write\n"));
-  own.insert(own.find("\ndefaults\n") + 1, lines_of("README.md") + lines_of("doc/loadbalancer.md"));
+  own.insert(own.find("\ndefaults\n") + 1, sections);
   // Front expects these two paths.
   own += "global\n    stats socket /run/haproxy.sock level admin\n    # /run/haproxy.state\n";
   return {.text = own + primgr::read_file("lab/templates/quickstart/haproxy-wiki.cfg"),
-          .check_delay = tolerant_delay,
+          .check_delay = check_delay,
           .reads_fall_back = false};
+}
+
+Configuration fast_short_sections() {
+  return short_sections(primgr::read_file("deploy/haproxy-sections.cfg"), fast_delay);
+}
+
+Configuration tolerant_short_sections() {
+  return short_sections(tolerant_haproxy_sections(), tolerant_delay);
 }
 
 Configuration generated_file(const std::string& text, double check_delay) {
@@ -79,15 +78,6 @@ std::string with_setting(std::string text, const std::string& before, const std:
     text.replace(at, before.size(), after);
   }
   return text;
-}
-
-Configuration fast_short_sections() {
-  Configuration fast = short_sections();
-  fast.text = with_setting(fast.text, "inter 500ms fastinter 40ms downinter 150ms fall 11",
-                           "inter 150ms fastinter 100ms fall 3");
-  fast.text = with_setting(fast.text, "/nowhere check inter 1s", "/nowhere check inter 300ms");
-  fast.check_delay = fast_delay;
-  return fast;
 }
 
 // ---- what the events share ----------------------------------------------------------------------
@@ -386,7 +376,8 @@ TEST_CASE("HAProxy events: the generated file protects clients beside an operato
 }
 
 TEST_CASE("HAProxy events: the tolerant short sections bear silence, and obey a refusal") {
-  if (lab_possible("the tolerant short sections")) play_events(tolerant_events, short_sections());
+  if (lab_possible("the tolerant short sections"))
+    play_events(tolerant_events, tolerant_short_sections());
 }
 
 TEST_CASE("HAProxy events: the tolerant generated file bears silence, and obeys a refusal") {
@@ -397,7 +388,8 @@ TEST_CASE("HAProxy events: the tolerant generated file bears silence, and obeys 
 TEST_CASE("the short sections log their clients where the operator's file says") {
   if (!lab_possible("the log of the short sections")) return;
   const Fake_Cluster cluster;
-  Front front(whole_file("global\n    log stdout format raw local0\n" + short_sections().text));
+  Front front(
+      whole_file("global\n    log stdout format raw local0\n" + tolerant_short_sections().text));
   start_plainly(front);
   open_session(write_port, "n1");
   open_session(read_port, "n2");

@@ -228,13 +228,25 @@ std::string Clients::seen() const {
 
 // ---- HAProxy ------------------------------------------------------------------------------------
 
-std::string tolerant_haproxy_cfg() {
+namespace {
+
+std::string with_tolerant_timing(decltype(primgr::make_haproxy_cfg)& make) {
   std::vector<primgr::Node> nodes = {make_node(1, "n1"), make_node(2, "n2"), make_node(3, "n3")};
   for (primgr::Node& node : nodes) node.host = "10.0.0." + std::to_string(node.id);
   const primgr::Config config = primgr::parse_config(
       "vote_lease = 14s\ncheck_delay = 7s\nswitchover_delay = 1s\n", "primgr.conf");
   const auto resolve = [](const std::string& host, primgr::Time) { return std::vector{host}; };
-  return primgr::make_haproxy_cfg(nodes, config, config.peers, resolve);
+  return make(nodes, config, config.peers, resolve);
+}
+
+}  // namespace
+
+std::string tolerant_haproxy_cfg() {
+  return with_tolerant_timing(primgr::make_haproxy_cfg);
+}
+
+std::string tolerant_haproxy_sections() {
+  return with_tolerant_timing(primgr::make_haproxy_sections);
 }
 
 void Front::configure(const Edits& edits) {

@@ -134,6 +134,8 @@ void end_child(int pid);
 
 // The file that the nodes of a Fake_Cluster would generate with the tolerant timing.
 std::string tolerant_haproxy_cfg();
+// Their answer to /haproxy.cfg?sections.
+std::string tolerant_haproxy_sections();
 
 // A HAProxy that runs deploy/haproxy.cfg as Debian's unit does, except for the edits. An edit is a
 // text and its replacement. Only the first occurrence is replaced.
