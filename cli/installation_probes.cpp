@@ -53,7 +53,8 @@ ops::Peer_Daemon ask_peer_daemon(const ops::Agent& agent, const Node& peer) {
   lists::Scope scope;
   if (!status.votes_for_cluster()) scope.site = peer.site;
   const auto lists = read_lists_reply(get(print_question({peer, Lists_Question{scope}})));
-  if (lists && !lists->served.held.current.number) return result(Peer_Kind::new_daemon);
+  if (lists && !lists->served.held.current.number)
+    return result(status.is(State::down) ? Peer_Kind::absent : Peer_Kind::new_daemon);
   if (!status.timing) return result(Peer_Kind::unclear, "it runs a version before 2.12.0");
   if (!lists) return result(Peer_Kind::unclear, "its response to /lists is not valid");
   return {.name = peer.name, .kind = Peer_Kind::member, .timing = *status.timing};

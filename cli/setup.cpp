@@ -107,7 +107,9 @@ class Setup_Run : Reporter {
     } catch (const ops::Plan_Error& error) {
       applied_ = started_ - 1;
       std::cerr << ops::print_log(error.log);
-      throw std::runtime_error(error.what() + (" Correct that, and run " + command_name(options_)) +
+      throw std::runtime_error(error.what() +
+                               (" Correct that, and run " + command_name(options_) +
+                                (options_.timing.empty() ? "" : " --timing " + options_.timing)) +
                                " again");
     }
     if (options_.remove) return;

@@ -68,6 +68,12 @@ void add_next_steps(const Inputs& inputs, const Timing& timing, Plan& plan) {
               " of the package, which differs from this program. To upgrade, install a newer "
               "package.");
   }
+  if (has_action(plan, "program") && !host.agent.other_units.empty()) {
+    plan.note(
+        "Run --install with the --config of each other cluster too, or its daemon keeps running "
+        "the previous program: " +
+        joined(host.agent.other_units) + ".");
+  }
   const bool is_new = has_action(plan, "timing") || has_task(plan, "timing");
   plan.note(host.name() + (is_new ? " gets " : " has ") + describe_timing(timing) + ". " +
             describe_price(timing));
@@ -78,8 +84,8 @@ void add_next_steps(const Inputs& inputs, const Timing& timing, Plan& plan) {
   std::string check = "`" + quote_command(host.primgr_command({"--status"})) +
                       "` must end in HEALTHY, with the votes of all nodes.";
   if (const Strings missing = find_missing_settings(inputs); !missing.empty()) {
-    check += " It will report DEGRADED, and say what to set, until " + host.repmgr.conf_path +
-             " has " + joined(missing, " and ") + ".";
+    check += " It will report DEGRADED, with the steps, until you give repmgr " +
+             joined(missing, " and ") + ".";
   }
   plan.note(check);
 }

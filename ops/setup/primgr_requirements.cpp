@@ -58,10 +58,10 @@ void check_names_for_systemd(const Host& host) {
     throw Input_Error(agent.config_path +
                       ": primgr.service already has the default port: set listen to another one");
   }
-  for (const char* hidden : {"/home/", "/root/", "/tmp/", "/var/tmp/"}) {
-    if (!host.has_systemd || !agent.config_path.starts_with(hidden)) continue;
-    throw Input_Error(agent.config_path + ": the service cannot see " + hidden +
-                      ": move the file to /etc/primgr/");
+  if (host.is_hidden_from_service(agent.config_path)) {
+    throw Input_Error(
+        agent.config_path +
+        ": the service cannot see /home/, /root/ or /tmp/: move the file to /etc/primgr/");
   }
 }
 
@@ -137,6 +137,19 @@ std::string planned_user(const Host& host) {
   return name;
 }
 
+// A new daemon of the health check gets the user of another cluster's, which may not suit it.
+void check_shared_user(const Inputs& inputs, const std::string& user) {
+  const Host& host = inputs.host;
+  const Agent& agent = host.agent;
+  const bool suits = user == host.postgres.owner.name || agent.config.has_conninfo ||
+                     (user == primgr_name && inputs.database().has_daemon_role);
+  if (suits || agent.unit.active || agent.other_units.empty()) return;
+  throw Input_Error("the daemons of a host must share a user, and " + agent.other_units.front() +
+                    " runs as " + user + ", which is not the owner of this server. Install or " +
+                    "disable that service first, or set a conninfo for that user in " +
+                    agent.config_path);
+}
+
 void compare_unit(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const Agent& agent = host.agent;
@@ -145,7 +158,9 @@ void compare_unit(const Inputs& inputs, Plan& plan) {
   const std::string path = unit_path(agent), drop_ins = drop_in_directory(agent);
   const std::string present = host.file({}, path).text.value_or("");
   const std::string user = planned_user(host);
-  if (!host.installs_health_check) {
+  if (host.installs_health_check) {
+    check_shared_user(inputs, user);
+  } else {
     if (postpone_change_of_user(inputs, plan)) return;
     remove_owner_from_drop_ins(host, restart, plan);
   }
@@ -246,8 +261,10 @@ void compare_configuration(const Inputs& inputs, Plan& plan) {
       reads_repmgr_conf ? local_conninfo(repmgr.conf.conninfo) : Node_Settings().conninfo;
   const std::string actual = local_conninfo(repmgr.conf.conninfo, host.postgres.socket);
   const bool is_owner = planned_user(host) == host.postgres.owner.name;
-  const bool needs_conninfo = !config.has_conninfo && !(is_owner && reads_repmgr_conf) &&
-                              conninfo_values(actual) != conninfo_values(found);
+  const bool finds_socket =
+      is_owner && reads_repmgr_conf && !host.is_hidden_from_service(host.postgres.data_directory);
+  const bool needs_conninfo =
+      !config.has_conninfo && !finds_socket && conninfo_values(actual) != conninfo_values(found);
   if (needs_conninfo)
     set.settings.emplace_back("conninfo", is_owner ? with_own_role(inputs, actual) : actual);
 
@@ -279,9 +296,9 @@ void compare_service(const Inputs& inputs, Plan& plan) {
   if (!will_exist && !host.file({}, unit_path(agent)).exists) return;  // its file is kept
   // A daemon that has run would keep the default timing.
   if (!unit.active && has_task(plan, "timing")) {
-    plan.add(
-        Task{.description = "primgr is not started until it has its timing. Run this again then.",
-             .commands = {setup_command(inputs)}});
+    plan.add(Task{.description =
+                      "primgr is not started until it has its timing. Then run this command again.",
+                  .commands = {setup_command(inputs)}});
     return;
   }
   if (!unit.active) {
@@ -292,7 +309,10 @@ void compare_service(const Inputs& inputs, Plan& plan) {
                     Follow_Up::restart_primgr});
     return;
   }
-  const bool is_replaced = agent.is_packaged && has_action(plan, "unit");
+  const bool is_replaced = std::ranges::any_of(plan.actions(), [](const Action& action) {
+    const auto* control = std::get_if<Control_Unit>(&action.operation);
+    return action.requirement == "unit" && control && control->verb == Strings{"disable"};
+  });
   if (!unit.enabled || is_replaced) {
     plan.add(Action{"Start primgr at each boot", {}, Control_Unit{{"enable"}, unit.name}});
   }

@@ -37,8 +37,9 @@ void remove_service(const Host& host, Plan& plan) {
   const auto remove = [&](const std::string& what, const std::string& path, Follow_Ups needs = {}) {
     plan.add(Action{"Remove " + what, {}, Remove_Path{path}, std::move(needs)});
   };
-  // Purging the package stops its primgr.service.
-  const bool is_left_to_package = agent.is_packaged && is_last && !is_instance;
+  // Purging the package stops its primgr.service, but would leave the drop-in of --install.
+  const bool is_left_to_package =
+      agent.is_packaged && is_last && !is_instance && !host.installs_health_check;
   if (!is_left_to_package && (agent.unit.active || agent.unit.enabled)) {
     plan.add(Action{"Stop and disable primgr",
                     {},
@@ -54,6 +55,12 @@ void remove_service(const Host& host, Plan& plan) {
       } else if (is_instance) {
         remove("this cluster's state", directory + "/" + agent.instance);
       }
+    }
+    // The directory has the state of the other clusters too. A membership that stayed would keep a
+    // later installation from choosing a timing.
+    if (!is_last && !is_instance) {
+      for (const std::string name : {"voters", "history", "keys"})
+        remove("this cluster's " + name, "/var/lib/primgr/" + name);
     }
   }
   if (is_last && !agent.is_packaged) {

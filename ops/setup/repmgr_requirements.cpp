@@ -188,19 +188,18 @@ bool has_fallback_in_script(const Host& host, const std::string& command) {
 void leave_fallback_to_operator(const Host& host, const std::string& command, bool is_single,
                                 Plan& plan) {
   const std::string why =
-      "repmgr cannot follow if the primary fails in the middle of a WAL record. To continue then, "
-      "give the follow_command in ";
+      "repmgr cannot follow if the primary fails in the middle of a WAL record. ";
   const std::string for_script =
       " If it runs a script, put those two calls inside the script instead, as the manual's "
       "failover.md shows.";
   const std::string& path = host.repmgr.conf_path;
   if (!host.installs_health_check) {
-    return plan.note(why + path + " the form `" + with_follow_fallback(host, "YOUR_COMMAND") +
-                     "`." + for_script);
+    return plan.note(why + "To continue then, give the follow_command in " + path + " the form `" +
+                     with_follow_fallback(host, "YOUR_COMMAND") + "`." + for_script);
   }
   const std::string line = with_follow_fallback(host, is_single ? command : "YOUR_COMMAND");
   plan.add(
-      Task{.description = why + path + " two calls of primgr, and reload repmgrd." + for_script,
+      Task{.description = why + "primgr can, if you set this line and reload repmgrd." + for_script,
            .file = host.repmgr.conf.files.at("follow_command"),
            .lines = summarize(Set_Keys{path, Syntax::repmgr, {{"follow_command", line}}}).lines});
 }
@@ -220,8 +219,10 @@ void compare_follow_fallback(const Inputs& inputs, Plan& plan) {
   const bool is_single = parts && parts->size() == 1 && command.find('#') == command.npos &&
                          !trimmed(command).ends_with('&');
   if (is_single && is_plain_follow(command)) {
-    plan.set_repmgr_keys("Let primgr follow the new primary if repmgr refuses to",
-                         {{"follow_command", with_follow_fallback(host, command)}});
+    const bool is_set =
+        plan.set_repmgr_keys("Let primgr follow the new primary if repmgr refuses to",
+                             {{"follow_command", with_follow_fallback(host, command)}});
+    if (!is_set && host.installs_health_check) plan.add(Task{"Then reload repmgrd."});
   } else {
     leave_fallback_to_operator(host, command, is_single, plan);
   }

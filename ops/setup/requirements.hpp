@@ -21,7 +21,7 @@ namespace primgr::ops {
 struct Peer_Daemon {
   enum class Kind {
     silent,      // not even its host
-    absent,      // the connection is refused
+    absent,      // it refuses the connection, or only a package has started it, so it is Down
     new_daemon,  // it has no membership yet
     member,
     unclear,  // an older version, another program, or another node's daemon

@@ -5,6 +5,7 @@
 
 #include "base/error.hpp"
 #include "base/text.hpp"
+#include "config/repmgrd_times.hpp"
 #include "config/timing.hpp"
 #include "ops/host/inspection/saved_nodes.hpp"
 
@@ -48,11 +49,21 @@ bool has_timing_key(const Host& host) {
 }
 
 // The Debian package starts the daemon at once. If the cluster has the role primgr, a new node then
-// stores the membership before any command can give it a timing.
+// stores the membership before any command can give it a timing. The marks of a command are root's
+// copy of the nodes, and the calls in follow_command.
 bool was_only_started_by_package(const Host& host) {
   const Agent& agent = host.agent;
   return agent.is_packaged && agent.unit.user == primgr_name &&
-         !host.file({}, saved_nodes_path(agent)).exists;
+         !host.file({}, saved_nodes_path(agent)).exists &&
+         !has_follow_fallback(host.repmgr.conf.value("follow_command"));
+}
+
+// There is no membership until every node has a daemon, and --timing fast leaves no key. So until
+// then, only the installed service shows that the defaults were chosen.
+Timing_Choice choose_for_new_cluster(const Host& host) {
+  const bool is_installed = host.agent.unit.active && !was_only_started_by_package(host);
+  return {host.installs_health_check && !is_installed ? tolerant_timing : default_timing,
+          Timing_Source::new_cluster};
 }
 
 Timing_Choice find_timing_of_cluster(const Inputs& inputs) {
@@ -71,10 +82,7 @@ Timing_Choice find_timing_of_cluster(const Inputs& inputs) {
     return unknown(first->name + " has " + describe_timing(first->timing) + ", but " + peer.name +
                    " has " + describe_timing(peer.timing));
   }
-  if (!first) {
-    return {inputs.host.installs_health_check ? tolerant_timing : default_timing,
-            Timing_Source::new_cluster};
-  }
+  if (!first) return choose_for_new_cluster(inputs.host);
   if (is_accepted(inputs.host, first->timing)) return {first->timing, Timing_Source::cluster};
   return unknown(first->name + " has " + describe_timing(first->timing) + ", which " +
                  inputs.host.agent.config_path + " cannot have");
@@ -109,8 +117,8 @@ void compare_timing(const Inputs& inputs, Plan& plan) {
     const std::string why = "the timing of the cluster is not known, because " + doubt + ". ";
     if (host.installs_health_check) {
       throw std::runtime_error(why +
-                               "Correct that, or name the timing with --timing tolerant or "
-                               "--timing fast");
+                               "To install nonetheless, give --timing tolerant or --timing fast. A "
+                               "node without vote_lease in its primgr.conf has the fast timing");
     }
     plan.warnings.push_back(why +
                             "This node gets the fast timing. If the others have another "

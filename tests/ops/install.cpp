@@ -5,6 +5,7 @@
 #include <set>
 
 #include "base/error.hpp"
+#include "config/repmgrd_times.hpp"
 #include "config/timing.hpp"
 #include "ops/host/actions/plan_output.hpp"
 #include "ops/setup/next_steps.hpp"
@@ -110,6 +111,9 @@ TEST_CASE("--install sets a conninfo only if the owner's daemon cannot find the 
   node.host.postgres.socket = {{"host", "/tmp"}, {"port", "5432"}};
   CHECK(count(node.print_row("unit").actions, "PrivateTmp=no") == 1);
   CHECK(node.print_row("configuration").all().empty());
+  node.host.postgres.data_directory = "/home/postgres/data";
+  CHECK(count(node.print_row("configuration").actions, "host=/tmp") == 1);
+  node.host.postgres.data_directory = "/data";
   node.host.repmgr.is_readable_by_daemon = false;
   const std::string actions = node.print_row("configuration").actions;
   CHECK_MESSAGE(count(actions, "user=postgres") == 1, actions);
@@ -191,7 +195,39 @@ TEST_CASE("a new node whose package has started the daemon still takes the clust
     CHECK(count(node.print_row("timing").actions, "vote_lease = '14s'") == (has_members ? 1 : 0));
     node.files["/var/lib/primgr-nodes"].exists = true;
     CHECK(node.print_row("timing").all().empty());
+    node.files.erase("/var/lib/primgr-nodes");
+    node.set_repmgr_key("follow_command", with_follow_fallback("repmgr standby follow", "primgr"));
+    CHECK(node.print_row("timing").all().empty());
   }
+}
+
+TEST_CASE("a second run keeps the fast timing before the cluster has a membership") {
+  New_Node node;
+  node.host.agent.unit = {.name = "primgr", .exists = true, .active = true, .user = "postgres"};
+  CHECK(node.print_row("timing").all().empty());
+  node.host.agent.is_packaged = true;
+  node.host.agent.unit.user = "primgr";
+  CHECK(is_same_timing(node.planned_timing(), tolerant_timing));
+}
+
+TEST_CASE("--install refuses the user of another cluster's daemon if that could not log in") {
+  New_Node node;
+  node.host.agent.other_units = {"primgr@first"};
+  CHECK_NOTHROW(node.plan());
+  for (const char* user : {"other_owner", "primgr"}) {
+    node.host.agent.daemon_user = ops::User{user, 900};
+    CHECK_THROWS_WITH_AS(node.plan(), doctest::Contains("primgr@first runs as"), Input_Error);
+  }
+  node.database().has_daemon_role = true;
+  CHECK_NOTHROW(node.plan());
+}
+
+TEST_CASE("the removal of a host's first cluster deletes its membership, and no other") {
+  New_Node node;
+  node.host.agent.other_units = {"primgr@second"};
+  node.files["/var/lib/primgr"].exists = node.files["/var/lib/primgr/voters"].exists = true;
+  CHECK(count(node.print_removal().actions, "rm -r /var/lib/primgr") == 1);
+  CHECK(count(node.print_removal().actions, "rm -r /var/lib/primgr/voters") == 1);
 }
 
 TEST_CASE("the daemon is not started while the timing is left to the operator") {
@@ -207,7 +243,7 @@ TEST_CASE("--install ends with the timing, its price, and what is next") {
   const std::string text = node.print_next_steps();
   for (const char* part :
        {"root@n1,n3# primgr --install --timing tolerant", "the tolerant timing", "at least 7s",
-        "http://n2:5999/haproxy.cfg?sections", "has pg_bindir and timeouts in conninfo"}) {
+        "http://n2:5999/haproxy.cfg?sections", "repmgr pg_bindir and timeouts in conninfo"}) {
     CHECK_MESSAGE(count(text, part) == 1, text);
   }
   CHECK(count(text, "firewall") == 0);

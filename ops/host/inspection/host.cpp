@@ -43,6 +43,12 @@ bool Host::is_config_hidden_from_owner() const {
   return config.exists && !config.text;
 }
 
+bool Host::is_hidden_from_service(const std::string& path) const {
+  return has_systemd &&
+         std::ranges::any_of(Strings{"/home/", "/root/", "/tmp/", "/var/tmp/"},
+                             [&](const std::string& hidden) { return path.starts_with(hidden); });
+}
+
 Loss_Limit Host::loss_limit() const {
   return read_validation_command(repmgr.conf.value(validation_key)).limit;
 }

@@ -58,6 +58,7 @@ struct Database_Facts {
   std::vector<Registered_Node> nodes = {};  // by node_id
   Hba hba = {};                             // for the role primgr
   int repmgrd_pid = 0;                      // as repmgrd has registered it; 0: it does not run
+  bool has_daemon_role = false;             // there is a role primgr
 
   // Empty if this version of PostgreSQL has no such setting.
   std::string setting(const std::string& name) const;
@@ -199,6 +200,8 @@ struct Host {
   }
   // Whether the server's owner cannot read primgr.conf, and so cannot run primgr.
   bool is_config_hidden_from_owner() const;
+  // Whether the sandbox of primgr's service hides that path.
+  bool is_hidden_from_service(const std::string& path) const;
   // The value of --max-loss.
   Loss_Limit loss_limit() const;
   // The path of one of PostgreSQL's programs. Throws Plan_Error if it is not installed.

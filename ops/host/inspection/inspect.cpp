@@ -91,8 +91,7 @@ bool has_only_package_user(const Host& host) {
   const Agent& agent = host.agent;
   const std::optional<Database_Facts>& database = host.postgres.database;
   return agent.is_packaged && agent.unit.user == primgr_name && !agent.config.has_conninfo &&
-         database &&
-         host.query({database->superuser, "SELECT to_regrole('primgr') IS NULL"}) == Rows{{"t"}};
+         database && !database->has_daemon_role;
 }
 
 // The state directories of a host's clusters are nested, so their daemons have to share a user.
@@ -106,12 +105,10 @@ User choose_health_check_user(const Host& host) {
   return keeps_user ? *agent.daemon_user : host.postgres.owner;
 }
 
-// The daemon runs in a sandbox without /home and /tmp. Until its user exists, nobody stands in.
+// Until the daemon's user exists, nobody stands in.
 bool daemon_can_read(const Host& host) {
   const std::string& path = host.repmgr.conf_path;
-  for (const char* hidden : {"/home/", "/root/", "/tmp/", "/var/tmp/"}) {
-    if (host.has_systemd && path.starts_with(hidden)) return false;
-  }
+  if (host.is_hidden_from_service(path)) return false;
   // --setup moves the daemon of the health check to its own user.
   const Agent& agent = host.agent;
   const bool keeps_user =

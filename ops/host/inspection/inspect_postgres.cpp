@@ -148,7 +148,7 @@ Database_Facts read_database(const Host& host) {
                                                   : find_superuser(host)};
   const Login& login = facts.superuser;
   const std::vector<Query_Result> results = run_queries(
-      {{login, "SELECT pg_is_in_recovery()"},
+      {{login, "SELECT pg_is_in_recovery(), to_regrole('primgr') IS NOT NULL"},
        {login, "SELECT name, setting, source = 'default' FROM pg_settings"},
        {login,
         "SELECT node_id, node_name, type, location, conninfo, repluser, upstream_node_id, active, "
@@ -159,7 +159,8 @@ Database_Facts read_database(const Host& host) {
   for (const Query_Result& result : results) {
     if (!result.error.empty()) throw std::runtime_error("cannot query the server: " + result.error);
   }
-  facts.in_recovery = results[0].rows == Rows{{"t"}};
+  facts.in_recovery = results[0].rows.at(0).at(0) == "t";
+  facts.has_daemon_role = results[0].rows.at(0).at(1) == "t";
   for (const Strings& row : results[1].rows) {
     facts.settings[row.at(0)] = {row.at(1), row.at(2) == "t"};
   }
