@@ -68,7 +68,8 @@ lab-deps: ; @lab/lab deps
 
 # Ubuntu has Chromium as a snap only; there the test of the page is skipped.
 test-deps: lab-deps
-	@tools/install-packages keepalived pgbackrest pgbouncer ansible-core $$(grep -qx ID=ubuntu /etc/os-release || echo chromium chromium-driver)
+	@tools/install-packages keepalived pgbackrest pgbouncer ansible-core vde-switch vde-wirefilter \
+	  $$(grep -qx ID=ubuntu /etc/os-release || echo chromium chromium-driver)
 
 PROMTOOL = $(TOP)/promtool/promtool
 
@@ -169,7 +170,6 @@ check-rehearsal: need-root primgr lab-deps ## leave the rehearsal running for 30
 	@tests/lab/rehearsal_cost.sh
 
 check-quiet: need-root primgr test-deps ## do routine work on a cluster with a lossy link, and look for false alarms: LEVEL=managed
-	@tools/install-packages vde-switch vde-wirefilter
 	@for level in $(or $(LEVEL),health-check managed); do tests/lab/quiet_cluster.sh $$level || exit; done
 
 HARM_SECONDS = 600
