@@ -208,18 +208,16 @@ constexpr std::size_t client_stack = 3 * 1024 * 1024;
 #endif
 constexpr std::size_t max_client_threads = 2048;  // more requests wait for a thread
 
-// Ends requests whose time is over, or that nobody waits for any more: it shuts their sockets down.
-// It is needed because cpp-httplib's timeouts apply to a server that is silent. They do not apply
-// to a server that sends a byte from time to time and never ends. Thread-safe; nothing blocks while
-// the mutex is held.
+// Ends requests whose time is over: it shuts their sockets down. It is needed because cpp-httplib's
+// timeouts apply to a server that is silent. They do not apply to a server that sends a byte from
+// time to time and never ends. Thread-safe; nothing blocks while the mutex is held.
 class Watchdog {
  public:
   // A request. It is watched while this object exists.
   struct Call {
     // Throws std::bad_alloc.
-    Call(Watchdog& watchdog, std::string what, Time timeout, std::uint64_t question = 0)
+    Call(Watchdog& watchdog, std::string what, Time timeout)
         : target(std::move(what)),
-          number(question),
           deadline(std::chrono::steady_clock::now() + timeout),
           watchdog_(watchdog) {
       const Mutex_Lock lock(watchdog.mutex_);
@@ -244,10 +242,9 @@ class Watchdog {
     }
 
     const std::string target;
-    const std::uint64_t number;  // of the question; 0: it is none
     const Deadline deadline;
     Time connect_limit = Time::max();   // for TCP, at each address
-    std::atomic<bool> aborted = false;  // it is late, or was dropped
+    std::atomic<bool> aborted = false;  // its deadline has passed
     Watchdog& watchdog_;
     // A duplicate, because cpp-httplib may close its own at any time. Guarded by the mutex of the
     // Watchdog, and for it alone.
@@ -260,13 +257,6 @@ class Watchdog {
     const Mutex_Lock lock(mutex_);
     ending_ = true;
     changed_.notify_all();
-  }
-
-  void drop(std::uint64_t number) {
-    const Mutex_Lock lock(mutex_);
-    for (Call* call : calls_) {
-      if (call->number == number) shut_down(*call);
-    }
   }
 
  private:
@@ -317,8 +307,7 @@ Http_Reply get(Watchdog::Call& call, const Tls& tls, const Target& from, Time co
   });
   // If a body has no Content-Length, cpp-httplib takes the end of an aborted connection for the end
   // of the body.
-  const bool aborted = call.aborted;
-  if (response && !aborted) {
+  if (response && !call.aborted) {
     reply.status = response->status;
     reply.authentication = response->get_header_value(authentication_header);
     return reply;
@@ -326,7 +315,6 @@ Http_Reply get(Watchdog::Call& call, const Tls& tls, const Target& from, Time co
   const httplib::Error error = response.error();
   const Deadline now = std::chrono::steady_clock::now();
   const bool late = now + 5ms >= call.deadline || error == httplib::Error::ConnectionTimeout;
-  if (aborted && !late) return no_reply(Cause::awaited);
   if (late && !too_long) return no_reply(Cause::timed_out);
   if (error == httplib::Error::Connection && !from.ip.empty()) {
     const Time limit = std::min<Time>(2 * (now - began) + 50ms, call.deadline - now);
@@ -362,8 +350,8 @@ class Httplib_Client : public Http_Client {
     done(no_reply("out of memory"));
   }
   void ask(const Question& question, Time timeout, std::function<void(Replied)> done) override try {
-    const auto call = std::make_shared<Watchdog::Call>(watchdog_, print_question(question), timeout,
-                                                       question.number);
+    const auto call =
+        std::make_shared<Watchdog::Call>(watchdog_, print_question(question), timeout);
     // TCP repeats a lost SYN only after a second. By then, the votes from before a silence of 5 s
     // can have expired, even with the tolerant timing. A request takes two round trips, so half of
     // its time suffices to connect, and the voter is then asked again.
@@ -372,7 +360,6 @@ class Httplib_Client : public Http_Client {
   } catch (const std::bad_alloc&) {
     done(read_reply(question, no_reply("out of memory")));
   }
-  void drop(std::uint64_t number) override { watchdog_.drop(number); }
   void use_addresses(Peer_Addresses addresses) override { places_.use(std::move(addresses)); }
   void remember(const Addresses& addresses) override { places_.remember(addresses); }
 

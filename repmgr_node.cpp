@@ -235,9 +235,6 @@ void Repmgr_Node::pass(const Event& event) {
       throw;
     }
   }
-  for (const std::uint64_t number : effects.drop) {
-    if (environment_.drop) environment_.drop(number);
-  }
 }
 
 void Repmgr_Node::take_reply(Replied&& reply, Time asked_at) noexcept {
@@ -259,9 +256,7 @@ void Repmgr_Node::take_reply(Replied&& reply, Time asked_at) noexcept {
 bool Repmgr_Node::poll_other_nodes(const std::vector<Node>& nodes_to_poll,
                                    const std::string& candidate_node,
                                    std::size_t num_in_consensus) {
-  for (const Phase phase : {Phase::votes, Phase::late}) {
-    pass(Turn{phase, "", false, nodes_to_poll});
-  }
+  pass(Turn{Phase::votes, "", false, nodes_to_poll});
   return read([&](const Core& core, Now now) {
     const Node* self = find_node(core.nodes, candidate_node);
     if (!self) return false;
@@ -384,8 +379,8 @@ bool Repmgr_Node::settled(bool cluster) const {
   const Mutex_Lock lock(mutex_);
   if (cluster && !core_.all_answered(Question_Kind::state)) return false;
   const Now at = now();
-  const Time patience = core_.straggler_timeout();
   // The wait for a primary that is gone is shorter than for other nodes.
+  const Time patience = settings_.peer_timeout / 4;
   const Node* primary = settings_.asks_for_votes ? core_.followed() : nullptr;
   if (primary && !core_.members[primary->id].poll(Question_Kind::state).answered &&
       at.time < journal_.state_since().value_or(Time::max() - patience) + patience) {

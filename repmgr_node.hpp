@@ -40,7 +40,6 @@ struct Node_Settings : Core_Settings, Database_Settings {};
 // ask, clock and log must not be empty.
 struct Node_Environment {
   Ask_Peer ask;
-  Drop_Question drop;
   Resolve resolve;  // resolves the database's host; empty: libpq resolves it
   Clock clock = boottime;
   std::vector<Clock> other_clocks;  // for Stop_Detector
@@ -188,7 +187,7 @@ class Repmgr_Node {
   void notice_stop();
   void decide();
   void review_keys();
-  // Passes an event to the core, with the present time, and sends and drops questions.
+  // Passes an event to the core, with the present time, and sends the questions.
   void pass(const Event& event);
   // Passes an event to the core. Begins a query of the database or a turn if that is an effect; the
   // caller carries out the others, except for the log.

@@ -361,7 +361,6 @@ struct Served {
       settings(),
       {.ask = [](const Question& question, Time,
                  const std::function<void(Replied)>& done) { done(read_reply(question, {})); },
-       .drop = nullptr,
        .resolve = nullptr,
        .clock = boottime,
        .other_clocks = {},

@@ -112,7 +112,6 @@ World::World(Node_Settings settings, Grant_Store grants, History history, Voter_
                                        }
                                      },
                                      &found_at),
-                                 .drop = nullptr,
                                  .resolve = nullptr,
                                  .clock = [this] { return std::atomic_ref(now).load(); },
                                  .other_clocks = {[this] { return now + stopped; }},

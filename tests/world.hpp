@@ -44,9 +44,9 @@ State_Report report_of(const Repmgr_Node& node);
 Time max_age_of(const Repmgr_Node& node);
 
 // The phases of a turn, in their order.
-inline constexpr Phase turn_phases[] = {Phase::clock, Phase::own_vote, Phase::votes,
-                                        Phase::late,  Phase::states,   Phase::decision,
-                                        Phase::lists, Phase::hand_back};
+inline constexpr Phase turn_phases[] = {Phase::clock,    Phase::own_vote, Phase::votes,
+                                        Phase::states,   Phase::decision, Phase::lists,
+                                        Phase::hand_back};
 
 // Asks as the client of the product does, over a function that sends text.
 Ask_Peer as_text(Http_Get get, const std::map<std::string, std::string>* found_at = nullptr);

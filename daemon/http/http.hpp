@@ -36,8 +36,6 @@ class Http_Client {
                    std::function<void(Http_Reply)> done) = 0;
   // An Ask_Peer, with the same exception.
   virtual void ask(const Question& question, Time timeout, std::function<void(Replied)> done) = 0;
-  // A Drop_Question: shuts down the socket of that question.
-  virtual void drop(std::uint64_t number) = 0;
   // From the next request on, these addresses are used for the peers.
   virtual void use_addresses(Peer_Addresses addresses) = 0;
   // Where nodes answered last, from an earlier run.

@@ -57,7 +57,6 @@ Node_Environment with_network(Node_Environment environment, Connected_Node& conn
                               const Stderr_Log& log) {
   connected.client->remember(environment.voters.addresses);
   environment.ask = std::bind_front(&Http_Client::ask, connected.client.get());
-  environment.drop = std::bind_front(&Http_Client::drop, connected.client.get());
   environment.resolve = connected.resolve;
   environment.other_clocks = other_clocks();
   environment.log = std::cref(log);

@@ -192,8 +192,6 @@ void Core_Step::operator()(const Turn& event) {
       settle_votes();
       if (core_.candidate()) ask_votes(event.voters, candidacy(core_.scope));
       return;
-    case Phase::late:
-      return drop_stragglers(event.voters);
     case Phase::states:
       look_before_return();
       return ask_states();
@@ -405,10 +403,6 @@ Time Core::turn_due(Time now) const {
     const auto votes_there = [&](const Site& site) { return find_node(site.voters, node.id); };
     if (!lists::has(voters, node.id) && std::ranges::none_of(sites, votes_there)) continue;
     consider(Question_Kind::vote, node.id, interval);
-    const Known_Node::Poll& poll = member.poll(Question_Kind::vote);
-    if (poll.under_way && poll.asked_at && *poll.asked_at + straggler_timeout() > now) {
-      due = std::min(due, *poll.asked_at + straggler_timeout());
-    }
   }
   return due;
 }

@@ -85,7 +85,6 @@ enum class Phase {
   clock,      // ages the votes by Now::missed, which is zero from then on
   own_vote,   // a candidate votes for itself, by the rule by which it votes for others
   votes,      // a candidate asks the voters
-  late,       // drops questions for votes that are late, and not needed
   states,     // asks the other nodes for their states and lists
   decision,   // decides
   lists,      // updates the lists of voters, also from what was fetched
@@ -95,7 +94,7 @@ struct Turn {
   Phase phase{};
   std::string fresh = {};         // Phase::own_vote: as for Asked
   bool store_is_late = false;     // Phase::own_vote: another ballot or list waited too long for it
-  std::vector<Node> voters = {};  // Phase::votes, Phase::late: without the candidate itself
+  std::vector<Node> voters = {};  // Phase::votes: without the candidate itself
 };
 
 // Another node asks for this node's vote. `fresh`: a new token, see promise_vote().
@@ -135,8 +134,7 @@ using Log_Line = std::pair<Log_Level, std::string>;
 
 // In the order in which they are carried out.
 struct Effects {
-  std::vector<Question> ask;        // send these, in this order
-  std::vector<std::uint64_t> drop;  // abandon the questions with these numbers
+  std::vector<Question> ask;  // send these, in this order
   // Another ballot, or a list of voters, waits for the store. Nothing has changed. Pass the same
   // event again after Stored.
   bool busy = false;
@@ -205,8 +203,6 @@ struct Core {
   // The highest normal age of what is known of another node. The node is asked once a
   // refresh_interval, one reply may be lost, and the next one may be late.
   Time max_peer_age() const { return 3 * settings.refresh_interval + settings.peer_timeout; }
-  // How long a voter may take to answer if the outcome is certain without it.
-  Time straggler_timeout() const { return settings.peer_timeout / 4; }
 
   // -- Reads.
 

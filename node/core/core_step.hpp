@@ -53,7 +53,6 @@ class Core_Step {
   void give_ballot(Ballot&& ballot, const Core::Awaited& asked);
   void own_ballot(const Ballot& ballot, const Core::Awaited& asked);
   void ask_votes(const Voter_List& voters, const std::optional<Candidacy>& lists);
-  void drop_stragglers(const Voter_List& voters);
   void take_vote(const Replied& event);
   void take_state(const Replied& event, const State_Report& report);
   void hand_votes_back();

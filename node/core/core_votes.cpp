@@ -334,32 +334,6 @@ void Core_Step::ask_votes(const Voter_List& voters, const std::optional<Candidac
   }
 }
 
-// Drops the questions to voters that have been silent for straggler_timeout(), if the result,
-// either way, is certain without them. So a dead voter does not occupy a client thread for all of
-// peer_timeout, and a live voter whose packet was lost is soon asked again.
-void Core_Step::drop_stragglers(const std::vector<Node>& voters) {
-  const Node* self = core_.candidate();
-  if (!self) return;
-  std::vector<std::uint64_t> late;
-  // As if the silent voters voted for no node, and as if all of them voted for this one.
-  Votes without = core_.votes(), with = without;
-  for (const Node& voter : voters) {
-    const Known_Node::Poll& poll = core_.members[voter.id].poll(Question_Kind::vote);
-    if (!poll.under_way || !poll.asked_at) continue;
-    without.erase(voter.id);
-    with[voter.id] = {.sent_at = now_.of_votes(), .names = self->name, .to = self->id};
-    if (*poll.asked_at + core_.straggler_timeout() > now_.time) continue;
-    late.push_back(poll.under_way);
-  }
-  if (late.empty()) return;
-  const auto is_elected = [&](const Votes& votes) {
-    return std::ranges::all_of(core_.required(), [&](const Voter_List& list) {
-      return elected_until(list, {*self, votes, core_.lease(), now_.of_votes()}).has_value();
-    });
-  };
-  if (is_elected(without) || !is_elected(with)) effects.drop = std::move(late);
-}
-
 void Core_Step::operator()(const Replied& event) {
   if (event.kind == Question_Kind::vote) return take_vote(event);
   if (const auto* state = std::get_if<State_Report>(&event.says)) return take_state(event, *state);

@@ -214,9 +214,6 @@ struct Replied {
 // perhaps before it returns. Must not throw.
 using Ask_Peer =
     std::function<void(const Question&, Time timeout, std::function<void(Replied)> done)>;
-// Abandons the question with that number: its `done` is called soon, without an answer. Must not
-// block, and must not call `done` itself.
-using Drop_Question = std::function<void(std::uint64_t number)>;
 
 Replied read_reply(const Question& question, const Http_Reply& reply) noexcept;
 

@@ -216,8 +216,8 @@ std::string describe_lists(const std::vector<std::vector<Voter>>& lists);
 // Begins with a full stop; empty if there is nothing to check.
 std::string describe_checks(const std::vector<std::vector<Voter>>& lists);
 
-// A primary hardly waits for a vote that it does not need, so two lost packets let such a vote
-// expire for a moment. That is no fault for a few seconds, if the voter answers other requests.
+// With the default timing, two requests in a row that time out let a vote expire for a moment. That
+// is no fault for a few seconds, if the voter answers other requests.
 bool is_vote_only_late(const Report& primary, const Voter& voter);
 
 // The problem of that primary with its voters. Empty: it has none.

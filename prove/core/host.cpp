@@ -220,13 +220,12 @@ void Host::begin_turn(const std::string& fresh, Store store) {
     core.promise = remembered(core.settings, Grant{}, has_file, now);
   }
   if (in_turn(Turn{Phase::own_vote, fresh}, store).busy) run(Turn{Phase::own_vote, "", true});
-  voters = core.asked_for_votes();
+  Voter_List voters = core.asked_for_votes();
   std::erase_if(voters, [&](const Node& node) { return node.id == core.id; });
   run(Turn{Phase::votes, "", false, voters});
 }
 
 void Host::ask_others() {
-  run(Turn{Phase::late, "", false, std::exchange(voters, {})});
   run(Turn{Phase::states});
 }
 

@@ -159,7 +159,6 @@ class Host {
   std::string reports[4];
   bool was_primary = false;  // at some moment since this was set to false
   std::vector<Sent> asked;
-  std::vector<Node> voters;  // that are asked in this turn
 
  private:
   Effects run(const Event& event);

@@ -370,7 +370,6 @@ TEST_CASE("threads vote in turn while a slow store works, and whoever reads does
   Node_Settings settings = World::named("n2");
   settings.vote_lease = 1100ms;
   Repmgr_Node node(settings, {.ask = no_peers,
-                              .drop = nullptr,
                               .resolve = nullptr,
                               .clock = boottime,
                               .other_clocks = {boottime},
@@ -429,7 +428,6 @@ TEST_CASE("a vote that is handed back while the store works makes the node look 
   Repmgr_Node node(
       World::named("n2"),
       {.ask = no_peers,
-       .drop = nullptr,
        .resolve = nullptr,
        .clock = [&] { return now; },
        .other_clocks = {},

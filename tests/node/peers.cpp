@@ -102,7 +102,6 @@ TEST_CASE("a node waits for its questions under way before it ends") {
         World::named("n2"),
         {.ask = [&](const Question&, Time,
                     std::function<void(Replied)> done) { held.push_back(std::move(done)); },
-         .drop = nullptr,
          .resolve = nullptr,
          .clock = boottime,
          .other_clocks = {},

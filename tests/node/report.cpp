@@ -13,12 +13,13 @@ TEST_CASE("a vote that keeps coming too late becomes a problem after a few secon
     world.states[voter] = {202, R"({"state":"Standby"})", "", {}};
   }
   world.pass(1s);
-  world.primaries["n3"] = {0, "", Cause::awaited, {}};
+  world.primaries["n3"] = {0, "", Cause::timed_out, {}};
   for (int i = 0; i < 4; ++i) world.pass(1s);
   CHECK(world.node.get_report().votes.counted == 2);
   CHECK(describe_missing_votes(world.node.get_report()) == "");
   for (int i = 0; i < 3; ++i) world.pass(1s);
-  CHECK(describe_missing_votes(world.node.get_report()) == "n3 is not voting (no answer yet)");
+  CHECK(
+      describe_missing_votes(world.node.get_report()).starts_with("n3 is not voting (timed out)"));
 }
 
 TEST_CASE("each problem of a node is listed, and a healthy node has none") {

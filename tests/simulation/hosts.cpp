@@ -35,7 +35,6 @@ void Simulation::start(std::size_t i) {
                                    std::function<void(Http_Reply)> done) {
             ask(i, peer, target, timeout, std::move(done));
           }),
-          .drop = nullptr,
           .resolve = nullptr,
           .clock = [this, i] { return clock(i); },
           .other_clocks = std::move(other_clocks),
