@@ -237,7 +237,8 @@ struct Core {
 
   // Whether its server has been told to promote, and this node has not been Primary since.
   bool is_promoting() const;
-  // What it reports as a Primary; none: it is not Primary, or knows nothing of its standbys.
+  // What it reports as a Primary. None: it is not Primary by a recent quorum, or knows nothing of
+  // its standbys.
   std::optional<Absentees> absentees(Now now) const;
   // Whether it refuses that node its vote, because a promotion of that node is void.
   bool is_overtaken(int node_id) const;

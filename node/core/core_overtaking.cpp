@@ -37,13 +37,26 @@ bool reports_promotion(const Core& core, int id, int in_place_of_timeline) {
          is_being_promoted({report.state, report.promoting, report.timeline}, in_place_of_timeline);
 }
 
+// Rule 1. The end of the quorum does not show the age of its votes, because a voter may have a
+// shorter lease than this node.
+bool has_recent_quorum(const Core& core, Now now) {
+  const Core_Settings& settings = core.settings;
+  const Time since =
+      now.of_votes() - recent_vote_age(settings.refresh_interval, settings.peer_timeout);
+  Votes recent = core.votes();
+  std::erase_if(recent, [&](const auto& entry) { return entry.second.sent_at <= since; });
+  const Decision decision =
+      decide(core.facts, settings.node_name, recent, core.lease(), now.of_votes(), core.required());
+  return decision.state == State::primary;
+}
+
 // What the Primary that this node has voted for reports of its voters (rule 1).
 struct Absence_Report {
   Absentees absentees;
   Time kept_until;  // until when this node's vote is known to have kept it Primary
 };
 
-// None: that node is not Primary, is of another site, or runs an older version.
+// None: that node has no recent quorum, is of another site, or runs an older version.
 std::optional<Absence_Report> find_absence_report(const Core& core, Now now) {
   const Primary_Timeline& voted = core.voted.last;
   if (voted.node == core.id) {
@@ -178,7 +191,8 @@ void Core_Step::count_time_as_primary(const Decision& next) {
 // Rule 1.
 std::optional<Absentees> Core::absentees(Now now) const {
   // A server whose standbys have never been read gives no evidence.
-  if (state_at(now) != State::primary || facts.replication.standbys_asked_at == Time()) return {};
+  if (facts.replication.standbys_asked_at == Time()) return {};
+  if (state_at(now) != State::primary || !has_recent_quorum(*this, now)) return {};
   Absentees found;
   for (const Node& node : other_database_nodes(*this)) {
     const Known_Node& member = members[node.id];

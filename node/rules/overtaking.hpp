@@ -11,7 +11,8 @@
 // seen the promotion itself, which matters if the host loses power a moment later.
 //
 // 1. The Primary P reports which voters do not confirm WAL to it, and which of these have not done
-//    so while P was Primary for the grace period (Absentees).
+//    so while P was Primary for the grace period (Absentees). It reports only while its quorum is
+//    recent: its votes would be a quorum without those older than recent_vote_age().
 // 2. A voter that has voted for P records those of the latter that had no regular role during the
 //    grace period before that vote (find_overtaken()). It stores the record, and refuses these
 //    nodes.
@@ -40,11 +41,15 @@
 //   90 s  The operator rejoins n2. It confirms WAL to n1, and leaves the records (rule 3).
 //
 // Why the loss is bounded. Suppose that P was Primary for longer than longest_loss() after the
-// promotion of B was requested. The votes of P's last quorum were granted at most vote_lifetime()
-// before its end. By then, P had reported B for a refresh_interval, in which each of these voters
-// asks for P's state. So a quorum has recorded B. Every quorum of B shares a voter with that one.
-// The argument needs voters that reach P at its own address, because a request for a vote alone
-// must change nothing durable. All times are those of one clock, or ages.
+// promotion of B was requested. The votes of P's last quorum were requested at most vote_lifetime()
+// before its end. By then, B had missed the grace period for a refresh_interval, in which each of
+// these voters asks for P's state. If P's quorum was recent in that interval, P reported B to them.
+// If it was not, these votes made it recent again within peer_timeout, and for at least a further
+// refresh_interval, in which the voters ask again. So a quorum has recorded B. Every quorum of B
+// shares a voter with that one.
+//
+// The argument needs voters that reach P at its own address in those intervals, because a request
+// for a vote alone must change nothing durable. All times are those of one clock, or ages.
 //
 // If P is idle, all of this counts from when it first flushes WAL that B lacks. Until then, the row
 // of a B that is cut off looks like that of any standby (confirms_wal()), and B can lack only
@@ -53,9 +58,13 @@
 // Why no ordinary failover is refused. A standby that confirms WAL is not reported, even if its
 // daemon is down. A standby that only lags is seen as a standby, or else it reports afterwards how
 // long ago its regular role ended. In both cases that is later than the last vote for the failed
-// primary. If its votes outlast the grace period, a primary that is cut off records all of its
-// standbys. The others have not voted for it since the cut, so they record nobody, and they are a
-// quorum without it.
+// primary.
+//
+// A primary that is cut off sees neither confirmations nor regular roles. If its votes outlast the
+// grace period, it would take its own silence for that of its standbys. It would record them all,
+// and so would a standby on its side. Both would refuse the rightful successor, whose quorum may
+// need them after a second failure. But the quorum of that primary stops being recent before the
+// grace period is over, as it ends altogether with the default timing.
 //
 // Rules 4 to 6 are not needed for the bound. They avoid the loss within it where that costs no
 // outage, and the outage where a void promotion would otherwise cause one.
@@ -80,6 +89,12 @@ namespace primgr {
 // commits.
 inline Time grace_period(const Lease& lease) {
   return std::min<Time>(lease.vote_lease, 4s);
+}
+
+// The highest age of the votes of a recent quorum: their lifetime with the default timing, or the
+// longest time from the request for a vote to its renewal.
+inline Time recent_vote_age(Time refresh_interval, Time peer_timeout) {
+  return std::max(vote_lifetime(default_timing), refresh_interval + peer_timeout);
 }
 
 // The bound of the guarantee: 8 s with the default timing, and 12 s with the tolerant one.

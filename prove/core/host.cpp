@@ -231,7 +231,11 @@ void Host::ask_others() {
 
 void Host::decide(Store store) {
   run(Turn{Phase::decision});
+  // A node updates its record in this phase. With a long peer_timeout, every vote is recent.
+  const Time peer_timeout = core.settings.peer_timeout;
+  if (settings->left_out == Left_Out::recent_quorum) core.settings.peer_timeout = 1h;
   in_turn(Turn{Phase::lists}, store);
+  core.settings.peer_timeout = peer_timeout;
   if (settings->left_out == Left_Out::refused_for_now) core.overtaking.for_now.clear();
   if (settings->left_out == Left_Out::hand_back_delay) core.last_200.reset();
   const auto members = core.members.all;

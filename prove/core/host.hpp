@@ -59,6 +59,7 @@ enum class Left_Out {
   stays_with_primary,    // a voter whose database names an overtaken node votes for nobody
   following_told,        // a node does not report when it last followed
   confirmations,         // a Primary does not see which standbys confirm WAL
+  recent_quorum,         // a Primary reports absent nodes however old its votes are
 };
 
 // The result of a store. fails_written: it fails for the caller, but the data is on the disk.

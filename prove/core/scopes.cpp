@@ -466,6 +466,8 @@ const std::vector<Core_Rule>& core_rules() {
        "a promoted node does not report when it last had a regular role", "history-network"},
       {Left_Out::confirmations, "confirmations",
        "a Primary does not see which standbys confirm WAL", "history-daemon"},
+      {Left_Out::recent_quorum, "recent-quorum",
+       "a Primary that is cut off reports absent nodes until its votes expire", "tolerant-network"},
   };
   return all;
 }

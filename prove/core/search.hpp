@@ -54,7 +54,9 @@ class Core_Search {
     bool returned_knowing;  // n1 has returned within reach of the promotion, and no fault followed
     bool lagged;            // n2 lacks commits of the time before its promotion
     bool forgot;            // a daemon has lost what it had in memory
-    std::uint8_t unused[2];
+    // While n1 is cut off from all: the standbys that confirmed its WAL until then. Bit 0 is n1.
+    std::uint8_t regular_standbys;
+    std::uint8_t unused;
   };
   struct State {
     std::uint32_t host[most_nodes];
@@ -151,6 +153,7 @@ class Core_Search {
   int most_lost_units() const;
   void continue_story(State& state, const Action& action);
   void check_history(const State& state, int k);
+  void check_records(const State& state);
   bool story_ends_well(const State& from, bool without_n1);
 
   void rename_tokens(State& state);

@@ -125,6 +125,7 @@ void Core_Search::take_turns(State& state) {
     if (!(state.gone >> k & 1)) turn(state, k, fates, Store::works);
     rename_tokens(state);
   }
+  check_records(state);
   const bool could_know =
       story.stage != standby && n2_can_tell && !is_split(story.partition, n1, n2);
   if (could_know && !may_be_given_up && !n1_was_primary && primary(state, n1))
@@ -181,6 +182,11 @@ void Core_Search::continue_story(State& state, const Action& action) {
       return say(story.server_stopped ? "n1's server stops" : "n1's server starts");
     case network_heals:
     case network_splits:
+      story.regular_standbys = 0;
+      if (k == n1_from_all && primary(state, n1)) {
+        story.regular_standbys =
+            known(state, n1).host.database.followers & database_in_story(state, n1).followers;
+      }
       story.partition = action.a;
       return say(k == whole        ? "the network heals"
                  : k == n1_from_n2 ? "n1 and n2 are cut off from each other"
@@ -214,6 +220,18 @@ void Core_Search::check_history(const State& state, int k) {
   }
 }
 
+// A partition that leaves a quorum on the other side is an ordinary failover. A voter that recorded
+// a regular standby in it would refuse that node later, when a second failure makes its vote count.
+void Core_Search::check_records(const State& state) {
+  for (const int voter : {n1, n2, n3}) {
+    for (const int id : known(state, voter).host.core.voted.last.overtaken) {
+      if (!result.empty() || !(state.story.regular_standbys >> (id - 1) & 1)) continue;
+      result = n(voter) + " records " + n(id - 1) +
+               " as overtaken, which was a regular standby until n1 was cut off";
+    }
+  }
+}
+
 // All faults end, a requested promotion finishes, and n3 follows it. Then a node must be Primary.
 // `without_n1`: the server of n1 stops instead, and n2 must be Primary unless it lacks commits of
 // the time after its promotion. If it has lagged and a daemon has restarted, nobody can know that.
@@ -223,6 +241,7 @@ bool Core_Search::story_ends_well(const State& from, bool without_n1) {
   if (without_n1 && (story.lacks[n2] || (story.lagged && story.forgot))) return true;
   say(without_n1 ? "all faults end, but n1's server stops, and n2 is promoted" : "all faults end");
   story.partition = whole;
+  story.regular_standbys = 0;
   story.server_stopped = without_n1;
   if (without_n1) story.returned_knowing = false;
   if (story.stage != standby || without_n1) story.stage = promoted_n2, story.n3_follows = true;

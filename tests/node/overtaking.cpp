@@ -365,6 +365,70 @@ TEST_CASE("a primary that is cut off voids no promotion while its votes run out"
   CHECK(nodes.primary() == 2);
 }
 
+TEST_CASE("a primary that was cut off votes for its successor once it has been rejoined") {
+  Overtaking_Cluster nodes("witness", tolerant_timing);
+  nodes.isolate(1);
+  nodes.pass(10s);
+  CHECK(nodes[1].stored.voted.overtaken.empty());
+  nodes.power_off(1);
+  nodes.promote(2);
+  nodes.databases[3].names = 2;
+  nodes.pass(10s);
+  REQUIRE(nodes.primary() == 2);
+
+  nodes.power_off(3);
+  nodes.pass(20s);
+  nodes.stop_daemon(2);
+  nodes.boot(2);
+  nodes.cut.clear();
+  nodes.databases[1].names = 2;
+  nodes.boot(1);
+  nodes.pass(20s);
+  CHECK(nodes.primary() == 2);
+}
+
+TEST_CASE("a primary reports absent nodes only while its quorum is recent") {
+  Node_Settings settings = World::named("n1", tolerant_timing);
+  Time recent = 2900ms;
+  std::string lease = "14000";
+  SUBCASE("all nodes have one timing") {}
+  SUBCASE("the voters have a shorter lease") {
+    lease = "12000";
+  }
+  SUBCASE("a vote takes longer to renew") {
+    settings.peer_timeout = 3s;
+    recent = 3900ms;
+  }
+  World world(settings);
+  Facts facts = make_facts(make_site(3));
+  facts.replication.known = true;
+  for (const char* voter : {"n2", "n3"}) {
+    world.primaries[voter] = {200, R"({"Primary":"n1","lease":)" + lease + "}", ""};
+    world.states[voter] = {202, R"({"state":"Standby"})", ""};
+  }
+  world.look(facts);
+  world.pass(1s);
+  world.primaries.clear();
+  world.pass(recent);
+  CHECK(report_of(world.node).absentees);
+  world.pass(100ms);
+  CHECK_FALSE(report_of(world.node).absentees);
+  CHECK(world.node.get_state() == State::primary);
+}
+
+TEST_CASE("a promotion is void although the primary's quorum was not recent for a while") {
+  Overtaking_Cluster nodes("witness", tolerant_timing);
+  nodes.isolate(1);
+  nodes.promote(2);
+  nodes.pass(5s);
+  nodes.cut.erase({1, 3});
+  nodes.pass(2s);
+  nodes.isolate(1);
+  nodes.databases[3].names = 2;
+  nodes.pass(30s);
+  CHECK(nodes.served[2] == 0s);
+}
+
 TEST_CASE("a primary that returns waits 15 s for a promotion, and then overtakes it") {
   Overtaking_Cluster nodes;
   nodes.databases[1].up = false;
