@@ -287,8 +287,8 @@ std::optional<Facts> Database::advance(Time now) {
       if (survey_.connection) {
         survey_hung_ = false;
         give_back(std::exchange(survey_.connection, nullptr));
-        begin_login_probe(now);
       }
+      begin_login_probe(now);
       again = again || pulse_.phase == Phase::waiting;
     }
   }

@@ -257,6 +257,7 @@ class Database {
   void connect(Exchange& exchange, Time budget);
   void check(Exchange& exchange);
   // ---- login_probe.cpp
+  bool has_room_for_login_probe() const;
   void begin_login_probe(Time now);
   void advance_login_probe(Time now);
   void end_login_probe(Reason problem);

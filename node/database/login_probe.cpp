@@ -21,13 +21,21 @@ bool is_error_of_server(const std::string& sqlstate) {
 
 }  // namespace
 
+// The probe takes neither the last connection from the clients, nor a slot that the survey needs.
+// If the number of free connections cannot be read, that must not hide a postmaster that hangs.
+bool Database::has_room_for_login_probe() const {
+  const std::optional<double>& free = facts_.notes.free_connections;
+  return refusal_.empty() && (!free || *free > 1) && pool_.idle() >= 2;
+}
+
 // A login that hangs keeps its slot in the pool, so its result stands until the server moves again.
 void Database::begin_login_probe(Time now) {
   if (login_due_ == Time::max()) login_due_ = now + login_interval;
-  if (now < login_due_ || login_.connection || !refusal_.empty()) return;
-  // It takes neither the last connection from the clients, nor a slot that the survey needs.
-  const bool has_room = facts_.notes.free_connections > 1 && pool_.open() >= 2;
-  if (!has_room || !pool_.reserve()) return;
+  if (now < login_due_ || login_.connection) return;
+  // Only another probe can end a problem, and the clients that have queued up meanwhile may take
+  // every connection.
+  const bool is_wanted = !facts_.login_problem.empty() || has_room_for_login_probe();
+  if (!is_wanted || !pool_.reserve()) return;
   login_due_ = now + login_interval;
   login_ = {Phase::idle, pulse, now, now + settings_.db_timeout};
   connect(login_, look_up_limit);

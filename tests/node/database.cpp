@@ -785,6 +785,43 @@ TEST_CASE("a new login that fails counts against the server unless it may be abo
   CHECK(cause_after(pg_message('R', big_endian(3, 4))) == Cause::none);  // asks for a password
 }
 
+TEST_CASE("a problem with logins is probed until it ends, however few connections are free") {
+  Faked faked;
+  const auto has_free_connections = [&](const char* number) {
+    Pg_Row notes(20);
+    notes.back() = number;
+    faked.answers["SELECT repmgr.repmgrd_is_running()"] = pg_table(notes.size(), {notes});
+  };
+  const auto cause_after = [&](const std::string& refusal) {
+    faked.server.refuse = [refusal](const std::string& /*started*/) { return refusal; };
+    for (int look = 0; look < 25; ++look) REQUIRE(faked.look().reachable);
+    return faked.look().login_problem.cause();
+  };
+  const std::string fault = pg_error("58P01", "no shared memory segment");
+  has_free_connections("1");
+  REQUIRE(cause_after("") == Cause::none);
+  CHECK(cause_after(fault) == Cause::none);  // the last connection is left to the clients
+  has_free_connections("50");
+  REQUIRE(cause_after(fault) == Cause::refused);
+
+  SUBCASE("the clients take every connection") {
+    has_free_connections("0");
+  }
+  SUBCASE("their number cannot be read") {
+    faked.answers.erase("SELECT repmgr.repmgrd_is_running()");
+  }
+  CHECK(cause_after(fault) == Cause::refused);
+  CHECK(cause_after(pg_error("53300", "too many clients already")) == Cause::none);
+}
+
+TEST_CASE("logins are probed although the number of free connections cannot be read") {
+  Faked faked;
+  for (int look = 0; look < 3; ++look) REQUIRE_FALSE(faked.look().notes.free_connections);
+  faked.server.refuse = [](const std::string& /*started*/) { return pg_error("58P01", "fault"); };
+  for (int look = 0; look < 12; ++look) REQUIRE(faked.look().reachable);
+  CHECK(faked.look().login_problem.cause() == Cause::refused);
+}
+
 TEST_CASE("a refused login of primgr is reported unless another of its users is admitted") {
   Faked faked;
   Pg_Row notes(20);
