@@ -108,6 +108,15 @@ void keep_connection_after_error(const httplib::Request& request, httplib::Respo
   }
 }
 
+// No version lets a handler choose the reason phrase, and an unregistered status gets that of 500,
+// which HAProxy would log for a node that works. `begin`: where the last write to `out` begins.
+void correct_reason_phrase(std::string& out, std::size_t begin) {
+  constexpr std::string_view status_line = "HTTP/1.1 509 Internal Server Error\r\n";
+  if (std::string_view(out).substr(begin).starts_with(status_line)) {
+    out.replace(begin, status_line.size(), "HTTP/1.1 509 Unknown\r\n");
+  }
+}
+
 }  // namespace
 
 // ---- the HTTP client ----------------------------------------------------------------------------
@@ -521,7 +530,9 @@ class Stream : public Blocking_Stream {
     return 1;
   }
   ssize_t write(const char* data, std::size_t size) override {
+    const std::size_t begin = out_.size();
     out_.append(data, size);
+    correct_reason_phrase(out_, begin);
     return static_cast<ssize_t>(size);
   }
   // Sends what was written. False: the client is gone.

@@ -65,6 +65,16 @@ TEST_CASE("requests that come at once are answered in turn") {
   CHECK(answers("GET /state HTTP/1.1\r\nConnection: close\r\n\r\n" + get) == 1);
 }
 
+TEST_CASE("the reason phrase of status 509 names the state, and no error") {
+  World world;
+  world.look(make_facts(make_site(3)));
+  const Served served(world);
+  const std::string answers =
+      served.raw("GET /state HTTP/1.1\r\n\r\nHEAD /state HTTP/1.1\r\nConnection: close\r\n\r\n");
+  CHECK(answers.starts_with("HTTP/1.1 509 Unknown\r\n"));
+  CHECK(count(answers, "HTTP/1.1 509 Unknown\r\n") == 2);
+}
+
 TEST_CASE("HAProxy's bare httpchk: OPTIONS / HTTP/1.0 without a Host header, then the end") {
   World world(World::named("n2"));
   world.look(make_facts(make_site(3), true));
