@@ -388,6 +388,7 @@ std::vector<Node_Status> tell(const Cluster& cluster, const Known& known) {
     if (host.drained) told.drain.emplace();
     if (host.remembers && (host.wrote || host.witness)) told.last_position = position_of(host.rows);
     told.history = history_of(cluster, i, known);
+    told.last_vote = {.timeline = host.voted, .primary = name_of(host.voted_for)};
     for (int other = 0; other < size && known.records; ++other) {
       if (!refuses(host, other)) continue;
       told.overtaken.push_back(name_of(other));

@@ -182,6 +182,20 @@ Advices overrule_refusal(const Cluster_View& view, const Node_Status& writer) {
   return {};
 }
 
+// The writer lacks the commits of a later primary, and a node whose server is down has voted for
+// that primary. To win that node's vote, the writer would have it rejoined.
+Advices yield_to_stopped_node(const Cluster_View& view, const Node_Status& writer) {
+  const Node_Status* voter = find_voter_of_successor(view.all, writer);
+  if (!voter || !voter->is_down_with_data()) return {};
+  return or_else(
+      {stop_in_favour_of(writer, *voter,
+                         "Stop {node}, an old primary: {other} has voted for a primary on a newer "
+                         "timeline, whose commits {node} lacks.")},
+      "Only if the cluster was restored from a backup, or those commits cannot be recovered",
+      {Advice(Repair::forget_timeline, *voter, writer, "Let {node} vote for {other} again.")
+           .with_warning("The commits of that newer timeline are lost.")});
+}
+
 Advices keep_or_replace(const Cluster_View& view, const Node_Status& writer) {
   const Node_Status* later = view.former_primary;
   if (later && later != &writer && writer.reigned()) {
@@ -199,7 +213,10 @@ Advices keep_or_replace(const Cluster_View& view, const Node_Status& writer) {
   }
   if (is_overtaken(view, writer)) return undo_overtaken_promotion(view, writer);
   const Node_Status* better = find_better_primary(view, writer);
-  if (!better) return after_voters(view, writer, win_quorum(view, writer));
+  if (!better) {
+    if (Advices advices = yield_to_stopped_node(view, writer); !advices.empty()) return advices;
+    return after_voters(view, writer, win_quorum(view, writer));
+  }
   const Advices back =
       or_else({step_back(view, writer, *better)}, if_commits_are_gone, win_quorum(view, writer));
   return after_voters(view, writer, better->is_standby() ? back : after_replay(view, writer, back));

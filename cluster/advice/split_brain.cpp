@@ -11,15 +11,22 @@ namespace primgr::situations {
 
 namespace {
 
-// The node that had a quorum last. Without a history, only the timeline shows which node was
-// promoted last. On a single timeline, a standby may have been started as a primary.
+// The node that had a quorum last, unless a successor of it had one. Without a history, only the
+// timeline shows which node was promoted last. On a single timeline, a standby may have been
+// started as a primary.
 const Node_Status* writer_to_keep(const Cluster_View& view, const Node_Pointers& nodes) {
   return std::ranges::max(nodes, {}, [&](const Node_Status* node) {
     // Between two nodes that have a quorum now, it does not matter which had one before.
     const auto ago = node->is_primary() ? std::nullopt : node->reigned();
-    return std::tuple(node->is_primary(), !is_overtaken(view, *node), ago.has_value(),
-                      -ago.value_or(0), timeline_of(*node), node->position.value_or(0));
+    return std::tuple(node->is_primary(), !is_overtaken(view, *node), !is_superseded(view, *node),
+                      ago.has_value(), -ago.value_or(0), timeline_of(*node),
+                      node->position.value_or(0));
   });
+}
+
+// Whether the writer has come after a Primary whose commits `other` lacks.
+bool supersedes(const Cluster_View& view, const Node_Status& writer, const Node_Status& other) {
+  return is_superseded(view, other) && !is_superseded(view, writer);
 }
 
 // Whether repmgr.nodes on `observer` has the node as a failed primary.
@@ -121,11 +128,12 @@ const Node_Status* find_better_primary(const Cluster_View& view, const Node_Stat
   const Node_Status* former = overtaker ? overtaker : view.former_primary;
   if (former && can_resume(view, *former, writer)) {
     if (overtaker) return overtaker;
-    if (!has_all_records_of(view, writer, *former) && !is_timeline_taken_up(view, writer))
+    if (!has_all_records_of(view, writer, *former) && !is_timeline_taken_up(view, writer) &&
+        !supersedes(view, writer, *former))
       return former;
   }
   const auto ahead = std::ranges::find_if(view.standbys, [&](const Node_Status* standby) {
-    return is_ahead_of_promotion(view, *standby, writer);
+    return is_ahead_of_promotion(view, *standby, writer) && !supersedes(view, writer, *standby);
   });
   return ahead == view.standbys.end() ? nullptr : *ahead;
 }
@@ -188,6 +196,11 @@ Advices two_writers(const Cluster_View& view) {
     return {stop_in_favour_of(keep, other,
                               "Stop {node}, an old primary: {other} was promoted after it, and a "
                               "standby has that timeline or can fetch it.")};
+  }
+  if (other.reigned() && !keep.reigned() && supersedes(view, keep, other)) {
+    return {stop_in_favour_of(other, keep,
+                              "Stop {node}, an old primary: another node has had a quorum after "
+                              "it, and {other} was promoted later still.")};
   }
   if (timeline_of(other) != timeline_of(keep) || find_better_primary(view, keep)) {
     if (other.reigned()) {

@@ -7,6 +7,9 @@
 //
 // The exception is a promotion that has been overtaken: another node has had a quorum since, and
 // has acknowledged commits without any bound. That node's history goes on.
+//
+// No advice goes back behind a timeline that has had a quorum, as far as a voter remembers one. The
+// operator ends that memory with --forget-timeline, as after a restore of the whole cluster.
 
 #pragma once
 
@@ -24,6 +27,11 @@ bool holds_void(const Node_Status& voter, const Node_Status& node);
 const Node_Status* find_overtaker(const Cluster_View& view, const Node_Status& node);
 inline bool is_overtaken(const Cluster_View& view, const Node_Status& node) {
   return find_overtaker(view, node) != nullptr;
+}
+
+// Whether a voter remembers a Primary on a later timeline than that of this node.
+inline bool is_superseded(const Cluster_View& view, const Node_Status& node) {
+  return find_voter_of_successor(view.all, node) != nullptr;
 }
 
 // Whether a standby has the timeline of this running server, or can fetch it from an archive.

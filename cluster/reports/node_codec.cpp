@@ -94,6 +94,10 @@ void fields(Fields& f, Primary_Position& seen) {
   f("intervalSeconds", seen.interval)("commitWait", seen.commit_wait);
 }
 
+void fields(Fields& f, Last_Vote& vote) {
+  f("system", vote.system).positive("timeline", vote.timeline)("primary", vote.primary);
+}
+
 void fields(Fields& f, Transactions& transactions) {
   f("xmin", transactions.xmin)("xmax", transactions.xmax);
 }
@@ -248,6 +252,7 @@ void fields(Fields& f, Node_Status& status) {
                                                                                    status.lost);
   });
   f("lostWal", status.lost_wal)("overtaken", status.overtaken)("overtakenBy", status.overtaken_by);
+  f("lastVote", status.last_vote);
   f("timeline", replication.timeline).position("position", status.position);
   f.position("lastPosition", status.last_position)("primaryPosition", status.primary_position);
   f("transactions", status.transactions);

@@ -87,7 +87,26 @@ bool have_same_voters(const std::vector<Node_Status>& nodes, const Node_Status& 
                           other.row);
 }
 
-const Node_Status* find_last_primary(const std::vector<Node_Status>& nodes) {
+namespace {
+
+bool remembers_successor(const std::vector<Node_Status>& nodes, const Node_Status& voter,
+                         const Node_Status& node) {
+  const Last_Vote& vote = voter.last_vote;
+  const int timeline = node.replication.timeline.value_or(node.last_vote.timeline);
+  if (timeline == 0 || vote.timeline <= timeline) return false;
+  // A major upgrade counts the timelines afresh.
+  const std::string& system = node.last_vote.system;
+  if (!system.empty() && !vote.system.empty() && system != vote.system) return false;
+  // Two nodes can have had a quorum side by side, in two sites or after --lost. Then a higher
+  // timeline is not a later one, and the histories decide as far as they are known.
+  const Node_Status* successor = find_status(nodes, vote.primary);
+  if (successor && node.reigned() && node.reigned() < successor->reigned()) return false;
+  // A voter of another site refuses this node nothing, so the operator has had no reason to make it
+  // forget a timeline that was given up. Its server shows whether that has happened.
+  return have_same_voters(nodes, voter, node) || voter.replication.timeline >= vote.timeline;
+}
+
+const Node_Status* find_last_primary_by_servers(const std::vector<Node_Status>& nodes) {
   const Node_Status* found = nullptr;
   const auto is_later = [&](const Node_Status& node) {
     const auto reigned = node.reigned();
@@ -114,6 +133,32 @@ const Node_Status* find_last_primary(const std::vector<Node_Status>& nodes) {
     if (is_rival && node.reigned() < found->reigned()) found = &node;
   }
   return found;
+}
+
+}  // namespace
+
+const Node_Status* find_voter_of_successor(const std::vector<Node_Status>& nodes,
+                                           const Node_Status& node) {
+  const auto rank = [](const Node_Status& voter) {
+    return std::tuple(voter.last_vote.timeline, voter.is_down_with_data(), voter.wrote());
+  };
+  const Node_Status* found = nullptr;
+  for (const Node_Status& voter : nodes) {
+    if (remembers_successor(nodes, voter, node) && (!found || rank(voter) > rank(*found)))
+      found = &voter;
+  }
+  return found;
+}
+
+const Node_Status* find_last_primary(const std::vector<Node_Status>& nodes) {
+  const Node_Status* last = find_last_primary_by_servers(nodes);
+  const Node_Status* voter =
+      last && !last->is_primary() ? find_voter_of_successor(nodes, *last) : nullptr;
+  if (!voter) return last;
+  // That voter has followed the successor, and was then promoted in its place.
+  if (voter->is_down_with_data() && voter->wrote()) return voter;
+  const Node_Status* successor = find_status(nodes, voter->last_vote.primary);
+  return successor && !successor->is_up() ? successor : last;
 }
 
 void use_newest_rows(std::vector<Node_Status>& nodes, const std::vector<Node>& own) {

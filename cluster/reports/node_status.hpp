@@ -124,6 +124,8 @@ struct Node_Status : Report {
   }
   // It is up, and no standby. A witness is none either, but takes no writes of clients.
   bool writes() const { return is_up() && !in_recovery && !is_witness(); }
+  // It is a database node whose server is down, and whose data directory is not known to be empty.
+  bool is_down_with_data() const { return answered && !is_up() && !is_witness() && !conf.no_data; }
   // A load balancer that checks this node does not use it. `others`: but other ones; else none.
   bool is_unused(bool for_writes, bool others) const;
   bool promotes_itself() const { return conf.automatic == true; }  // with repmgrd
@@ -177,9 +179,16 @@ bool have_same_voters(bool votes_for_cluster, const Node& one, const Node& other
 bool have_same_voters(const std::vector<Node_Status>& nodes, const Node_Status& one,
                       const Node_Status& other);
 
+// A voter that remembers a Primary on a later timeline than that of `node`. To continue with `node`
+// would give up what that Primary has acknowledged, and its own history cannot show that if it is
+// lost. Of several voters, it is one with the latest timeline, and if possible one that
+// is_down_with_data(). Null: there is none, or the timeline of `node` is not known.
+const Node_Status* find_voter_of_successor(const std::vector<Node_Status>& nodes,
+                                           const Node_Status& node);
+
 // The one Primary. If there is none, the node that was Primary last: that which the database on the
-// newest timeline names, or, while no server is up, the one that remembers it. Null: neither is
-// known.
+// newest timeline names, or, while no server is up, the one that remembers it. It is never a node
+// whose successor a voter remembers, if that successor's history can be had. Null: none is known.
 const Node_Status* find_last_primary(const std::vector<Node_Status>& nodes);
 
 // Gives each node its row of repmgr.nodes as the newest database has it. The address, by which

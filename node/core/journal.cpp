@@ -80,6 +80,14 @@ std::string describe_handover(const Handover& handover) {
          describe_duration(handover.votes) + " for votes)";
 }
 
+Last_Vote last_vote_of(const Core& core) {
+  const Primary_Timeline& voted = core.voted.last;
+  const std::string system = voted.system ? std::to_string(voted.system) : "";
+  if (voted.node) return {system, voted.number, core.node_of(voted.node).name};
+  // After a Primary has lost WAL, the number is that of the timeline which must follow.
+  return {system, std::max(voted.number - 1, 0)};
+}
+
 }  // namespace
 
 // ---- the database -------------------------------------------------------------------------------
@@ -472,6 +480,7 @@ Report Journal::report(const Core& core, Now at) const {
     const bool listed = node.host == host || std::ranges::count(hosts, host, &Node_Host::name);
     if (member.reported && !listed) report.elsewhere.push_back({node.name, host, node.host});
   }
+  report.last_vote = last_vote_of(core);
   if (const Node* lost = find_node(core.nodes, core.voted.last.lost)) report.lost_wal = lost->name;
   for (const int id : core.voted.last.overtaken) report.overtaken.push_back(core.node_of(id).name);
   if (const Node* by = find_node(core.nodes, core.voted.last.node); by && !report.overtaken.empty())

@@ -130,6 +130,13 @@ struct Primary_Position {
   Time interval = std::chrono::seconds(1);      // at which it is asked
 };
 
+// What a voter has stored of the last Primary that had its vote.
+struct Last_Vote {
+  std::string system = {};   // the system identifier of the voter's cluster; empty: not known
+  int timeline = 0;          // 0: there was none, or the operator has made the voter forget it
+  std::string primary = {};  // empty: not known
+};
+
 // The state of a node at one moment.
 struct Report {
   std::string name;
@@ -188,6 +195,7 @@ struct Report {
   // One of these that keeps renewing this node's vote, and so is running; empty: none.
   std::string votes_for_unreachable;
   std::string lost_wal;  // the node whose server has lost WAL, as this voter knows; empty: none
+  Last_Vote last_vote;
   // The nodes whose promotion, if they have one, is void as this voter knows; and the last Primary
   // that it has voted for, if there are any.
   std::vector<std::string> overtaken;

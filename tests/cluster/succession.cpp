@@ -52,6 +52,37 @@ void start_old_primary(Nodes& nodes, const char* state, int votes) {
   nodes.at(1).update({{"database", "up"}, {"primary", "n1"}, {"timeline", 1}});
 }
 
+void remembers(Nodes& nodes, int id, int timeline, const char* primary, const char* system = "7") {
+  nodes.at(id)["lastVote"] = {{"system", system}, {"timeline", timeline}, {"primary", primary}};
+}
+
+// n1 was cut off. n2 took over on timeline 2, and was lost. n3 was promoted, and n1 is back.
+Nodes two_failovers() {
+  Nodes nodes;
+  nodes.gone(2);
+  nodes.writes(1, "Unknown", 1);
+  nodes.at(1)["history"] = Json::array({state_change("Primary", "Unknown", 300)});
+  nodes.at(1)["position"] = nodes.at(1)["lastPosition"] = "0/5000000";
+  remembers(nodes, 1, 1, "n1");
+  nodes.promoted(3);
+  nodes.writes(3, "Unknown", 0);
+  nodes.at(3).update({{"timeline", 3}, {"promotedAt", "0/4000000"}});
+  nodes.at(3)["history"] = Json::array({state_change("Standby", "Unknown", 100)});
+  remembers(nodes, 3, 2, "n2");
+  return nodes;
+}
+
+void stop_writer(Nodes& nodes, int id) {
+  nodes.down(id, "stopped");
+  nodes.at(id)["history"].push_back(state_change("Unknown", "Down", 20));
+}
+
+void move_to_site(Nodes& nodes, int id, const char* site) {
+  for (Json& document : nodes.documents) {
+    if (document.is_object()) document["nodes"][static_cast<std::size_t>(id - 1)]["site"] = site;
+  }
+}
+
 Step step_number(const Nodes& nodes, std::size_t number) {
   const std::vector<Node_Status> told = nodes.told();
   return make_steps(diagnose(Cluster_View(told))).at(number - 1);
@@ -330,6 +361,83 @@ TEST_CASE("a witness that names the primary is not registered again for a vote t
   CHECK(nodes.next() == "n1 has no quorum: n2 and n3 time out.");
   nodes.at(3)["primary"] = "n2";
   CHECK(says(nodes.next(), "root@n3 primgr --repair register"));
+}
+
+TEST_CASE("no advice goes back behind a timeline that a voter remembers to have had a quorum") {
+  Nodes nodes = two_failovers();
+  SUBCASE("both servers run") {
+    CHECK(nodes.next() == "root@n1 primgr --repair stop");
+    CHECK(says(step_number(nodes, 1).why, "another node has had a quorum after it"));
+  }
+  SUBCASE("the first primary is stopped") {
+    stop_writer(nodes, 1);
+    CHECK(nodes.next() == "root@n1 primgr --repair rejoin n3");
+  }
+  SUBCASE("the promoted node is stopped") {
+    stop_writer(nodes, 3);
+    CHECK(nodes.steps() == std::vector<std::string>{"root@n1 primgr --repair stop",
+                                                    "root@n3 primgr --forget-timeline"});
+  }
+  SUBCASE("both are stopped") {
+    stop_writer(nodes, 1);
+    stop_writer(nodes, 3);
+    CHECK(nodes.next() == "root@n3 primgr --repair start");
+  }
+  SUBCASE("both are stopped, and the successor's standby has not been promoted") {
+    stop_writer(nodes, 1);
+    nodes.down(3, "stopped");
+    nodes.at(3)["history"] = Json::array({state_change("Standby", "Down", 20)});
+    nodes.at(3)["nodes"] = rows(2, 3);
+    CHECK(nodes.next() == "root@n3 primgr --repair start");
+  }
+}
+
+TEST_CASE("a standby with more WAL of the first primary does not replace a later promotion") {
+  Nodes nodes = two_failovers();
+  nodes.follows(1, "n2");
+  nodes.at(1).erase("history");
+  nodes.at(1)["replication"].update({{"streaming", false}, {"replayedPosition", "0/5000000"}});
+  CHECK_FALSE(says(nodes.next(), "root@n3 primgr --repair stop"));
+  nodes.at(3).erase("lastVote");
+  CHECK(says(nodes.next(), "root@n3 primgr --repair stop"));
+}
+
+TEST_CASE("a remembered timeline counts only where it is known to be the later one") {
+  Nodes nodes = two_failovers();
+  SUBCASE("the operator has said that the cluster was restored") {
+    nodes.at(3)["lastVote"] = {{"system", "7"}};
+  }
+  SUBCASE("the voter runs an older version") {
+    nodes.at(3).erase("lastVote");
+  }
+  SUBCASE("the first primary has had a major upgrade") {
+    remembers(nodes, 1, 1, "n1", "8");
+  }
+  SUBCASE("the last promotion is void") {
+    nodes.at(3).update({{"overtaken", {"n3"}}, {"overtakenBy", "n1"}});
+  }
+  CHECK(nodes.next() == "root@n3 primgr --repair stop");
+}
+
+TEST_CASE("a timeline of another site counts while a server there still runs on it") {
+  Nodes nodes = two_failovers();
+  for (const int id : {2, 3}) move_to_site(nodes, id, "west");
+  CHECK(nodes.next() == "root@n1 primgr --repair stop");
+
+  const auto is_superseded = [&] {
+    const std::vector<Node_Status> told = nodes.told();
+    return find_voter_of_successor(told, told[0]) != nullptr;
+  };
+  REQUIRE(is_superseded());
+  SUBCASE("the voter has been cloned from the first primary") {
+    nodes.follows(3, "n1");
+    nodes.at(3)["timeline"] = 1;
+  }
+  SUBCASE("the first primary has outlasted the one in that site") {
+    nodes.at(2) = {{"name", "n2"}, {"history", {state_change("Primary", "Down", 400)}}};
+    nodes.down(2, "stopped");
+  }
+  CHECK_FALSE(is_superseded());
 }
 
 TEST_SUITE_END();

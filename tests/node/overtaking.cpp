@@ -533,6 +533,26 @@ TEST_CASE(
   CHECK(pass(promoted, facts, 100ms) == State::primary);
 }
 
+TEST_CASE("a voter reports the last Primary that had its vote, also after a reboot") {
+  Overtaking_Cluster nodes;
+  nodes.power_off(1);
+  nodes.promote(2);
+  nodes.databases[3].names = 2;
+  nodes.pass(8s);
+  nodes.power_off(2);
+  nodes.promote(3);
+  nodes.power_off(3);
+  nodes.boot(3);
+  nodes.pass(8s);
+  const Last_Vote vote = nodes.report(3).last_vote;
+  CHECK(vote.system == "7");
+  CHECK(vote.timeline == 2);
+  CHECK(vote.primary == "n2");
+  nodes[3].node.tell({{}, true});
+  nodes.pass(1s);
+  CHECK(nodes.report(3).last_vote.timeline == 0);
+}
+
 TEST_CASE("a primary of an older version overtakes nobody") {
   Overtaking_Cluster nodes;
   nodes.has_older_n1 = true;
