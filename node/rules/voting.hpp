@@ -210,7 +210,7 @@ std::vector<Voter> describe_voters(const std::vector<Node>& voters, const Tally&
 // its machine came back from a snapshot, or its disk lost its last writes. If it took writes, the
 // rows that only the standbys have would be thrown away.
 //
-// Why a healthy primary never loses a vote by this:
+// Why a healthy primary does not lose a vote by this:
 // 1. WAL grows while positions are read. So what a server had counts only if that was read after
 //    the voter knew of `received`. What the WAL of another primary has reached does not count.
 // 2. If no standby has more, nobody has the lost rows, and the primary goes on.
@@ -218,6 +218,8 @@ std::vector<Voter> describe_voters(const std::vector<Node>& voters, const Tally&
 //    behind it. The primary may need seconds to flush that padding, which it does in whole pages.
 //    So the end of a page within a segment proves nothing. A server that has lost WAL stands at the
 //    end of a record, which is rarely that of a page, and only until its next record.
+//    One false alarm remains: a standby replays from the archive, and the primary's disk stalls at
+//    the very end of a segment (doc/guarantees.md#timelines).
 //
 // A server that writes on soon has more WAL again, but not the same. So a voter that has seen this
 // in two reports of the server itself remembers it, and votes only for a Primary on a newer
