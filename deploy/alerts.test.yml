@@ -168,6 +168,25 @@ tests:
                 search the logs for "is Primary too" and for a running voter that was declared lost (`primgr --lost`),
                 and check whether repmgr promoted a standby in two sites.
 
+  # In each cluster, n1 ended 10 s before the first scrape. In a, n2 began 1.2 s later, and its third scrape takes 3 s.
+  # In b, n2 began 5 s too early, and each of its scrapes takes 3 s.
+  - name: a slow scrape is no overlap, and hides no longer one
+    interval: 15s
+    input_series:
+      - {series: 'primgr_last_primary_ended_seconds{job="primgr", cluster="a", instance="n1"}', values: 10+15x3}
+      - {series: 'primgr_last_primary_began_seconds{job="primgr", cluster="a", instance="n2"}', values: 8.8 23.8 41.8 53.8}
+      - {series: 'primgr_last_primary_ended_seconds{job="primgr", cluster="a", instance="n2"}', values: 0x3}
+      - {series: 'scrape_duration_seconds{job="primgr", cluster="a", instance="n2"}', values: 0.01 0.01 3.01 0.01}
+      - {series: 'primgr_last_primary_ended_seconds{job="primgr", cluster="b", instance="n1"}', values: 10+15x3}
+      - {series: 'primgr_last_primary_began_seconds{job="primgr", cluster="b", instance="n2"}', values: 18+15x3}
+      - {series: 'primgr_last_primary_ended_seconds{job="primgr", cluster="b", instance="n2"}', values: 0x3}
+      - {series: 'scrape_duration_seconds{job="primgr", cluster="b", instance="n2"}', values: 3.01x3}
+    promql_expr_test:
+      - eval_time: 30s
+        expr: ALERTS{alertname="PrimgrPrimariesOverlapped"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PrimgrPrimariesOverlapped", alertstate="firing", severity="critical", cluster="b"}', value: 1}
+
   # ---- a node that is not as it should be; all of one cluster, that keeps its Primary --------------
 
   # n2 is Unknown, n3 Down; n4 is a witness, n5 one that is Down; n6 does not answer. n1 of another

@@ -115,13 +115,17 @@ groups:
             on one side of a network partition.
 
       # Found afterwards too, for 15 minutes, however short it was: the node that became Primary last did so before
-      # another had ceased to be. Each node measures that by its own clock; half a second is for the scrapes.
+      # another had ceased to be. Each node measures that by its own clock, at some moment of a scrape, but Prometheus
+      # stamps the sample with the scrape's start. So the earliest possible end is compared with the latest possible
+      # beginning. Half a second is for the clocks.
       - alert: PrimgrPrimariesOverlapped
         expr: >-
           count by (cluster) (
             timestamp(primgr_last_primary_ended_seconds) - primgr_last_primary_ended_seconds
             > on (cluster) group_left ()
-            (max by (cluster) (timestamp(primgr_last_primary_began_seconds) - primgr_last_primary_began_seconds
+            (max by (cluster) (timestamp(primgr_last_primary_began_seconds)
+                               - (primgr_last_primary_began_seconds - scrape_duration_seconds
+                                  or primgr_last_primary_began_seconds)
                                > time() - 900) + 0.5)
           ) > 1
         labels: {severity: critical}
