@@ -191,7 +191,7 @@ groups:
             Then read the PostgreSQL logs of the standby and of its upstream server. Common causes are the network,
             pg_hba.conf, a missing replication slot, and WAL that was already removed.
 
-      # HAProxy has taken a late standby out at 16 MB or 10 s (deploy/haproxy.cfg), and by itself it comes
+      # HAProxy has taken a lagging standby out at the `lag` or `delay` of its read check, and by itself it comes
       # back; these say that somebody should look. Set the bytes to what the standbys replay in a minute or
       # so, and the seconds to how old reads, or how long a failover, may be. Leave out one that is late on
       # purpose (recovery_min_apply_delay): primgr_replay_lag_seconds{instance!="db3:5999"}. An unknown lag
