@@ -75,7 +75,7 @@ void write_votes(Metrics& m, const Report& report, const Process& process) {
   if (const auto& handover = report.handover) {
     m.gauge(
         "last_handover_seconds",
-        "Duration of the last takeover, from the previous primary's last 200 to this node's first.",
+        "Minimum duration of the last takeover, from the previous primary's last 200 to this node's first.",
         handover->total());
     m.family("last_handover_wait_seconds", "gauge", "Duration of each phase of the last takeover.")
         .sample(handover->database, {{"for", "database"}})
