@@ -32,10 +32,23 @@ exempt_from_log() {
     fail "the role $role is exempt"
 }
 
+# The packages are installed only on these two hosts, and lb is the monitoring server.
+install_nrpe() {
+  mkdir -p "$LAB_DIR/packages"
+  (cd "$LAB_DIR/packages" && apt-get -qq -o APT::Sandbox::User=root download nagios-nrpe-server nagios-nrpe-plugin)
+  must lb root 'dpkg -i /run/lab/packages/nagios-nrpe-plugin_*.deb'
+  must "$primary" root 'dpkg -i /run/lab/packages/nagios-nrpe-server_*.deb'
+  put "$primary" /etc/nagios/nrpe_local.cfg <<<'allowed_hosts=lb'
+  instead[monitor]=lb
+}
+
 # The lab has the trust rules of repmgr's quickstart, of which it rightly warns.
 check_for_nagios() {
+  install_nrpe
   recipe doc/monitoring.md 'Nagios, Icinga and other systems'
-  take --nagios
+  play 'systemctl restart'
+  await 'NRPE answers' on lb root "/usr/lib/nagios/plugins/check_nrpe -H $primary"
+  take check_nrpe
   follow <<<"$taken; test \$? -le 1"
   [[ $said == 'PRIMGR '*' - no problems, '*' | problems=0;'* ]] || fail "the plugin prints its line: $said"
 }
