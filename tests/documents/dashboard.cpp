@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <fstream>
 #include <map>
@@ -159,6 +160,31 @@ Json known_values(const Query& query) {
   return Json::array();
 }
 
+// The series from which Grafana takes the values of a variable.
+std::string selector_of(const std::string& name) {
+  const Json document = dashboard();
+  for (const Json& variable : document["templating"]["list"]) {
+    if (variable["name"] != name) continue;
+    return matches(variable["definition"], R"(label_values\((.*), [a-z]+\))").at(0);
+  }
+  return {};
+}
+
+std::string expr_of(const std::string& panel) {
+  const std::vector<Query> all = queries();
+  const auto found = std::ranges::find(all, panel, &Query::panel);
+  REQUIRE(found != all.end());
+  return found->expr;
+}
+
+// Null, with a message, if it is not known.
+const char* find_promtool() {
+  const char* promtool = getenv("PROMTOOL");
+  if (!promtool)
+    MESSAGE("deploy/grafana.json is not checked: `make check` says where promtool is in PROMTOOL");
+  return promtool;
+}
+
 void append(Json& to, const Json& tests) {
   for (const Json& test : tests) to.push_back(test);
 }
@@ -166,11 +192,8 @@ void append(Json& to, const Json& tests) {
 }  // namespace
 
 void check_dashboard(const std::vector<Scrape>& scrapes) {
-  const char* promtool = getenv("PROMTOOL");
-  if (!promtool) {
-    MESSAGE("deploy/grafana.json is not checked: `make check` says where promtool is in PROMTOOL");
-    return;
-  }
+  const char* promtool = find_promtool();
+  if (!promtool) return;
   Json found = Json::array(), shown = Json::array(), wrong = Json::array();
   for (const Query& query : queries()) {
     found.push_back(finding(filled_in(query.expr)));
@@ -216,7 +239,8 @@ TEST_CASE(
       CHECK_FALSE(left_out.contains(name));
       used.insert(name);
     }
-    // Each is of the nodes that are selected.
+    // Each other panel is of the nodes that are selected.
+    if (query.panel == "Not scraped") continue;
     CHECK(matches(query.expr, R"((primgr_[a-z_]+|\bup)\b)").size() ==
           count(query.expr, R"(job=~"$job", cluster=~"$cluster", instance=~"$instance")"));
   }
@@ -224,6 +248,36 @@ TEST_CASE(
     CAPTURE(name);
     CHECK(used.contains(name) != left_out.contains(name));
   }
+}
+
+TEST_CASE("the dashboard lists and counts a node that has never answered") {
+  const char* promtool = find_promtool();
+  if (!promtool) return;
+  const Json series = Json::parse(R"([
+    {"series": "primgr_build_info{job='primgr', cluster='a', instance='n1', site='east'}",
+     "values": "1x20"},
+    {"series": "up{job='primgr', cluster='a', instance='n1'}", "values": "1x20"},
+    {"series": "up{job='primgr', cluster='a', instance='n2'}", "values": "0x20"},
+    {"series": "up{job='primgr', cluster='b', instance='n3'}", "values": "0x20"},
+    {"series": "up{job='other', cluster='c', instance='n4'}", "values": "0x20"}])");
+  const auto in_east = [](const std::string& expr) {
+    const std::string of_site = std::regex_replace(expr, std::regex("\\$site"), "east");
+    return std::regex_replace(of_site, std::regex("\\$instance"), "n1");
+  };
+  const auto values_of = [](const std::string& label, const std::string& selector) {
+    return "group by (" + label + ") (" + filled_in(selector) + ")";
+  };
+  const Json tests = {
+      expecting(values_of("cluster", selector_of("cluster")),
+                {{"{cluster='a'}", 1}, {"{cluster='b'}", 1}}),
+      expecting(values_of("instance", selector_of("instance")),
+                {{"{instance='n1'}", 1}, {"{instance='n2'}", 1}, {"{instance='n3'}", 1}}),
+      expecting(values_of("instance", in_east(selector_of("instance"))), {{"{instance='n1'}", 1}}),
+      expecting(filled_in(in_east(expr_of("Not scraped"))),
+                {{"{cluster='a'}", 1}, {"{cluster='b'}", 1}})};
+  const Ran ran = evaluate(promtool, series, tests);
+  INFO(ran.output);
+  CHECK(ran.status == 0);
 }
 
 TEST_CASE("the dashboard can be imported: its own identifier, any data source, core panels only") {
@@ -241,8 +295,7 @@ TEST_CASE("the dashboard can be imported: its own identifier, any data source, c
     } else {
       CHECK(variable["datasource"]["uid"] == "${datasource}");
       CHECK(variable["query"]["query"] == variable["definition"]);
-      CHECK(
-          variable["definition"].get<std::string>().starts_with("label_values(primgr_build_info"));
+      CHECK(variable["definition"].get<std::string>().starts_with("label_values("));
     }
   }
   CHECK(variables == std::vector<std::string>{"datasource", "job", "cluster", "site", "instance"});
