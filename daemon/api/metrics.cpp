@@ -73,10 +73,10 @@ void write_votes(Metrics& m, const Report& report, const Process& process) {
             report.lease);
   }
   if (const auto& handover = report.handover) {
-    m.gauge(
-        "last_handover_seconds",
-        "Minimum duration of the last takeover, from the previous primary's last 200 to this node's first.",
-        handover->total());
+    m.gauge("last_handover_seconds",
+            "Minimum duration of the last takeover, from the previous primary's last 200 to this "
+            "node's first.",
+            handover->total());
     m.family("last_handover_wait_seconds", "gauge", "Duration of each phase of the last takeover.")
         .sample(handover->database, {{"for", "database"}})
         .sample(handover->promise, {{"for", "promise"}})
