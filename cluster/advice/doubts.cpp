@@ -41,33 +41,39 @@ Advices show_rehearsed_error(const Node_Status& node) {
 }  // namespace
 
 std::vector<Left_Out_Node> find_left_out(const std::vector<Node_Status>& nodes) {
-  // By name: how long a daemon must have run to list it. None: its checks for writes are too new.
-  std::map<std::string, std::optional<Time>> balancers;
+  struct Checks {
+    Time until_listed{};  // how long a daemon must have run to list them
+    bool has_lasting_write_check = false;
+  };
+  std::map<std::string, Checks> balancers;  // by name
   for (const Node_Status& node : nodes) {
     for (const Load_Balancer& balancer : node.balancers) {
       if (!balancer.state || !balancer.is_recent()) continue;
-      std::optional<Time>& time = balancers[balancer.state->balancer];
-      if (balancer.for_writes && balancer.checked_for >= time_until_listed(balancer))
-        time = time_until_listed(balancer);
+      Checks& checks = balancers[balancer.state->balancer];
+      const Time until_listed = time_until_listed(balancer);
+      checks.until_listed = std::max(checks.until_listed, until_listed);
+      checks.has_lasting_write_check |= balancer.for_writes && balancer.checked_for >= until_listed;
     }
   }
   std::vector<Left_Out_Node> found;
-  for (const auto& [name, time] : balancers) {
+  for (const auto& [name, checks] : balancers) {
     for (const Node_Status& node : nodes) {
-      if (node.is_witness() || is_checked_by(node, name)) continue;
+      if (node.is_witness() || node.uptime <= checks.until_listed || is_checked_by(node, name))
+        continue;
       const bool may_lead = node.is_primary() || (node.is_standby() && node.row.priority > 0);
-      found.push_back({&node, name, may_lead && time && node.uptime > *time});
+      found.push_back({&node, name, may_lead && checks.has_lasting_write_check});
     }
   }
   return found;
 }
 
-// The level of the node does not tell whose file HAProxy runs. A reload could leave sessions that
-// are no longer checked.
+// primgr cannot read HAProxy's file, and the level of the node does not tell whose file that is. A
+// reload could leave sessions that are no longer checked.
 std::string Left_Out_Node::describe() const {
-  return balancer + " checks other nodes, and not " + node->row.name +
-         ". Add a server line for that node to its configuration, or install the generated file "
-         "again. Then restart HAProxy, which closes its sessions.";
+  return balancer + " checks other nodes, but no check reaches " + node->row.name +
+         ". First check the network between them, for a firewall or a round trip that makes the "
+         "checks time out. Only if HAProxy has no server line for that node, add one or install "
+         "the generated file again, and restart HAProxy, which closes its sessions.";
 }
 
 // Any standby may be ahead at the moment of a failure, and any voter's vote may be needed then.

@@ -70,11 +70,13 @@ Write_Routes find_write_routes(const Cluster_View& view) {
 
 Advices check_routes(const Cluster_View& view, const Write_Routes& routes) {
   if (routes.failing.empty()) return {};
-  return {Advice(Repair::by_hand, *view.primary,
-                 "{node} answers its health checks with 200, but gets no writes from {value}. "
-                 "Check there whether that server is drained or disabled, and whether its check "
-                 "includes a pooler or a port that does not answer.")
-              .with_value(listed({routes.failing.begin(), routes.failing.end()}))};
+  return {
+      Advice(Repair::by_hand, *view.primary,
+             "{node} answers its health checks with 200, but gets no writes from {value}. "
+             "Check there whether that server is drained or disabled, whether it is so far away "
+             "that its checks time out, and whether its check includes a pooler or a port that "
+             "does not answer.")
+          .with_value(listed({routes.failing.begin(), routes.failing.end()}))};
 }
 
 bool has_recent_check(const Node_Status& node) {
@@ -90,7 +92,8 @@ Advices writes_are_not_routed(const Cluster_View& view) {
   if (!best || has_recent_check(*view.primary)) return check_routes(view, routes);
   return {{has_recent_check(*best) ? Repair::switchover : Repair::by_hand, *best, *view.primary,
            "A load balancer reaches the other nodes but not {other}, the primary, so clients "
-           "cannot write. Repair the network between them, or switch over."}};
+           "cannot write. The network between them may be broken, or so slow that its checks time "
+           "out. Correct that, or switch over."}};
 }
 
 Advices one_route_fails(const Cluster_View& view) {

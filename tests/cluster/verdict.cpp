@@ -6,6 +6,7 @@
 
 #include "cli/cluster_checks.hpp"
 #include "cli/status.hpp"
+#include "cluster/advice/doubts.hpp"
 #include "cluster/status/assessment.hpp"
 #include "tests/nodes.hpp"
 
@@ -296,6 +297,28 @@ TEST_CASE("verdict: clients cannot write if no load balancer routes to the prima
   CHECK(nodes.verdict() == "degraded: n1 is the primary, but no load balancer sends writes to it.");
   CHECK(nodes.judged().cannot_write);
   CHECK(nodes.next().find("gets no writes from lb1 (write).") != std::string::npos);
+}
+
+TEST_CASE("verdict: slow checks are named as a cause when the primary gets no writes") {
+  Judged_Nodes nodes;
+  nodes.checked_by("lb1", false);
+  SUBCASE("the checks arrive, and their answers are late") {}
+  SUBCASE("HAProxy gives the checks up before they arrive") {
+    nodes.at(1).erase("loadBalancers");
+  }
+  REQUIRE(nodes.judged().cannot_write);
+  CHECK(count(nodes.status().steps.at(0).why, "its checks time out") == 1);
+}
+
+TEST_CASE("verdict: a node that HAProxy does not check is judged only when it could know") {
+  Judged_Nodes nodes;
+  nodes.checked_by("lb1", true);
+  nodes.at(3)["loadBalancers"] = Json::array();
+  for (Json& document : nodes.documents) document["uptimeSeconds"] = 1000;
+  const auto left_out = [&] { return find_left_out(nodes.reports()).size(); };
+  CHECK(left_out() == 1);
+  nodes.at(3)["uptimeSeconds"] = 8;
+  CHECK(left_out() == 0);
 }
 
 TEST_CASE("verdict: one of several load balancers that fails is a warning") {

@@ -23,7 +23,7 @@ play_list_of_servers() {
   edit_haproxy "s/^ +server \\S+ (\\Q$(address_of "$node")\\E|$node):5432 .*\\n//mg"
   apply_change
   await "--check-cluster misses $node" says "$primary" "primgr --check-cluster | tr -s ' \n' ' '" \
-    "and not $node. Add a server line for that node to its configuration, or install the generated file again. Then restart HAProxy"
+    "but no check reaches $node. First check the network"
   change_servers
   await_healthy
 }

@@ -583,12 +583,11 @@ TEST_CASE("--check-cluster finds what a first set-up gets wrong") {
       {"add a witness",
        [](Json&, Json& s, Json&) { s["failover"]["problems"] = {"add a witness"}; }},
       {"send-state", [](Json& c, Json&, Json&) { c["loadBalancers"] = Json::array(); }},
-      {"lb1 checks other nodes, and not n2. Add a server line for that node to its configuration, "
-       "or install the generated file again. Then restart HAProxy",
+      {"lb1 checks other nodes, but no check reaches n1. First check the network",
        [](Json&, Json& s, Json& n) {
-         n["loadBalancers"] = Json::array();
-         s["nodes"][0]["loadBalancers"] = {
-             {{"name", "lb1"}, {"server", "w/n1"}, {"up", true}, {"ageSeconds", 0}},
+         s["nodes"][0]["loadBalancers"] = Json::array();
+         n["loadBalancers"] = {
+             {{"name", "lb1"}, {"server", "w/n2"}, {"up", true}, {"ageSeconds", 0}},
              {{"name", "lb2"}}};
        }},
       {"lb1 (w): odd", [](Json& c, Json&, Json&) { c["loadBalancers"][0]["problem"] = "odd"; }},
