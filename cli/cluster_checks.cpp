@@ -154,8 +154,8 @@ void check_failover(const Site_Status& site, bool several, std::optional<bool> i
            joined(unread) + cause});
 }
 
-// Load balancers whose file lacks a node: they check other nodes of its site. The daemons report
-// that only for a node that may be the primary, and after a while.
+// Load balancers whose checks miss a node, although they reach others of its site. The daemons
+// report that only for a node that may be the primary, and after a while.
 std::set<std::string> describe_left_out(const Cluster_Status& cluster) {
   std::set<std::string> problems;
   for (const Site_Status& site : cluster.sites) {
@@ -186,7 +186,7 @@ void check_balancers(const Cluster_Status& before, const Cluster_Status& cluster
       reports && !unreported.empty()) {
     findings.push_back({Level::warning, "load-balancers", unreported});
   }
-  // A node that has just started does not know its load balancers yet.
+  // Not every node lists a load balancer that has just started.
   const std::set<std::string> earlier = describe_left_out(before);
   for (const std::string& problem : describe_left_out(cluster)) {
     if (earlier.contains(problem)) problems.push_back(problem);
