@@ -107,13 +107,18 @@ std::string describe_longer_timing(const Timing& timing) {
 }
 
 std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>& balancers,
-                                                const Timing& timing, Time now) {
+                                                const Report& node, const Timing& timing,
+                                                Time now) {
   constexpr Time recent = 1h, time_to_end_sessions = 5s;
+  // HAProxy counts a session that it has shut down until the server has closed it too.
+  const bool server_hangs =
+      node.server == Server::silent || node.clients_blocked.cause() == Cause::silent;
   const Time check_delay = timing.check_delay;
   const std::string cure =
       "Shorten the health check interval, or " + describe_longer_timing(timing);
   std::vector<std::string> problems;
   for (const Load_Balancer& balancer : balancers) {
+    if (!balancer.is_recent()) continue;
     const std::string name = "load balancer " + describe_balancer(balancer);
     if (balancer.purpose == Check_For::neither && (balancer.state || balancer.interval <= often)) {
       problems.push_back(
@@ -147,11 +152,10 @@ std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>
                          print_duration(timing.switchover_delay) + "). " + cure);
     }
     const bool down_long = balancer.down_since && now - *balancer.down_since > time_to_end_sessions;
-    if (down_long && balancer.state->sessions > 0 && balancer.status != 200) {
+    if (down_long && balancer.state->sessions > 0 && balancer.status != 200 && !server_hangs) {
       problems.push_back(name + " keeps " + std::to_string(balancer.state->sessions) +
                          " write sessions open on this node, which is not a primary with a quorum: "
-                         "set on-marked-down "
-                         "shutdown-sessions there");
+                         "check that on-marked-down shutdown-sessions is set there");
     }
   }
   return problems;
@@ -181,11 +185,12 @@ void Balancer_Sections::add(const std::string& node, const std::vector<Load_Bala
     known.section = section;
     known.request = balancer.request;
     known.for_writes |= balancer.for_writes;
-    known.sessions += state.sessions;
     known.interval = std::max(known.interval, balancer.interval.value_or(Time::zero()));
     add_once(known.addresses, balancer.address);
-    if (state.up || balancer.is_recent())
-      known.total_weight = std::max(known.total_weight, state.total_weight);
+    if (!balancer.is_recent()) continue;
+    known.reports_use = !section.empty();
+    known.sessions += state.sessions;
+    known.total_weight = std::max(known.total_weight, state.total_weight);
     if (!state.up) continue;
     if (state.is_drained()) {
       add_once(known.drained, node);
@@ -216,7 +221,7 @@ std::vector<Balancer_Section> Balancer_Sections::list() const {
     // started. The weight of a section for reads may be that of a backup server.
     const bool uses_unknown_node = section.for_writes && section.up.empty() &&
                                    section.drained.empty() && section.total_weight > 0;
-    shown.reports_use = !section.section.empty() && !uses_unknown_node;
+    shown.reports_use = section.reports_use && !uses_unknown_node;
     shown.name = section.section.empty() ? name_at(names.first) : names.first;
     shown.some_drained = section.weight > section.total_weight;
     std::string& problem = shown.problem;

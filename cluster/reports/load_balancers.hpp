@@ -13,6 +13,7 @@
 
 #include "base/time.hpp"
 #include "node/rules/model.hpp"
+#include "node/rules/report.hpp"
 
 namespace primgr {
 
@@ -90,9 +91,9 @@ bool checks_too_slowly(const Load_Balancer& balancer, const Timing& timing);
 // How to change that timing for slower checks, as an imperative clause.
 std::string describe_longer_timing(const Timing& timing);
 
-// What is wrong with these load balancers at `now`, one text for each problem.
+// What is wrong at `now` with the load balancers that check `node`, one text for each problem.
 std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>& balancers,
-                                                const Timing& timing, Time now);
+                                                const Report& node, const Timing& timing, Time now);
 
 // One section of an HAProxy, or a load balancer that does not report its name, over all nodes.
 struct Balancer_Section {

@@ -121,12 +121,14 @@ void write_peers(Metrics& m, const Report& report) {
   }
 }
 
-void write_balancers(Metrics& m, const Process& process) {
+void write_balancers(Metrics& m, const Report& report, const Process& process) {
   const Time now = boottime();
   std::vector<Load_Balancer> balancers = process.balancers.list(now);
   m.gauge("load_balancer_problems", "Number of load balancer problems that /node reports.",
-          find_balancer_problems(balancers, process.config.node.timing(), now).size());
-  std::erase_if(balancers, [](const Load_Balancer& balancer) { return !balancer.state; });
+          find_balancer_problems(balancers, report, process.config.node.timing(), now).size());
+  std::erase_if(balancers, [](const Load_Balancer& balancer) {
+    return !balancer.state || !balancer.is_recent();
+  });
   const auto write = [&](const char* name, const char* help, auto value) {
     bool first = true;
     for (const Load_Balancer& balancer : balancers) {
@@ -235,7 +237,7 @@ void write_node_metrics(Metrics& metrics, const Report& report, const Process& p
   write_state(metrics, report, process, history);
   write_votes(metrics, report, process);
   write_peers(metrics, report);
-  write_balancers(metrics, process);
+  write_balancers(metrics, report, process);
   write_database(metrics, report, process);
 }
 

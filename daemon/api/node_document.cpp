@@ -180,7 +180,8 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   status.claimants = port.believed_claimants(node);
   status.problems = find_problems(status);
   status.balancers = process.balancers.list(now);
-  for (auto& problem : find_balancer_problems(status.balancers, config.node.timing(), now)) {
+  for (auto& problem :
+       find_balancer_problems(status.balancers, status, config.node.timing(), now)) {
     status.problems.push_back(std::move(problem));
   }
   for (Load_Balancer& balancer : status.balancers)

@@ -1,5 +1,6 @@
 #include "cluster/reports/load_balancers.hpp"
 #include "cluster/status/cluster_status.hpp"
+#include "daemon/api/metrics.hpp"
 #include "daemon/api/node_document.hpp"
 
 #include <doctest/doctest.h>
@@ -50,7 +51,7 @@ struct Haproxy {
   std::string problems(Time check_delay, Time switchover_delay) const {
     const Timing timing{{1min, check_delay}, switchover_delay};
     std::string text;
-    for (const auto& problem : find_balancer_problems(table.list(now), timing, now)) {
+    for (const auto& problem : find_balancer_problems(table.list(now), node, timing, now)) {
       text += problem + "\n";
     }
     return text;
@@ -63,6 +64,7 @@ struct Haproxy {
   bool drained = false;
   Time now = 1000s, interval = 150ms;
   Load_Balancers table{0s};
+  Report node;
 };
 
 }  // namespace
@@ -224,7 +226,7 @@ TEST_CASE("an HAProxy that does not report its state is told, too, that it check
     for (int i = 0; i < 20; ++i) {
       table.checked({"OPTIONS", "/state", none, address, false}, purpose, status, now += interval);
     }
-    return find_balancer_problems(table.list(now), default_timing, now);
+    return find_balancer_problems(table.list(now), {}, default_timing, now);
   };
   REQUIRE(problems(Check_For::writes, 200, 3s).size() == 1);
   CHECK(problems(Check_For::writes, 200, 3s)[0].starts_with(
@@ -243,9 +245,47 @@ TEST_CASE("a load balancer that keeps sessions on a node that is not Primary any
   CHECK(haproxy.problems() == "");  // they may be ending
   haproxy.checks(40, 509);
   CHECK(haproxy.problems().find("keeps 5 write sessions open") != std::string::npos);
-  haproxy.sessions = 0;
+  SUBCASE("they have ended") {
+    haproxy.sessions = 0;
+  }
+  SUBCASE("a hung postmaster does not close them") {
+    haproxy.node.clients_blocked = {"new clients hang", Cause::silent};
+  }
+  SUBCASE("nor does a server that hangs as a whole") {
+    haproxy.node.server = Server::silent;
+  }
   haproxy.check(509);
   CHECK(haproxy.problems() == "");
+}
+
+TEST_CASE("a load balancer whose checks have stopped is no evidence of a problem") {
+  Haproxy haproxy;
+  haproxy.checks(30, 200);
+  haproxy.sessions = 5;
+  SUBCASE("it had sessions") {}
+  SUBCASE("it was using the node") {
+    haproxy.wanted = 509;
+  }
+  haproxy.checks(60, 509);
+  REQUIRE(haproxy.problems() != "");
+  haproxy.now += 10s;
+  CHECK(haproxy.problems() == "");
+}
+
+TEST_CASE("the metrics show no route of a load balancer whose checks have stopped") {
+  const auto routes_after = [](Time last_check) {
+    Haproxy haproxy;
+    haproxy.now = last_check - 30 * haproxy.interval;
+    haproxy.checks(30, 200);
+    const Config config;
+    Stderr_Log log{Log_Level::none};
+    const Tls tls(config.tls, log);
+    Metrics metrics;
+    write_node_metrics(metrics, {}, {config, haproxy.table, tls}, {});
+    return count(metrics.text, "\nprimgr_load_balancer_up{");
+  };
+  CHECK(routes_after(boottime() + 1min) == 1);  // ahead, so that a slow test cannot age it
+  CHECK(routes_after(boottime() - 20s) == 0);
 }
 
 TEST_CASE("a check that any node answers with 200 is a problem, but not of who asks seldom") {
@@ -257,7 +297,7 @@ TEST_CASE("a check that any node answers with 200 is a problem, but not of who a
       table.checked({"GET", "/health", none, address, false, state}, Check_For::neither, 200,
                     now += interval);
     }
-    return find_balancer_problems(table.list(now), default_timing, now);
+    return find_balancer_problems(table.list(now), {}, default_timing, now);
   };
   REQUIRE(problems("", 3s).size() == 1);
   CHECK(problems("", 3s)[0].starts_with(
@@ -359,7 +399,8 @@ TEST_CASE("a section of a load balancer over all nodes") {
   const auto balancer = [](const std::string& server, bool up, int status, bool for_writes) {
     return Json{{"name", "lb1"},          {"server", server},        {"address", "10.0.0.9"},
                 {"request", "OPTIONS /"}, {"status", status},        {"up", up},
-                {"sessions", 3},          {"forWrites", for_writes}, {"intervalSeconds", 0.15}};
+                {"sessions", 3},          {"forWrites", for_writes}, {"intervalSeconds", 0.15},
+                {"ageSeconds", 0.1}};
   };
   const auto section = [&](const Json& n1, const Json& n2) {
     Balancer_Sections sections;
@@ -401,6 +442,17 @@ TEST_CASE("a section of a load balancer over all nodes") {
   // It goes on using an old primary.
   CHECK(problem(balancer("w/n1", true, 509, true), balancer("w/n2", true, 200, true))
             .find("n1, n2; its checks come from 10.0.0.9") != std::string::npos);
+  // Its checks no longer reach the old primary, or have stopped altogether.
+  const auto stale = [](Json check) {
+    check["ageSeconds"] = 20;
+    return check;
+  };
+  const Json at_old_primary = stale(balancer("w/n1", true, 200, true));
+  const Json moved = section(at_old_primary, balancer("w/n2", true, 200, true));
+  CHECK(moved["problem"].is_null());
+  CHECK(moved["up"] == Json::array({"n2"}));
+  CHECK(moved["sessions"] == 3);
+  CHECK(section(at_old_primary, stale(balancer("w/n2", false, 202, true)))["up"].is_null());
   // Two load balancers may have the same name.
   Balancer_Sections twins;
   const Json up = balancer("w/n1", true, 200, true);

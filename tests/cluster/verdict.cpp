@@ -144,8 +144,12 @@ TEST_CASE("verdict: degraded if anything needs attention") {
   }
   SUBCASE("a load balancer sends writes to two nodes") {
     for (const int id : {1, 2}) {
-      nodes.at(id)["loadBalancers"] = {
-          {{"name", "lb1"}, {"server", "w/n"}, {"up", true}, {"weight", 1}, {"forWrites", true}}};
+      nodes.at(id)["loadBalancers"] = {{{"name", "lb1"},
+                                        {"server", "w/n"},
+                                        {"up", true},
+                                        {"weight", 1},
+                                        {"forWrites", true},
+                                        {"ageSeconds", 0.1}}};
     }
     reason = "a load balancer also sends them elsewhere.";
   }
