@@ -158,9 +158,20 @@ struct Electorate {
   std::vector<std::string> stopped = {}, excluded = {};  // without repmgrd; with priority = 0
   std::vector<std::string> inactive = {};  // running standbys, which are in none of these lists
   bool is_known = false, is_automatic = false;  // on some standby
+
+  bool lacks_repmgrd(const Node_Status& node) const {
+    return std::ranges::count(stopped, node.row.name) > 0;
+  }
 };
 
+bool has_failed(const std::vector<Node_Status>& nodes, const Node& primary) {
+  const Node_Status* const status = find_status(nodes, primary.name);
+  return !status || (!status->writes() && !status->is_primary());
+}
+
 Electorate find_electorate(const std::vector<Node_Status>& nodes, const Node& primary) {
+  // repmgrd exits if it starts without a primary, so then the grace of a start does not apply.
+  const bool has_grace = !has_failed(nodes, primary);
   Electorate found;
   for (const Node_Status& member : nodes) {
     if (member.row.upstream != primary.id || names_equal(member.row.name, primary.name)) continue;
@@ -173,7 +184,8 @@ Electorate find_electorate(const std::vector<Node_Status>& nodes, const Node& pr
       found.inactive.push_back(member.row.name);
       continue;
     }
-    if (member.repmgrd_runs() != true) found.stopped.push_back(member.row.name);
+    const std::optional<bool> runs = has_grace ? member.repmgrd_runs() : member.notes.repmgrd_runs;
+    if (runs != true) found.stopped.push_back(member.row.name);
     if (member.row.priority > 0) found.candidates.push_back(&member);
     if (member.row.priority <= 0) found.excluded.push_back(member.row.name);
   }
@@ -204,7 +216,7 @@ std::optional<Promotion_Obstacle> find_election_obstacle(const std::vector<Node_
                                                          const Node_Status& chosen) {
   const auto obstacle = [&](Kind kind) { return Promotion_Obstacle{kind, chosen.row.name}; };
   if (chosen.conf.automatic == false) return obstacle(Kind::winner_is_manual);
-  if (chosen.repmgrd_runs() != true) return obstacle(Kind::winner_lacks_repmgrd);
+  if (electorate.lacks_repmgrd(chosen)) return obstacle(Kind::winner_lacks_repmgrd);
   if (has_hung_repmgrd(nodes, chosen)) return obstacle(Kind::winner_hangs);
   if (chosen.notes.repmgrd_paused == true) return obstacle(Kind::winner_is_paused);
   const auto is_near = [&](const Node_Status* node) { return node->row.site == primary.site; };
@@ -256,7 +268,9 @@ Promotion foresee_promotion(const std::vector<Node_Status>& nodes, const Node& p
   std::vector<const Node_Status*> candidates = electorate.candidates;
   const bool none_runs =
       electorate.stopped.size() == candidates.size() + electorate.excluded.size();
-  std::erase_if(candidates, std::mem_fn(&Node_Status::repmgrd_has_left));
+  std::erase_if(candidates, [&](const Node_Status* node) {
+    return electorate.lacks_repmgrd(*node) && node->notes.repmgrd_registered == false;
+  });
   const Node_Status* const winner = none_runs ? nullptr : find_elected(nodes, candidates);
   if (!winner) {
     promotion.obstacle = none_runs || !electorate.candidates.empty()
@@ -273,8 +287,7 @@ Promotion foresee_promotion(const std::vector<Node_Status>& nodes, const Node& p
     return promotion;
   }
   if (const std::string veto = find_reported_veto(nodes, chosen); !veto.empty()) {
-    const Node_Status* const status = find_status(nodes, primary.name);
-    if (!status || (!status->writes() && !status->is_primary())) {
+    if (has_failed(nodes, primary)) {
       promotion.veto = veto;
       promotion.obstacle = {Kind::is_vetoed, promotion.by};
     } else if (chosen.conf.max_loss == 0U) {

@@ -107,6 +107,20 @@ TEST_CASE("a standby is promoted when the host of the primary is gone, and no re
         "promote");
 }
 
+TEST_CASE("after a cold start, no failover is expected of a repmgrd that has not been seen") {
+  Nodes nodes;
+  nodes.no_repmgrd();
+  nodes.gone(1);
+  for (const int id : {2, 3}) {
+    nodes.at(id)["startedSeconds"] = 2;
+    nodes.at(id)["replication"] = {{"streaming", false}};
+    nodes.at(id)["repmgr"]["registered"] = false;
+  }
+  CHECK(nodes.next().starts_with("Start the host of n1"));
+  nodes.at(3)["repmgr"].update({{"running", true}, {"registered", true}});
+  CHECK(nodes.next().starts_with("Wait: repmgrd will promote n3"));
+}
+
 TEST_CASE("a site that may be cut off gets no second primary at once") {
   Nodes nodes;
   nodes.gone(1);
