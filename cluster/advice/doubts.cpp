@@ -7,6 +7,7 @@
 #include "cluster/advice/guesses.hpp"
 #include "cluster/advice/situations.hpp"
 #include "cluster/failover/following.hpp"
+#include "node/database/conninfo.hpp"
 
 namespace primgr {
 
@@ -30,6 +31,31 @@ bool has_failed_rehearsal(const Node_Status& node) {
 bool needs_setup(const Rehearsal& rehearsal) {
   return rehearsal.is_too_old() ||
          std::ranges::any_of(rehearsal.failures, &Rehearsal_Failure::needs_setup);
+}
+
+bool has_failed_login(const Node_Status& node) {
+  return has_failed_rehearsal(node) &&
+         std::ranges::count(node.rehearsal->failures, "node-logins", &Rehearsal_Failure::check) > 0;
+}
+
+std::string registered_database(const Node_Status& node) {
+  return conninfo_values(node.row.reached_by)["dbname"];
+}
+
+// A primary and its standbys have the same databases. If two of their rows name different ones, the
+// wrong row belongs to the node whose own logins still work.
+Advices correct_registered_database(const Cluster_View& view, const Node_Status& failing) {
+  if (!has_failed_login(failing) || failing.is_witness()) return {};
+  const std::string database = registered_database(failing);
+  for (const Node_Status& node : view.all) {
+    if (!node.is_up() || node.is_witness() || !node.rehearsal || has_failed_login(node)) continue;
+    const std::string other = registered_database(node);
+    if (database.empty() || other.empty() || other == database) continue;
+    return {{Repair::set_up, node, failing,
+             "Set {node} up again, which copies its conninfo from repmgr.conf to repmgr.nodes: "
+             "that row names another database than the one of {other}."}};
+  }
+  return {};
 }
 
 Advices show_rehearsed_error(const Node_Status& node) {
@@ -178,7 +204,9 @@ Advices situations::rehearsal_has_failed(const Cluster_View& view) {
                           "Set {node} up again: its rehearsal has not passed.");
   }
   if (to_correct.empty()) return {};
-  return show_rehearsed_error(*to_correct.front());
+  const Node_Status& failing = *to_correct.front();
+  const Advices correction = correct_registered_database(view, failing);
+  return correction.empty() ? show_rehearsed_error(failing) : correction;
 }
 
 // An error that stops a failover also ends repmgrd, or makes it mark its node as inactive. With a

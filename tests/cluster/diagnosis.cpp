@@ -824,6 +824,37 @@ TEST_CASE("a failed rehearsal comes before a registration only if it can have ca
     nodes.at(1)["nodesCause"] = "noPrimaryRow";
     CHECK(nodes.next() == "root@n1 primgr --repair register");
   }
+  SUBCASE("the node's row was removed") {
+    for (Json& document : nodes.documents) document["nodes"].erase(0);
+    nodes.at(1)["nodesProblem"] = "it lists no active primary";
+    nodes.at(1)["nodesCause"] = "noPrimaryRow";
+    std::vector<Node_Status> told = nodes.told();
+    told[0].row = {.name = "n1"};  // all that a daemon knows without its row
+    CHECK(diagnose(Cluster_View(told)).at(0).repair == Repair::register_node);
+  }
+}
+
+TEST_CASE("a wrong database name in a node's row is corrected by --setup on that node") {
+  Nodes nodes;
+  for (Json& document : nodes.documents) {
+    document["nodes"][1]["reachedBy"] = "host=n2 user=repmgr dbname=wrong";
+    document["rehearsal"]["failures"] = Json::array();
+  }
+  const auto fail = [&](int id, const char* check) {
+    nodes.at(id)["rehearsal"]["failures"] = {{{"check", check}, {"error", "It has failed."}}};
+  };
+  SUBCASE("the other nodes cannot log in") {
+    for (const int id : {1, 3}) fail(id, "node-logins");
+    CHECK(nodes.next() == "root@n2 primgr --setup");
+  }
+  SUBCASE("a rehearsal has failed for another reason") {
+    fail(1, "commands");
+    CHECK(nodes.next() == "root@n1 primgr --rehearse");
+  }
+  SUBCASE("that node cannot log in either, so the other rows may be the wrong ones") {
+    for (const int id : {1, 2, 3}) fail(id, "node-logins");
+    CHECK(nodes.next() == "root@n1 primgr --rehearse");
+  }
 }
 
 TEST_CASE("commits that wait for a standby") {
