@@ -294,6 +294,7 @@ void fields(Fields& f, Node_Status& status) {
   f("archiverFails", notes.faults.archiver_fails)("quotedSetting", notes.faults.quoted_setting);
   f("slotSyncLacksDbname", notes.faults.lacks_dbname)("rehearsal", status.rehearsal);
   f("healthCheckOnly", status.lacks_setup)("guesses", status.guesses)("timing", status.timing);
+  f("reloadedTiming", status.reloaded_timing);
 
   for (const auto& [value, word] : servers) {
     if (word == server) status.server = value;

@@ -94,6 +94,9 @@ struct Node_Status : Report {
   std::optional<Time> certificate_left;
   bool can_repair = false;  // its version has --repair
   std::string config_file;  // of its primgr; empty: the default one
+  // The timing that its configuration had at the last reload, which a restart would put into force.
+  // None: there has been no reload, or it is of an older version.
+  std::optional<Timing> reloaded_timing;
   // Its version accepts an address after the node that a repair names.
   bool repair_takes_address = false;
   std::optional<Failed_Repair> failed_repair;

@@ -389,8 +389,9 @@ Answer Endpoints::metrics(const Request&) {
   return {200, std::move(metrics.text), "text/plain; version=0.0.4; charset=utf-8"};
 }
 
-void Endpoints::use_addresses(Peer_Addresses addresses) {
-  process_.peers.set(std::move(addresses));
+void Endpoints::note_reload(const Config& read) {
+  process_.peers.set(read.peers);
+  process_.reloaded_timing.set(read.node.timing());
 }
 
 Answer Endpoints::real_primary(const Request&) {

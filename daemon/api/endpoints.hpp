@@ -73,8 +73,8 @@ class Endpoints {
 
   // Throws std::bad_alloc only.
   Answer answer(const Request& request);
-  // From the next answer on, these are the addresses of the peers.
-  void use_addresses(Peer_Addresses addresses);
+  // The next answers use the addresses of the peers that a reload has read, and report its timing.
+  void note_reload(const Config& read);
   // Starts to read repmgr.conf, as soon as its path is known. Otherwise the first answers of /node
   // and /metrics would lack its settings on a busy host. Blocks as look_up_conf() does, once for
   // each path. Call it from one thread only.

@@ -230,6 +230,7 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   status.can_repair = status.repair_takes_address = true;
   status.lacks_setup = !has_been_set_up(config.file);
   if (config.file != "/etc/primgr.conf") status.config_file = absolute(config.file);
+  status.reloaded_timing = process.reloaded_timing.get();
   status.failed_repair =
       read_failed_repair(failed_repair_path(status.row.name, config.listen.port));
   status.veto = read_veto(veto_path(status.row.name, config.listen.port));

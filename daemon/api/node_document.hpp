@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,23 +20,24 @@
 
 namespace primgr {
 
-// The addresses of the peers, as the configuration had them when it was read last. Thread-safe.
-class Reloaded_Addresses {
+// A value as the configuration had it when it was read last. Thread-safe.
+template <class Value>
+class Reloaded_Value {
  public:
-  explicit Reloaded_Addresses(Peer_Addresses addresses) : addresses_(std::move(addresses)) {}
+  explicit Reloaded_Value(Value value) : value_(std::move(value)) {}
 
-  Peer_Addresses get() const {
+  Value get() const {
     const Mutex_Lock lock(mutex_);
-    return addresses_;
+    return value_;
   }
-  void set(Peer_Addresses addresses) {
+  void set(Value value) {
     const Mutex_Lock lock(mutex_);
-    addresses_ = std::move(addresses);
+    value_ = std::move(value);
   }
 
  private:
   mutable Mutex mutex_;
-  Peer_Addresses addresses_ GUARDED_BY(mutex_);
+  Value value_ GUARDED_BY(mutex_);
 };
 
 // What this process knows besides its Repmgr_Node.
@@ -47,7 +49,8 @@ struct Process {
   mutable Look_Ups<Conf_Notes> repmgr_confs = {};
   mutable Look_Ups<Repair_Record> repair_records = {};
   const Conninfo_Values login = conninfo_values(config.node.conninfo);
-  Reloaded_Addresses peers{config.peers};
+  Reloaded_Value<Peer_Addresses> peers{config.peers};
+  Reloaded_Value<std::optional<Timing>> reloaded_timing{std::nullopt};  // not in force
   mutable Look_Ups<Guess_Evidence> guess_evidence = {};
 
   Port_Guess port_guess() const { return {peers.get(), config.listen.port}; }

@@ -366,7 +366,7 @@ int run_daemon(const Config& config, const std::function<Config()>& read_again, 
   const auto apply = [&](const Config& read) {
     log.set_level(read.log_level);
     connected.client->use_addresses(read.peers);
-    server.use_addresses(read.peers);
+    server.note_reload(read);
     hook.configure(read.on_change, read.on_change_timeout);
   };
   // An error in the key file fails the reload, like an error in the configuration.

@@ -42,7 +42,7 @@ class Service {
     release();
     server_->stop();
   }
-  void use_addresses(Peer_Addresses addresses) { endpoints_.use_addresses(std::move(addresses)); }
+  void note_reload(const Config& read) { endpoints_.note_reload(read); }
   void read_conf_ahead(const Report& report) { endpoints_.read_conf_ahead(report); }
 
   // hold() makes all requests wait until release() or stop(). The exceptions are requests of nodes

@@ -124,6 +124,16 @@ TEST_CASE("/haproxy.cfg?sections answers only while clients can be routed to a p
   CHECK(ask("&site=west").status == 200);
 }
 
+TEST_CASE("/node has the timing that a reload has read beside the one in force") {
+  World world(World::named("n1", tolerant_timing));
+  Served served(world);
+  const auto ask = [&] { return Json::parse(served.ask("GET", "/node").body); };
+  CHECK(ask()["reloadedTiming"].is_null());
+  served.server.note_reload(parse_config("log_level = warning", "test"));
+  CHECK(ask()["reloadedTiming"]["voteLeaseSeconds"] == 4);
+  CHECK(ask()["timing"]["voteLeaseSeconds"] == 14);
+}
+
 TEST_CASE("/leader, /read-write, /master, OPTIONS and HEAD /primary: 200 on the Primary alone") {
   World world;
   const Served served(world);

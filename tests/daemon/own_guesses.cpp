@@ -109,7 +109,7 @@ TEST_CASE("/cluster names a doubtful peer_port, and does not use what is answere
   CHECK(doubtful["steps"][0]["why"].get<std::string>().starts_with("Set peer_port"));
   CHECK(served.ask("GET", "/realPrimary").status == 503);
 
-  served.server.use_addresses(parse_config("peer_port = 5999", "test").peers);
+  served.server.note_reload(parse_config("peer_port = 5999", "test"));
   CHECK(eventually(10, [&] { return cluster()["realPrimary"] == "n1"; }));
 }
 

@@ -67,6 +67,7 @@ struct Situations {
     Endpoints endpoints(config, world.node, tls, log, peers, max_waiting, 0s);
     endpoints.answer({"GET", "/nowhere", params, "127.0.0.1", false});  // for a counter
     check(endpoints);
+    if (!config.repmgr_conf.empty()) endpoints.note_reload(config);
     // A first scrape has no verdict.
     if (path == "/metrics") endpoints.answer({"GET", "/cluster", params, "127.0.0.1", false});
     return endpoints.answer({"GET", path, params, "127.0.0.1", false}).body;
