@@ -39,6 +39,7 @@ constexpr Situation by_urgency[] = {
     situations::detached_node,            // stop, start, follow, rejoin, clone
     situations::checks_are_too_slow,      // a failover could cause split brain
     situations::timing_differs,           // a new primary would get no quorum
+    situations::restart_changes_timing,   // a restart could stop writes
     situations::next_login_would_fail,    // a restart would make the node Down
     situations::lost_node_is_registered,  // its row would count again
     situations::no_reads,                 // replay is paused, or the node is drained

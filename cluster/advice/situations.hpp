@@ -129,6 +129,7 @@ Advices loss_limit_is_not_kept(const Cluster_View& view);
 Advices votes_do_not_count(const Cluster_View& view);
 Advices checks_are_too_slow(const Cluster_View& view);
 Advices timing_differs(const Cluster_View& view);
+Advices restart_changes_timing(const Cluster_View& view);
 
 // ---- doubts.cpp: what speaks against a failover
 

@@ -1,4 +1,4 @@
-// The timing differs between the nodes, or does not suit a load balancer.
+// The timing differs between the nodes or from a node's file, or does not suit a load balancer.
 //
 // A vote counts for the voter's vote_lease, less the candidate's check_delay. So every vote_lease
 // is raised before any check_delay, and lowered after it. Raising is always safe. Lowering is safe
@@ -11,6 +11,7 @@
 #include "cluster/advice/situations.hpp"
 #include "cluster/failover/following.hpp"
 #include "cluster/reports/leases.hpp"
+#include "config/timing.hpp"
 
 namespace primgr::situations {
 
@@ -157,6 +158,32 @@ Advices timing_differs(const Cluster_View& view) {
   for (const Node_Status* standby : view.standbys) {
     if (Advices advices = raise_delays(view, *standby); !advices.empty() && is_electable(*standby))
       return advices;
+  }
+  return {};
+}
+
+// Only a reload shows the file. A change of the timing edits it and restarts, without a reload.
+Advices restart_changes_timing(const Cluster_View& view) {
+  if (!view.primary) return {};
+  for (const Node_Status& node : view.all) {
+    if (!node.timing || !node.reloaded_timing) continue;
+    const Timing& running = *node.timing;
+    if (is_same_timing(running, *node.reloaded_timing)) continue;
+    Advice restore(Repair::by_hand, node,
+                   "The next restart of primgr on {node} would change its timing, which can stop "
+                   "writes.");
+    // All three lines, because the default of switchover_delay depends on check_delay.
+    restore.remark = "It runs with " + describe_timing(running) + ", but its file has " +
+                     describe_timing(*node.reloaded_timing) + ". In " + config_file_of(node) +
+                     ", set " +
+                     listed({print_setting("vote_lease", running.vote_lease),
+                             print_setting("check_delay", running.check_delay),
+                             print_setting("switchover_delay", running.switchover_delay)}) +
+                     ", and reload primgr.";
+    return or_else({restore}, "If the change is intended",
+                   {{Repair::by_hand, node,
+                     "Restart primgr on {node} only in the order of \"Change the timing\" in the "
+                     "manual's loadbalancer.md."}});
   }
   return {};
 }

@@ -11,10 +11,10 @@ struct Timed_Nodes : Settled_Nodes {
     for (const int id : {1, 2, 3}) set_timing(id, timing);
   }
 
-  void set_timing(int id, const Timing& timing) {
-    at(id)["timing"] = {{"voteLeaseSeconds", in_seconds(timing.vote_lease)},
-                        {"checkDelaySeconds", in_seconds(timing.check_delay)},
-                        {"switchoverDelaySeconds", in_seconds(timing.switchover_delay)}};
+  void set_timing(int id, const Timing& timing, const char* field = "timing") {
+    at(id)[field] = {{"voteLeaseSeconds", in_seconds(timing.vote_lease)},
+                     {"checkDelaySeconds", in_seconds(timing.check_delay)},
+                     {"switchoverDelaySeconds", in_seconds(timing.switchover_delay)}};
   }
   void check_every(Time interval, bool is_too_slow) {
     at(1)["loadBalancers"] = {{{"up", true},
@@ -79,6 +79,19 @@ TEST_CASE("no state of a change of the timing in the right order raises an alarm
       CHECK(nodes.is_healthy());
     }
   }
+}
+
+TEST_CASE("a reloaded file with another timing is reported before a restart applies it") {
+  Timed_Nodes nodes(tolerant_timing);
+  nodes.set_timing(2, tolerant_timing, "reloadedTiming");
+  CHECK(nodes.is_healthy());
+  nodes.set_timing(2, default_timing, "reloadedTiming");
+  CHECK_FALSE(nodes.is_healthy());
+  CHECK(nodes.step().why ==
+        "The next restart of primgr on n2 would change its timing, which can stop writes. It runs "
+        "with the tolerant timing, but its file has the fast timing. In /etc/primgr.conf, set "
+        "`vote_lease = 14s`, `check_delay = 7s` and `switchover_delay = 1s`, and reload primgr.");
+  CHECK(count(nodes.alternative(), "Change the timing") == 1);
 }
 
 TEST_CASE("a node whose delays are too short for the load balancer gets those of the others") {
