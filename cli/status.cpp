@@ -9,6 +9,7 @@
 #include "base/time.hpp"
 #include "cli/shared_texts.hpp"
 #include "cli/table.hpp"
+#include "config/timing.hpp"
 
 namespace primgr {
 
@@ -189,7 +190,20 @@ bool has_successor(const Site_Failover& failover) {
                         : std::ranges::count(failover.candidates, failover.promotes) > 0;
 }
 
-// What a failover would do, and whether the nodes authenticate each other.
+// Empty if the cluster is not healthy, or its primary is too old to report a timing.
+std::string describe_cluster_timing(const Cluster_Status& cluster) {
+  if (!cluster.verdict || cluster.verdict->health != Health::healthy) return "";
+  const auto nodes = cluster.nodes();
+  const auto primary = std::ranges::find_if(nodes, &Cluster_Node::is_primary);
+  if (primary == nodes.end() || !(*primary)->timing) return "";
+  const Timing& timing = *(*primary)->timing;
+  const bool is_shared = std::ranges::all_of(nodes, [&](const Cluster_Node* node) {
+    return node->timing && is_same_timing(*node->timing, timing);
+  });
+  return (is_shared ? "The cluster has " : "The primary has ") + describe_timing(timing) + ".";
+}
+
+// What a failover would do, the timing, and whether the nodes authenticate each other.
 std::string print_notes(const Cluster_Status& cluster, const Terminal& terminal) {
   std::string text;
   for (const Site_Status& site : cluster.sites) {
@@ -203,8 +217,11 @@ std::string print_notes(const Cluster_Status& cluster, const Terminal& terminal)
     if (const std::string& caveat = site.failover.caveat; !caveat.empty())
       text += print_sentence("Warning: " + caveat, terminal);
   }
-  const std::string authentication = cluster.authentication.summary;
-  return authentication.empty() ? text : text + print_sentence(authentication, terminal);
+  for (const std::string& sentence :
+       {describe_cluster_timing(cluster), cluster.authentication.summary}) {
+    if (!sentence.empty()) text += print_sentence(sentence, terminal);
+  }
+  return text;
 }
 
 // Whether that node's own problem says why it has failed.

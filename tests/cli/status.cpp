@@ -99,6 +99,23 @@ TEST_CASE("--status reports a failure once, and no forecast that does not apply"
   CHECK_FALSE(has_text(screen(crashed), "If repmgr promotes a standby"));
 }
 
+TEST_CASE("a healthy --status names the timing, as far as the nodes report it") {
+  Json cluster = cluster_after_failover();
+  const auto screen = [&] { return print_status(read_cluster_status(cluster), {}); };
+  const Json tolerant = {
+      {"voteLeaseSeconds", 14}, {"checkDelaySeconds", 7}, {"switchoverDelaySeconds", 1}};
+  cluster["verdict"]["health"] = "healthy";
+  CHECK_FALSE(has_text(screen(), "timing"));
+  Json& nodes = cluster["sites"][0]["nodes"];
+  nodes[1]["timing"] = tolerant;
+  CHECK(has_text(screen(), "\nThe primary has the tolerant timing.\n"));
+  nodes[0] = nodes[2];
+  nodes[0]["timing"] = nodes[2]["timing"] = tolerant;
+  CHECK(has_text(screen(), "\nThe cluster has the tolerant timing.\n"));
+  cluster["verdict"]["health"] = "degraded";
+  CHECK_FALSE(has_text(screen(), "timing"));
+}
+
 TEST_CASE("--status prints a problem that several nodes have once") {
   Json cluster = cluster_after_failover();
   cluster["sites"][0]["nodes"][2]["problems"] = {"unreachable: timed out", "its own"};
