@@ -66,9 +66,8 @@ Advices name_user(const Node_Status& node) {
   return or_else(
       {{Repair::by_hand, node,
         "primgr on {node} runs as the user primgr, and has never logged in to PostgreSQL. Do not "
-        "promote another node. For the health check alone, let it run as the server's owner: set "
-        "`User=postgres` below `[Service]` in a drop-in of primgr's unit (systemctl edit), and "
-        "restart primgr."}},
+        "promote another node. For the health check alone, run `primgr --install` there as root, "
+        "which lets it run as the server's owner."}},
       "If primgr is to keep its own user",
       {{Repair::by_hand, node,
         "Create and admit its role as in doc/health-check.md#log-in-without-superuser-privileges. "

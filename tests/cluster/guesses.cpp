@@ -86,13 +86,13 @@ TEST_CASE("the daemon of a package is not told to log in with a role that does n
   nodes.at(3)["guesses"]["conninfo"] = "host=/run/postgresql dbname=repmgr user=primgr";
   nodes.at(3)["repmgr"]["conf"] = "/etc/repmgr.conf";
   nodes.down(3, "refuses", "role \"primgr\" does not exist", "right");
-  CHECK(count(nodes.step_without_repair(3), "`User=postgres`") == 1);
+  CHECK(count(nodes.step_without_repair(3), "`primgr --install`") == 1);
 
   nodes.down(3, "stopped", "no server is listening", "stopped");
   CHECK(count(nodes.next(), "--repair start") == 1);
   // It cannot read repmgr.conf, and so looks at the wrong port.
   nodes.at(3)["repmgr"].erase("conf");
-  CHECK(count(nodes.step_without_repair(3), "`User=postgres`") == 1);
+  CHECK(count(nodes.step_without_repair(3), "`primgr --install`") == 1);
 }
 
 TEST_CASE("a step quotes no value of a peer that is more than a plain path or a local login") {
