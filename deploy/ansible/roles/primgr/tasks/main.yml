@@ -25,12 +25,8 @@
     - name: Decide the position of the node
       ansible.builtin.set_fact:
         primgr_staged: "{{ primgr_staging_directory }}/{{ (primgr_package or primgr_binary) | basename }}"
+        primgr_program: "{{ primgr_staging_directory ~ '/' ~ primgr_binary | basename if primgr_binary else 'primgr' }}"
         primgr_position: "{{ 1 if primgr_state.rc == 0 else 0 }}"
-
-    # Before the installation, because a package starts the daemon.
-    - name: Set the timing, unless the operator manages primgr.conf
-      ansible.builtin.include_tasks: timing.yml
-      when: primgr_setup_arguments | select('search', 'primgr[.]conf$|^--config|^-c$') | list | length == 0
 
 - name: Install or upgrade one node at a time, the primary last
   ansible.builtin.include_tasks: node.yml

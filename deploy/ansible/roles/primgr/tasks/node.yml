@@ -13,8 +13,33 @@
         disable_gpg_check: true
       when: primgr_package.endswith('.rpm')
 
+    - name: Find out where the node would get its timing, unless the operator chooses it
+      ansible.builtin.command:
+        argv: "{{ [primgr_program, '--setup', '--dry-run', '--json'] + primgr_setup_arguments }}"
+      register: primgr_plan
+      changed_when: false
+      check_mode: false
+      when: primgr_setup_arguments | select('search', 'primgr[.]conf$|^--config|^-c$|^--timing') | list | length == 0
+
+    # A program before 2.13.0 does not report the timing. It keeps that of a working node, and gives a new node the defaults.
+    - name: Note the source of the timing
+      ansible.builtin.set_fact:
+        primgr_timing_source: >-
+          {{ 'option' if primgr_plan is skipped else (primgr_plan.stdout | from_json).timing.source
+             | default('node' if primgr_state.stdout in ['Primary', 'Standby', 'Unknown'] else 'unknown') }}
+
+    - name: Refuse a timing that may differ from that of the cluster
+      ansible.builtin.assert:
+        that: primgr_timing_source != 'unknown'
+        fail_msg: >-
+          {{ primgr_node }} cannot learn the timing of its cluster, because the other nodes differ or do not answer on port 5999, or
+          because a program is too old. Remove the cause, or add --timing or --keep primgr.conf to primgr_setup_arguments.
+        quiet: true
+
     - name: Set the node up
       ansible.builtin.include_tasks: setup.yml
+      vars:
+        primgr_timing_arguments: "{{ ['--timing', primgr_timing] if primgr_timing_source == 'new' else [] }}"
 
     # The next node must not be restarted before this one votes again. A new node has no vote to lose.
     - name: Wait for a primary with a quorum

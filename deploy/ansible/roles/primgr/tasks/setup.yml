@@ -1,6 +1,8 @@
 - name: Run primgr --setup
   ansible.builtin.command:
-    argv: "{{ [primgr_staged if primgr_binary else 'primgr', '--setup', '--json'] + primgr_setup_arguments + (['--dry-run'] if ansible_check_mode else []) }}"
+    argv: >-
+      {{ [primgr_program, '--setup', '--json'] + primgr_timing_arguments | default([]) + primgr_setup_arguments
+         + (['--dry-run'] if ansible_check_mode else []) }}
   register: primgr_setup
   changed_when: primgr_setup.rc != 0 or (primgr_setup.stdout | from_json).changed
   check_mode: false
