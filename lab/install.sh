@@ -1,38 +1,34 @@
 # shellcheck shell=bash disable=SC2153
 # Part of lab/lab: puts primgr on the hosts, at either level, by the commands that the manual prints.
 
-# printed_commands PAGE HEADING: for the fast timing, without the command that sets the tolerant one.
-printed_commands() {
-  local omission=''
-  [[ $OPT_TIMING == tolerant ]] || omission=/vote_lease/d
-  "$HERE/commands" "$HERE/../$1" "$2" | sed "$omission"
-}
+# printed_commands PAGE HEADING
+printed_commands() { "$HERE/commands" "$HERE/../$1" "$2"; }
 
 # follow_commands [eventually]: runs and prints the lines of printed_commands on its standard input; with `eventually`, each until it
 # succeeds. The nodes may have other names here.
 follow_commands() {
-  local prompt command user sign host addresses=''
-  for host in "${NODES[@]}"; do addresses+=${addresses:+,}${ADDRESS[$host]}; done
+  local prompt command user sign host
   while read -r prompt command; do
-    command=${command//n1:/$(host_name "${NODES[0]}"):}
-    command=${command//10.0.0.1,10.0.0.2,10.0.0.3/$addresses}
     user=${prompt%@*} sign=${prompt: -1}
     case $prompt in
       root@lb#) prompt=lb ;;
       root@n1#) prompt=${NODES[0]} ;;
       *) prompt=${NODES[*]} ;;
     esac
-    for host in $prompt; do
-      say "$user@$host$sign $command"
-      "$@" on_host "$host" "$user" "$command" >>"$DIR/lab.log" 2>&1 ||
-        fail "$host: this failed: $command"$'\n'"$(tail -n 50 "$DIR/lab.log")"
-    done
+    for host in $prompt; do run_printed "$host" "$user" "$sign" "$command" "$@"; done
   done
 }
 
-# haproxy_lines PAGE: the first block of code on that page that shows haproxy.cfg.
-haproxy_lines() {
-  awk '$0 == "    # /etc/haproxy/haproxy.cfg" { inside = 1 } inside && !sub(/^    /, "") { exit } inside' "$HERE/../$1"
+# run_printed HOST USER SIGN COMMAND [eventually]
+run_printed() {
+  local command=${4//n1:/$(host_name "${NODES[0]}"):}
+  say "$2@$1$3 $command"
+  "${@:5}" on_host "$1" "$2" "$command" >>"$DIR/lab.log" 2>&1 || fail "$1: this failed: $command"$'\n'"$(tail -n 50 "$DIR/lab.log")"
+}
+
+# has_timing HOST: a test has given it one, or its daemon has stored a membership. The installation then keeps that timing.
+has_timing() {
+  on_host "$1" root "test -e /var/lib/primgr/voters || grep -qsE '^\s*(vote_lease|check_delay|switchover_delay|state_directory)\b' /etc/primgr.conf"
 }
 
 # Copies lines of haproxy.cfg, with a server line for each database node in place of those of the example.
@@ -50,17 +46,13 @@ with_own_servers() {
   done
 }
 
-# Copies the manual's lines of haproxy.cfg, with the checks of this lab's timing.
-with_own_timing() {
-  if [[ $OPT_TIMING == tolerant ]]; then cat; return; fi
-  sed -e '/ default-server /s/ inter .* rise / inter 150ms fastinter 100ms fall 3 rise /' -e 's/&delay=20s/\&delay=10s/' \
-    -e '/ server timer /s/ inter [^ ]*/ inter 300ms/'
-}
-
-managed_node_commands() {
-  printed_commands doc/setup.md 'Install the managed node'
-  printed_commands doc/loadbalancer.md 'The generated file'
-  printed_commands doc/setup.md 'Check the cluster'
+# set_up HOST COMMAND: the manual's command for a managed node. Without --timing, it gives a new cluster the fast timing.
+set_up() {
+  local command=$2
+  must_on "$1" root 'cp /run/lab/primgr .'
+  installs_itself || set_timing_by_hand "$1"
+  if [[ $OPT_TIMING == fast ]] || has_timing "$1"; then command=${command/ --timing tolerant/}; fi
+  run_printed "$1" root '#' "$command" eventually
 }
 
 ### Installing primgr on hosts that were brought up with --bare
@@ -68,12 +60,14 @@ managed_node_commands() {
 ## install [quickly]    makes them managed nodes, by the commands of doc/setup.md, which it prints. quickly:
 ##                      without --check-cluster, and without --outage, so that repmgr keeps the times of --repmgr-set
 verb_install() {
-  local host omissions=''
+  local host command
   need_hosts install
-  for host in "${NODES[@]}"; do must_on "$host" root 'cp /run/lab/primgr .'; done
-  [[ ${1:-} != quickly ]] || omissions='/--check-cluster$/d; s/ --outage .*//'
+  command=$(printed_commands doc/setup.md 'Install the managed node')
+  [[ ${1:-} != quickly ]] || command=${command% --outage *}
+  for host in "${NODES[@]}"; do set_up "$host" "${command#*# }"; done
+  follow_commands eventually < <(printed_commands doc/loadbalancer.md 'The generated file')
   # --check-cluster is content when HAProxy has checked the nodes.
-  follow_commands eventually < <(managed_node_commands | sed "$omissions")
+  [[ ${1:-} == quickly ]] || follow_commands eventually < <(printed_commands doc/setup.md 'Check the cluster')
 }
 
 enable_own_repmgrd() {
@@ -105,6 +99,38 @@ verb_run_own_services() {
   must_on lb root 'cp /run/lab/own-haproxy.cfg /etc/haproxy/haproxy.cfg && systemctl restart haproxy'
 }
 
+# readme_command TEXT: the command of README's installation that has this text, without its prompt.
+readme_command() {
+  local line
+  line=$(printed_commands README.md 'The health check' | grep -F -e "$1") || fail "README.md has no command with: $1"
+  say "${line#*# }"
+}
+
+# install_service HOST: --install refuses a host whose repmgr.conf a test has moved, to see what the daemon says without it.
+install_service() {
+  local command
+  must_on "$1" root 'cp /run/lab/primgr .'
+  if ! installs_itself || ! on_host "$1" root "test -e $(conf_on_hosts) || grep -qs '^repmgr_conf' /etc/primgr.conf"; then
+    install_by_hand "$1"
+    return
+  fi
+  command=$(readme_command --install)
+  [[ $OPT_TIMING == tolerant ]] || has_timing "$1" || command+=' --timing fast'
+  run_printed "$1" root '#' "$command"
+}
+
+# Writes HAProxy's sections to $DIR/sections.cfg. Errors: status 1 if the daemons report no primary.
+fetch_sections() {
+  local command
+  command=$(readme_command '?sections')
+  installs_itself || command=${command/haproxy.cfg?sections/realPrimary}
+  if ! (run_printed lb root '#' "$command >/run/lab/sections.cfg"); then
+    [[ $(tail -n 1 "$DIR/lab.log") == *'curl: (22) '*503* ]] || exit 1
+    return 1
+  fi
+  installs_itself || sections_by_hand >"$DIR/sections.cfg"
+}
+
 # Edits haproxy.cfg as README.md says: removes old_write, and inserts primgr's sections before the first defaults, unless they are there.
 replace_write_section() {
   local file
@@ -112,35 +138,25 @@ replace_write_section() {
   ! grep -q '^listen postgres_write' "$file" || return 0
   {
     sed '/^defaults/,$d' "$file"
-    { haproxy_lines README.md && haproxy_lines doc/loadbalancer.md; } | with_own_servers | with_own_timing
+    cat "$DIR/sections.cfg"
     sed -n '/^defaults/,$p' "$file" | awk '/^[a-z]/ { is_old = ($0 == "listen old_write") } !is_old'
   } >"$DIR/edited.cfg"
   cat "$DIR/edited.cfg" >"$file"
 }
 
-# add_follow_fallback HOST: edits repmgr.conf as README.md says, unless that is done. The host's own command takes the place of the
-# example's.
-add_follow_fallback() {
-  local file line
-  file=/proc/$(first_pid "$1")/root$(conf_on_hosts)
-  # A test may have moved the file, to see what primgr says without it.
-  [[ -e $file ]] && ! grep -q -e --prepare-follow "$file" || return 0
-  line=$(sed -n 's/^    \(follow_command=.*; \)repmgr standby follow .* ||/\1\\1 ||/p' "$HERE/../README.md")
-  [[ $line ]] || fail 'README.md has no line for follow_command'
-  must_on "$1" root "sed -i \"s#^follow_command *= *'\(.*\)'#$line#\" $(conf_on_hosts)"
-}
-
-## install-health-check after run-own-services: only the health check, by the commands of README.md, which it prints. HAProxy
-##                      also gets the manual's section for reads. If the daemons report no primary, those commands do not restart
-##                      HAProxy. That is reported, but is no failure of this verb: repeat it when the cause is removed
+## install-health-check after run-own-services: only the health check, by the commands of README.md, which it prints, up to the
+##                      restart of HAProxy. If the daemons report no primary, HAProxy stays as it is. That is reported, but is no
+##                      failure of this verb: repeat it when the cause is removed. A host whose repmgr.conf was moved, and a program
+##                      up to 2.12.0, get `install-by-hand`
 verb_install_health_check() {
-  local host
+  local host command
   need_hosts install-health-check
-  cp "$HERE/../deploy/primgr.service" "$DIR"
-  for host in "${NODES[@]}"; do must_on "$host" root 'cp /run/lab/primgr /run/lab/primgr.service .'; done
+  for host in "${NODES[@]}"; do install_service "$host"; done
+  if ! fetch_sections; then
+    say 'lab: primgr is installed, but reports no primary, so HAProxy has not been restarted' >&2
+    return
+  fi
   replace_write_section
-  for host in "${NODES[@]}"; do add_follow_fallback "$host"; done
-  if (follow_commands < <(printed_commands README.md 'The health check')); then return; fi
-  [[ $(tail -n 1 "$DIR/lab.log") == *'curl: (22) '*503* ]] || exit 1
-  say 'lab: primgr is installed, but reports no primary, so HAProxy has not been restarted' >&2
+  command=$(readme_command 'systemctl restart haproxy')
+  run_printed lb root '#' "$command"
 }

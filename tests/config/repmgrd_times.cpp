@@ -232,11 +232,11 @@ TEST_CASE("variables before repmgr leave a command plain") {
     CHECK_FALSE(is_plain_follow(prefix + "repmgr standby follow"));
 }
 
-TEST_CASE("README's follow_command has the fallback, and still follows once primgr is removed") {
+TEST_CASE("the manual's follow_command has the fallback, and still follows without primgr") {
   const std::string own =
       "repmgr standby follow -f /etc/repmgr.conf --log-to-file --upstream-node-id=%n";
   const std::string line = with_follow_fallback(own, "/usr/local/bin/primgr");
-  CHECK(read_file("README.md").find("follow_command='" + line + "'") != std::string::npos);
+  CHECK(read_file("doc/setup.md").find("follow_command='" + line + "'") != std::string::npos);
   CHECK(has_follow_fallback(line));
   CHECK_FALSE(has_follow_fallback(own));
 

@@ -1,5 +1,5 @@
 #!/bin/bash
-# first_run.sh: installs only the health check on a lab of its own, on hosts for which primgr's guesses are wrong. It follows
+# first_run.sh: installs only the health check by hand on a lab of its own, on hosts for which primgr's guesses are wrong. It follows
 # what --status and doc/health-check.md print, and then adds a second cluster. As root, in a built checkout.
 # play:
 # shellcheck source=tests/manual/player.sh
@@ -33,7 +33,7 @@ make_guesses_wrong() {
   on n3 root "echo \"unix_socket_directories = '/tmp'\" >>$settings/postgresql.conf && systemctl restart $unit"
 }
 
-# No daemon finds a primary yet, so primgr's checks would stop all writes.
+# No daemon finds a primary yet, so primgr's checks would stop all writes. --install lets the daemon of n3 see /tmp.
 install_without_switching() {
   local before
   before=$(on lb root 'systemctl show -P MainPID haproxy')
@@ -49,9 +49,6 @@ follow_status() {
   expect_guess n2 primgr 'Set conninfo in /etc/primgr.conf'
   setting=$(grep '^Next step' <<<"$said" | cut -d '`' -f 2)
   on n2 root "echo \"$setting\" >>/etc/primgr.conf && systemctl restart primgr"
-
-  expect_guess n3 primgr 'PrivateTmp=no'
-  commands_of doc/health-check.md 'What primgr guesses' | sed 's/@n1,n2,n3/@n3/' | follow
 
   expect_guess n2 primgr 'primgr on n1 has found no repmgr.conf'
   on n1 root "echo 'repmgr_conf = $settings/repmgr.conf' >>/etc/primgr.conf && systemctl restart primgr"
@@ -85,6 +82,14 @@ create_second_cluster() {
   done
 }
 
+# The sections of both clusters share a file as they are printed.
+route_both_clusters() {
+  local url
+  url=$(quoted doc/health-check.md 'A second cluster on the same hosts' '?sections')
+  must lb root "curl -fsS 'http://n1:5999/haproxy.cfg?sections' '$url' >both.cfg && haproxy -c -f both.cfg"
+  [[ -z $(on lb root "grep -E '^ +bind ' both.cfg | sort | uniq -d") ]] || fail 'the clusters have different ports'
+}
+
 forget_peer_port() {
   local host
   for host in "${nodes[@]}"; do
@@ -108,6 +113,8 @@ up --hosts debian --bare --timing fast
 lab/lab run-own-services
 settings=/etc/postgresql/$(basename "${pgbin%/bin}")/main
 make_guesses_wrong
+lab/lab install-by-hand
+expect_guess n3 primgr 'PrivateTmp=no'
 install_without_switching
 step 'the steps of --status'
 follow_status
@@ -115,12 +122,15 @@ check_cron_job
 step 'a second cluster'
 create_second_cluster
 recipe doc/health-check.md 'A second cluster on the same hosts'
-play 'systemctl enable'
+for node in "${nodes[@]}"; do block doc/health-check.md 'A second cluster on the same hosts' listen | put "$node" /etc/primgr/second.conf; done
+must n1 root 'cp /run/lab/primgr .'
+play --install
 expect n1 "$second --status" 'Primary: '
 play
 expect n1 "$second --status" '| 3 of 3 |'
 expect n1 "$second --once real-primary" n2
 expect n1 "$second --check-config" "vote_lease = '14s'"
 expect n2 'primgr --once real-primary' n1
+route_both_clusters
 step 'the same without peer_port'
 forget_peer_port

@@ -2,13 +2,10 @@
 
 #include <doctest/doctest.h>
 
-#include <fstream>
 #include <string>
 #include <vector>
 
-#include "base/file.hpp"
 #include "tests/lab/hosts.hpp"
-#include "tests/state_folder.hpp"
 
 TEST_SUITE_BEGIN("lab");
 
@@ -50,36 +47,6 @@ TEST_CASE("the installation of haproxy.cfg backs up the old file and installs no
   CHECK_FALSE(is_own("haproxy.cfg"));
   CHECK(is_own("haproxy.cfg.~1~"));
   CHECK(eventually(20, [&] { return lab.server("write") == "n1"; }));
-}
-
-TEST_CASE("README's command for the timing loses nothing, and changes only a new node") {
-  const State_Folder folder;
-  const std::string conf = folder.path("primgr.conf");
-  const auto install = [&] {
-    const Ran ran = shell(
-        "umask 077; lab/commands README.md 'The health check' | sed -nE "
-        "'/vote_lease/ { s/^[^ ]* //; s#/etc/|/var/lib/primgr/#" +
-        folder.path("") + "#gp }' | bash 2>&1");
-    CHECK_MESSAGE(ran.status == 0, ran.output);
-    return primgr::read_file(conf);
-  };
-  const std::string timing = install();
-  CHECK(count(timing, "\nvote_lease = 14s\n") == 1);
-  CHECK(shell("stat -c %a " + conf).output == "644");
-  CHECK(install() == timing);
-
-  const std::string without_newline = "#vote_lease = 4s\nnode_name = n1";
-  std::ofstream(conf) << without_newline;
-  REQUIRE(shell("chmod 640 " + conf).status == 0);
-  CHECK(install() == without_newline + timing);
-  CHECK(shell("stat -c %a " + conf).output == "640");
-
-  std::ofstream(conf) << " check_delay=2s\n";
-  CHECK(install() == " check_delay=2s\n");
-
-  std::ofstream(conf) << without_newline;
-  std::ofstream(folder.path("voters")) << "\n";
-  CHECK(install() == without_newline);
 }
 
 // make check-health-check runs the other variants of the script.

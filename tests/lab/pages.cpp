@@ -60,7 +60,7 @@ std::string complaints(const Piece& piece, const std::string& folder) {
     std::ofstream(file) << text;
     return shell(command + " 2>&1");
   };
-  if (piece.file.ends_with("/primgr.conf")) {
+  if (piece.file.starts_with("/etc/primgr")) {
     const std::string here = replaced(replaced(piece.text, "/etc/", folder + "/"),
                                       "/var/lib/primgr", folder + "/primgr");
     const Ran ran = check(here, program() + " --check-config --config " + file);
@@ -98,7 +98,8 @@ TEST_CASE("each piece of a configuration file in a page is accepted by its progr
   REQUIRE(shell("cd " + folder +
                 " && chmod 755 . && mkdir primgr repmgr repmgr/15 &&"
                 " cp node.crt node.key ca.crt primgr && printf 'node_id = 1\\nnode_name = n1\\n' >"
-                " repmgr/15/repmgr.conf && cp repmgr/15/repmgr.conf .")
+                " repmgr/15/repmgr.conf && cp repmgr/15/repmgr.conf . &&"
+                " cp repmgr.conf repmgr-second.conf")
               .status == 0);
   std::map<std::string, int> checked;
   std::vector<std::string> pages{"README.md"};

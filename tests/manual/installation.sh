@@ -1,6 +1,7 @@
 #!/bin/bash
-# installation.sh: removes the health check from a cluster with a past, installs it again as README.md says, and follows
-# the manual up to the managed node. Each level ends with a failover. No guide may change the timing of the running cluster.
+# installation.sh: removes the health check from a cluster with a past, installs it again by the commands of 2.12.0, whose work
+# README.md's commands must recognize, and follows the manual up to the managed node. Each level ends with a failover.
+# No guide may change the timing of the running cluster.
 # play in CI:
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"
@@ -15,33 +16,52 @@ play_removal() {
   apply_change
   must "$primary" root 'mkdir -p /etc/systemd/system/primgr.service.d /var/lib/primgr-repair'
   start_client
-  play
+  take --remove
   for node in "${nodes[@]}"; do
-    said=$(on "$node" root 'pgrep -ax primgr; find /etc /run /usr/local /var/lib -name "primgr*" \( ! -name "primgr-*" -o -name primgr-repair \) ! -path "/run/host/*" ! -path "/run/lab/*"')
+    remove_health_check "$node"
+    must "$node" root "rm -rf $(quoted doc/setup.md 'Remove the health check' /var/lib)"
+    ! says "$node" "grep ^follow_command $conf" primgr || fail "follow_command on $node no longer calls primgr"
+    said=$(on "$node" root 'pgrep -ax primgr; find /etc /run /usr/local /var/lib -name "primgr*" \( ! -name "primgr-*" -o -name primgr-repair \) ! -name primgr.lock ! -path "/run/host/*" ! -path "/run/lab/*"')
     [[ -z $said ]] || fail "nothing of the health check is left on $node: $said"
   done
   await_commits
   expect_no_errors
 }
 
+expect_complete_installation() {
+  local node
+  for node in "${nodes[@]}"; do
+    must "$node" root 'primgr --install --json | grep -E "\"changed\": *false"'
+    must "$node" root 'pgrep -u postgres -fx /usr/local/bin/primgr'
+    [[ $(on "$node" root "grep -o -e --prepare-follow $conf") == --prepare-follow ]] || fail "follow_command on $node has the fallback once"
+  done
+}
+
 cluster_with_past health-check
 play_removal
+step 'the commands of 2.12.0'
+lab/lab install-by-hand
+for node in "${nodes[@]}"; do
+  said=$(on "$node" root "grep ^follow_command $conf")
+  [[ $said == "$(block doc/setup.md 'The health check by hand' follow_command | tail -n 1)" ]] || fail "the manual has the line: $said"
+done
 step "README.md: 'The health check'"
 lab/lab install-health-check >/dev/null
 await_healthy
-step "README.md: 'The health check', once more"
-commands_of README.md 'The health check' | grep -v ^root@lb | follow
 expect_timing
+expect_complete_installation
 use_key_file
 use_own_role
 recipe doc/upgrade.md 'Upgrade the health check'
-play_in_turn 'systemctl restart primgr'
+play_in_turn --install
 fail_over_and_count
 rejoin "$old_primary"
 call_primary_n1
 
 recipe doc/setup.md 'Install the managed node'
-play
+take '--timing tolerant'
+[[ $timing == tolerant ]] || ! on "$primary" root "${taken#*# }" &>/dev/null || fail '--timing refuses a node that has another timing'
+follow <<<"root@$primary,$(IFS=, && echo "${standbys[*]}")# $(quoted doc/setup.md 'From the health check' 'primgr --setup')"
 recipe doc/loadbalancer.md 'The generated file'
 play
 await_healthy

@@ -49,7 +49,9 @@ lab/lab add-host n4
 prepare_host n4 4
 data=$(sql "$primary" 'SHOW data_directory')
 must n4 postgres "rm -r $data/*"
-play_at_level
+play 'systemctl restart'
+take --install
+install_on n4
 nodes+=(n4)
 await_votes 4
 expect_timing
@@ -63,7 +65,9 @@ recipe doc/nodes.md 'Add a node'
 play 'systemctl start'
 take 'standby register'
 follow <<<"$taken $(quoted doc/nodes.md 'Replace a node' --force)"
-play_at_level
+play 'systemctl restart'
+take --install
+install_on n4
 await_votes 4
 await_healthy
 

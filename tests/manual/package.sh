@@ -27,18 +27,19 @@ upgrade_package() {
   for node in "${standbys[@]}" "$primary"; do
     before=$(on "$node" root 'systemctl show -P MainPID primgr')
     lab/commands doc/upgrade.md 'Rolling upgrade' | sed -n "s/^root@n2#/root@$node#/p" | follow
+    must "$node" root 'primgr --install'
     [[ $(on "$node" root 'systemctl show -P MainPID primgr') != "$before" ]] || fail "the package restarts primgr on $node"
   done
 }
 
-remove_package() {
+remove_primgr() {
   local node
   recipe doc/setup.md 'Remove the health check'
-  play
-  follow <<<"root@n1,n2,n3# $(quoted doc/setup.md 'Remove the health check' apt-get)"
+  take --remove
   for node in "${nodes[@]}"; do
+    remove_health_check "$node"
     said=$(on "$node" root 'pgrep -ax primgr; find /etc /usr/bin /var/lib -name primgr -o -name "primgr.*"')
-    [[ -z $said ]] || fail "nothing of the package is left on $node: $said"
+    [[ -z $said ]] || fail "nothing of primgr is left on $node: $said"
   done
 }
 
@@ -53,23 +54,21 @@ LAB_TIMING=tolerant cluster_with_past health-check
 # The package needs no other one, and each run of apt-get would spend most of its time on these lists.
 follow <<<'root@n1,n2,n3# rm -f /var/lib/apt/lists/*_Packages*'
 hand_out_package 2.7.0
-recipe doc/setup.md 'Remove the health check'
-play
+remove_primgr
 must "$primary" root 'apt-get install ./primgr_*.deb'
-[[ $said == *User=postgres* ]] || fail "the package offers the health check: $said"
-await '--status offers the drop-in' says "$primary" 'primgr --status' User=postgres
+[[ $said == *'primgr --install'* ]] || fail "the package offers the health check: $said"
+await '--status offers it too' on "$primary" root 'primgr --status | grep -e --install -e User=postgres'
 
 recipe doc/setup.md 'The health check from a package'
 play
-program=$(quoted doc/setup.md 'The health check from a package' /bin/primgr)
-for node in "${nodes[@]}"; do must "$node" root "sed -i 's|/usr/local/bin/primgr|$program|g' $conf && systemctl restart repmgrd"; done
+for node in "${nodes[@]}"; do must "$node" root "grep -F \"'/usr/bin/primgr --prepare-follow\" $conf"; done
 expect_daemons_of postgres
 upgrade_package
 expect_daemons_of postgres
 fail_over_and_count
 rejoin "$old_primary"
 
-remove_package
+remove_primgr
 install_on_unusual_hosts
 expect_daemons_of postgres
 

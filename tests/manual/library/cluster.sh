@@ -124,6 +124,12 @@ route_without_primgr() {
   forget_errors
 }
 
+# remove_health_check NODE: "Remove the health check" in doc/setup.md, and then the commands that --remove leaves to the operator.
+remove_health_check() {
+  follow < <(lab/commands doc/setup.md 'Remove the health check' | sed "s/^root@[^#]*/root@$1/")
+  sed -n '/^To do/,$ { s/apt-get purge/& -y/; p }' <<<"$said" | follow
+}
+
 # raise_lease LEASE DELAY: the first two steps of "Change the timing" in doc/loadbalancer.md, with these lines of primgr.conf.
 raise_lease() {
   local line node

@@ -29,10 +29,15 @@ prepare_host() {
   set_in_repmgr_conf "$name" "node_id = $2" "node_name = '$name'"
   must "$name" root "sed -i 's/host=[^ ]*/host=$name/' $conf && systemctl enable repmgrd"
   must "$name" postgres 'mkdir -p -m 700 space'
-  put "$name" /root/primgr.service <deploy/primgr.service
   must "$name" root 'cp /run/lab/primgr .'
-  lab/commands README.md 'The health check' | sed -n "1d; s/^root@n1,n2,n3#/root@$name#/p" | follow
-  if on "$model" root 'test -e /etc/primgr.conf'; then copy "$model" "$name" /etc/primgr.conf; fi
+}
+
+# install_on NAME: step 4 of "Add a node", at the level of the cluster.
+install_on() {
+  local command
+  command=$(lab/commands doc/nodes.md 'Add a node' | tail -n 1 | cut -d ' ' -f 2-)
+  ! is_managed || command=$(quoted doc/nodes.md 'Add a node' './primgr --setup')
+  follow <<<"root@$1# $command"
 }
 
 add_witness() {
@@ -40,7 +45,8 @@ add_witness() {
   lab/lab add-host w witness
   prepare_host w 9
   must w root "systemctl start $unit"
-  play_at_level
+  play
+  install_on w
   nodes+=(w)
   await_votes "${#nodes[@]}"
   await_healthy

@@ -1,0 +1,51 @@
+# shellcheck shell=bash disable=SC2153
+# Part of lab/lab: installs primgr by hand, as the manual of 2.12.0 did. Programs up to that release know neither --install, --timing nor
+# /haproxy.cfg?sections.
+
+installs_itself() { [[ $("$DIR/primgr" --help) == *--install* ]]; }
+
+# set_timing_by_hand HOST
+set_timing_by_hand() {
+  [[ $OPT_TIMING == tolerant ]] && ! has_timing "$1" || return 0
+  must_on "$1" root "umask 022 && printf '\nvote_lease = 14s\ncheck_delay = 7s\nswitchover_delay = 1s\n' >>/etc/primgr.conf"
+}
+
+# wrap_follow_command HOST: unless that is done, or a test has moved repmgr.conf.
+wrap_follow_command() {
+  local file program=/usr/local/bin/primgr
+  file=/proc/$(first_pid "$1")/root$(conf_on_hosts)
+  [[ -e $file ]] && ! grep -q -e --prepare-follow "$file" || return 0
+  must_on "$1" root "sed -i \"s#^follow_command *= *'\(.*\)'#follow_command='$program --prepare-follow %n; \1 || $program --repair follow --unattended'#\" \
+    $(conf_on_hosts)"
+  must_on "$1" postgres 'pkill -HUP -x repmgrd'
+}
+
+# install_by_hand HOST: the health check.
+install_by_hand() {
+  cp "$TEMPLATES/2.12.0/primgr.service" "$DIR"
+  set_timing_by_hand "$1"
+  must_on "$1" root "install -m 755 /run/lab/primgr /usr/local/bin/ &&
+    sed 's/^User=primgr$/User=postgres/' /run/lab/primgr.service >/etc/systemd/system/primgr.service &&
+    systemctl daemon-reload && systemctl enable --now primgr"
+  wrap_follow_command "$1"
+}
+
+# Prints that manual's sections for HAProxy, with the servers and the timing of this lab.
+sections_by_hand() {
+  local edits=(-e '')
+  [[ $OPT_TIMING == tolerant ]] || edits=(-e '/ default-server /s/ inter .* rise / inter 150ms fastinter 100ms fall 3 rise /'
+    -e 's/&delay=20s/\&delay=10s/' -e '/ server timer /s/ inter [^ ]*/ inter 300ms/')
+  with_own_servers <"$TEMPLATES/2.12.0/haproxy.cfg" | sed "${edits[@]}"
+}
+
+## install-by-hand [NODE]…
+##                      the health check on these nodes, or on all, by the commands of 2.12.0. HAProxy stays as it is
+verb_install_by_hand() {
+  local host
+  need_hosts install-by-hand
+  (($#)) || set -- "${NODES[@]}"
+  for host; do
+    need_node "$host"
+    install_by_hand "$host"
+  done
+}
