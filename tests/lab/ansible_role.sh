@@ -40,6 +40,11 @@ play "${first[@]}"
 has_lease "$lease"
 # n2 stands for a host that is added or rebuilt.
 lab/lab on n2 root 'systemctl stop primgr && rm -rf /etc/primgr.conf /var/lib/primgr /run/primgr'
+# It must not guess the timing while a firewall hides the other daemons.
+lab/lab on n2 root 'nft "add table ip wall; add chain ip wall out { type filter hook output priority 0; }; add rule ip wall out tcp dport 5999 drop"'
+if refusal=$(play --limit n2,lb -e primgr_check=false 2>&1); then exit 1; fi
+[[ $refusal == *'n2 cannot learn the timing'* ]]
+lab/lab on n2 root 'nft delete table ip wall && ! systemctl -q is-active primgr'
 play --limit n2,lb -e primgr_check=false -e "primgr_timing=$other"
 again=$(play -e primgr_check=false -e "primgr_timing=$other")
 has_lease "$lease"
