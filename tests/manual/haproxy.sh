@@ -5,6 +5,8 @@
 # play in CI: managed
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"
+# shellcheck source=tests/manual/library/sections.sh
+. tests/manual/library/sections.sh
 # shellcheck source=tests/manual/library/sessions.sh
 . tests/manual/library/sessions.sh
 
@@ -24,7 +26,7 @@ play_list_of_servers() {
   apply_change
   await "--check-cluster misses $node" says "$primary" "primgr --check-cluster | tr -s ' \n' ' '" \
     "but no check reaches $node. First check the network"
-  change_servers
+  fetch_configuration
   await_healthy
 }
 
@@ -86,13 +88,13 @@ play_second_instance() {
   await 'the other instance serves its application' on lb root 'curl -fs http://lb:8080'
 }
 
-# With the table's third row.
+# With the table's third row, for checks that the operator writes.
 play_slower_checks() {
   local row
   recipe $page 'Health check intervals'
   mapfile -t row < <(section $page 'Health check intervals' | grep '^| .inter 1s' | tr '`' '\n' | sed -n 'n; p')
   raise_lease "vote_lease = ${row[2]}" "check_delay = ${row[1]}"
-  must lb root "sed -i -E 's/inter 150ms fastinter 100ms fall 3/${row[0]}/; s/delay=10s/delay=${row[3]}/; /nowhere check/s/300ms/2s/' \
+  must lb root "sed -i -E 's/inter 150ms fastinter 100ms fall 3/${row[0]}/; s/delay=10s/delay=$((${row[2]%s} + 6))s/; /nowhere check/s/300ms/2s/' \
     /etc/haproxy/postgres.cfg"
   must lb root "$(quoted $page 'Run a second HAProxy instance' 'systemctl reload')"
   await 'HAProxy checks once a second' says "$primary" "primgr --status | grep -cE 'postgres_write .*\| 1(\.[0-9])? s '" 1

@@ -5,6 +5,8 @@
 # play: managed
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"
+# shellcheck source=tests/manual/library/sections.sh
+. tests/manual/library/sections.sh
 # shellcheck source=tests/manual/library/sessions.sh
 . tests/manual/library/sessions.sh
 
@@ -12,16 +14,16 @@ readonly page=doc/loadbalancer.md
 
 count_timeouts() { on lb root "journalctl -u haproxy | grep -c 'postgres_write/$primary is DOWN, reason: Layer7 timeout' || true"; }
 
-# play_node_by_node TEXT: the next command, which must fail no write. The exception is that of doc/operations.md: on a busy machine,
-# the primary's daemon can be silent for longer than the fast checks bear.
-play_node_by_node() {
-  local hosts node timeouts
-  take "$1"
-  hosts=${taken%%#*}
-  hosts=${hosts#root@}
-  for node in ${hosts//,/ }; do
+# edit_node_by_node COMMAND: after that edit, the restart of "Change the timing", which must fail no write. The exception is that of
+# doc/operations.md: on a busy machine, the primary's daemon can be silent for longer than the fast checks bear.
+edit_node_by_node() {
+  local node timeouts
+  recipe $page 'Change the timing'
+  take 'systemctl restart'
+  for node in "${standbys[@]}" "$primary"; do
     timeouts=$(count_timeouts)
-    follow <<<"root@$node# umask 077; ${taken#* }"
+    must "$node" root "$1"
+    follow <<<"root@$node# ${taken#* }"
     await 'all nodes vote again' says "$primary" 'primgr --status' '| 3 of 3 |'
     await_commits
     if (($(count_timeouts) > timeouts)); then
@@ -31,6 +33,20 @@ play_node_by_node() {
     expect_no_errors
   done
   await_healthy
+}
+
+# set_lines KEY…: the lines that "To the tolerant timing" quotes for these keys.
+set_lines() {
+  local key lines=''
+  for key; do lines+=$(quoted $page 'To the tolerant timing' "$key = ")$'\n'; done
+  edit_node_by_node "echo '$lines' >>/etc/primgr.conf"
+}
+
+# remove_lines KEY…: "To the fast timing" must name these keys.
+remove_lines() {
+  local key script=''
+  for key; do script+="/^$(quoted $page 'To the fast timing' "$key") /d;"; done
+  edit_node_by_node "sed -i '$script' /etc/primgr.conf"
 }
 
 # expect_checks TEXT: each daemon has a timing for which it generates these checks.
@@ -48,23 +64,24 @@ await_reconnection() {
   forget_errors
 }
 
-install_current_sections() {
-  local sections
-  sections=$({ block README.md 'The health check' 'listen postgres_write' && block $page 'A minimal configuration' 'listen postgres_read'; })
-  # shellcheck disable=SC2016  # for perl
-  SECTIONS=$sections edit_haproxy 's/^((listen|backend) postgres_\w+\n([ #].*\n)+)+/$ENV{SECTIONS}\n/m'
-  change_servers
-}
-
 play_to_tolerant() {
   recipe $page 'To the tolerant timing'
-  # The recipe must not set a key twice.
-  must "${standbys[0]}" root "printf 'check_delay=1s\n vote_lease = 4s' >>/etc/primgr.conf"
-  play_node_by_node vote_lease
-  play_node_by_node check_delay
+  set_lines vote_lease
+  set_lines check_delay switchover_delay
   expect_checks 'inter 500ms fastinter 40ms fall 11'
-  if is_managed; then change_servers; else install_current_sections; fi
+  fetch_configuration
   await_reconnection
+}
+
+# The example configuration replaces the file of a standby, and with it the timing.
+play_lost_timing() {
+  local node=${standbys[0]}
+  step "a reload on $node reads a file without the timing"
+  says "$primary" 'primgr --status' 'The cluster has the tolerant timing.' || fail '--status names the timing'
+  must "$node" root 'cp /etc/primgr.conf . && primgr --example-config >/etc/primgr.conf && systemctl reload primgr'
+  await '--status warns' says "$primary" 'primgr --status' "The next restart of primgr on $node would change its timing"
+  must "$node" root 'cp primgr.conf /etc && systemctl reload primgr'
+  await_healthy
 }
 
 play_interruption() {
@@ -85,14 +102,17 @@ play_to_fast() {
   edit_haproxy "s/^ *default-server port \\d+ \\Kinter .* fall \\d+/$checks/mg"
   apply_change
   await_reconnection
-  play_node_by_node _delay
-  play_node_by_node vote_lease
+  remove_lines check_delay switchover_delay
+  remove_lines vote_lease
   expect_checks "$checks"
+  fetch_configuration
+  await_reconnection
 }
 
 cluster_with_past "$1"
 start_client
 play_to_tolerant
+play_lost_timing
 play_interruption
 play_to_fast
 fail_over_and_count
