@@ -415,12 +415,12 @@ tests:
         expr: count by (cluster) (ALERTS{alertstate="firing", alertname="PrimgrNoWrites"})
         exp_samples: [{labels: '{cluster="a"}', value: 1}, {labels: '{cluster="b"}', value: 1}]
 
-  # postgres_write loses its server in cluster a, stops checking in b, and works in c.
+  # postgres_write loses its server in cluster a, stops checking in b, which is a second cluster, and works in c.
   - name: a section for any node does not stand in for postgres_write
     interval: 15s
     input_series:
       - {series: 'primgr_load_balancer_up{cluster="a", server="postgres_write/a1"}', values: 1x20 0x60}
-      - {series: 'primgr_load_balancer_up{cluster="b", server="postgres_write/b1"}', values: 1x20 stale}
+      - {series: 'primgr_load_balancer_up{cluster="b", server="postgres_write_6999/b1"}', values: 1x20 stale}
       - {series: 'primgr_load_balancer_up{cluster="c", server="postgres_write/c1"}', values: 1x80}
       - {series: 'primgr_load_balancer_writes_up{cluster="a", server="any/a1"}', values: 1x80}
       - {series: 'primgr_load_balancer_writes_up{cluster="b", server="any/b1"}', values: 1x80}

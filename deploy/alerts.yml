@@ -40,22 +40,22 @@ groups:
       - record: primgr:renamed_write_section_up
         expr: >-
           primgr_load_balancer_writes_up
-          unless on (cluster) primgr_load_balancer_up{server=~"postgres_write/.+"}
+          unless on (cluster) primgr_load_balancer_up{server=~"postgres_write(_[0-9]+)?/.+"}
           unless count_over_time((primgr_load_balancer_writes_up
-                                  and on (cluster) primgr_load_balancer_up{server=~"postgres_write/.+"})[65m:1m]) > 2
+                                  and on (cluster) primgr_load_balancer_up{server=~"postgres_write(_[0-9]+)?/.+"})[65m:1m]) > 2
 
       # HAProxy is off, or does not reach the Primary. What no HAProxy has reported within an hour is not seen here.
       # postgres_write has a branch of its own: older daemons do not say which section is for writes, and to the
       # primary, a section that accepts any 2xx of /state looks like one for writes too.
       - alert: PrimgrNoWrites
         expr: >-
-          (max by (cluster) (max_over_time(primgr_load_balancer_up{server=~"postgres_write/.+"}[1h]))
-           unless max by (cluster) (primgr_load_balancer_up{server=~"postgres_write/.+"}
+          (max by (cluster) (max_over_time(primgr_load_balancer_up{server=~"postgres_write(_[0-9]+)?/.+"}[1h]))
+           unless max by (cluster) (primgr_load_balancer_up{server=~"postgres_write(_[0-9]+)?/.+"}
                                     or primgr:renamed_write_section_up) == 1)
           or
           (max by (cluster) (max_over_time(primgr_load_balancer_writes_up[1h]))
            unless max by (cluster) (primgr_load_balancer_writes_up
-                                    or primgr_load_balancer_up{server=~"postgres_write/.+"}) == 1)
+                                    or primgr_load_balancer_up{server=~"postgres_write(_[0-9]+)?/.+"}) == 1)
         for: 1m
         labels: {severity: critical}
         annotations:
