@@ -37,9 +37,12 @@ edit_node_by_node() {
 
 # set_lines KEY…: the lines that "To the tolerant timing" quotes for these keys.
 set_lines() {
-  local key lines=''
-  for key; do lines+=$(quoted $page 'To the tolerant timing' "$key = ")$'\n'; done
-  edit_node_by_node "echo '$lines' >>/etc/primgr.conf"
+  local key lines='' script=''
+  for key; do
+    lines+=$(quoted $page 'To the tolerant timing' "$key = ")$'\n'
+    script+="/^$key /d;"
+  done
+  edit_node_by_node "echo >>/etc/primgr.conf && sed -i '$script' /etc/primgr.conf && echo '$lines' >>/etc/primgr.conf"
 }
 
 # remove_lines KEY…: "To the fast timing" must name these keys.
