@@ -39,8 +39,7 @@ Commands that control this host's daemon:
 Commands that repmgr or a timer runs:
   -e, --rehearse          try what a failover needs of this node, for --status
   -n, --look              make the daemon probe the database now
-  -v, --validate-failover LIMIT
-                          veto a needless promotion, or a loss above LIMIT
+  -v, --validate-failover LIMIT   veto a needless promotion, or a larger loss
   -P, --prepare-follow ID skip an incomplete WAL record after a failover
 
 Commands that print information:
