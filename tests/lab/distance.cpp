@@ -21,8 +21,10 @@ struct Scene {
 };
 
 std::string options_of(const Scene& scene) {
+  const bool needs_more_time = scene.has_tls && scene.round_trip > 200ms;
   return std::string("--timing tolerant --state-file --names n1,n2,n3") +
-         (scene.is_witness ? " --nodes 2 --witness" : "") + (scene.has_tls ? " --tls" : "");
+         (scene.is_witness ? " --nodes 2 --witness" : "") + (scene.has_tls ? " --tls" : "") +
+         (needs_more_time ? " --set peer_timeout=1500ms" : "");
 }
 
 void await_health(const Lab& lab) {
