@@ -11,22 +11,29 @@ namespace primgr::situations {
 
 namespace {
 
-// The node that had a quorum last, unless a successor of it had one. Without a history, only the
-// timeline shows which node was promoted last. On a single timeline, a standby may have been
+// Whether the writer has come after a Primary whose commits `other` lacks. Any promotion gets a new
+// timeline, even that of a standby which has never heard of that Primary. So the writer must have
+// voted for it, or have chosen a timeline after that Primary's.
+bool supersedes(const Cluster_View& view, const Node_Status& writer, const Node_Status& other) {
+  const Node_Status* voter = find_voter_of_successor(view.all, other);
+  if (!voter || find_voter_of_successor(view.all, writer)) return false;
+  const int timeline = voter->last_vote.timeline;
+  return writer.last_vote.timeline == timeline || timeline_of(writer) > timeline;
+}
+
+// The node that had a quorum last, unless another of these supersedes it. Without a history, only
+// the timeline shows which node was promoted last. On a single timeline, a standby may have been
 // started as a primary.
 const Node_Status* writer_to_keep(const Cluster_View& view, const Node_Pointers& nodes) {
   return std::ranges::max(nodes, {}, [&](const Node_Status* node) {
     // Between two nodes that have a quorum now, it does not matter which had one before.
     const auto ago = node->is_primary() ? std::nullopt : node->reigned();
-    return std::tuple(node->is_primary(), !is_overtaken(view, *node), !is_superseded(view, *node),
+    const bool is_superseded = std::ranges::any_of(
+        nodes, [&](const Node_Status* other) { return supersedes(view, *other, *node); });
+    return std::tuple(node->is_primary(), !is_overtaken(view, *node), !is_superseded,
                       ago.has_value(), -ago.value_or(0), timeline_of(*node),
                       node->position.value_or(0));
   });
-}
-
-// Whether the writer has come after a Primary whose commits `other` lacks.
-bool supersedes(const Cluster_View& view, const Node_Status& writer, const Node_Status& other) {
-  return is_superseded(view, other) && !is_superseded(view, writer);
 }
 
 // Whether repmgr.nodes on `observer` has the node as a failed primary.

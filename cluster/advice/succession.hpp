@@ -29,11 +29,6 @@ inline bool is_overtaken(const Cluster_View& view, const Node_Status& node) {
   return find_overtaker(view, node) != nullptr;
 }
 
-// Whether a voter remembers a Primary on a later timeline than that of this node.
-inline bool is_superseded(const Cluster_View& view, const Node_Status& node) {
-  return find_voter_of_successor(view.all, node) != nullptr;
-}
-
 // Whether a standby has the timeline of this running server, or can fetch it from an archive.
 bool is_timeline_taken_up(const Cluster_View& view, const Node_Status& writer);
 

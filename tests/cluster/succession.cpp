@@ -392,6 +392,19 @@ TEST_CASE("no advice goes back behind a timeline that a voter remembers to have 
   }
 }
 
+TEST_CASE(
+    "a promoted standby that never followed the successor does not replace the first primary") {
+  Nodes nodes = two_failovers();
+  nodes.at(3)["timeline"] = 2;
+  remembers(nodes, 3, 1, "n1");
+  remembers(nodes, 1, 2, "n2");
+  SUBCASE("both servers run") {}
+  SUBCASE("the first primary is stopped") {
+    stop_writer(nodes, 1);
+  }
+  CHECK(nodes.next() == "root@n3 primgr --repair stop");
+}
+
 TEST_CASE("a standby with more WAL of the first primary does not replace a later promotion") {
   Nodes nodes = two_failovers();
   nodes.follows(1, "n2");
