@@ -187,10 +187,17 @@ Advices overrule_refusal(const Cluster_View& view, const Node_Status& writer) {
 Advices yield_to_stopped_node(const Cluster_View& view, const Node_Status& writer) {
   const Node_Status* voter = find_voter_of_successor(view.all, writer);
   if (!voter || !voter->is_down_with_data()) return {};
+  // Once the writer is stopped, nothing shows whether it is that primary, restored to older data.
+  const Advice first =
+      is_safe_to_start(*voter)
+          ? Advice(Repair::start, *voter, writer,
+                   "Start the standby {node}: it has voted for a primary on a newer timeline, "
+                   "whose commits {other} lacks.")
+          : stop_in_favour_of(writer, *voter,
+                              "Stop {node}, an old primary: {other} has voted for a primary on a "
+                              "newer timeline, whose commits {node} lacks.");
   return or_else(
-      {stop_in_favour_of(writer, *voter,
-                         "Stop {node}, an old primary: {other} has voted for a primary on a newer "
-                         "timeline, whose commits {node} lacks.")},
+      {first},
       "Only if the cluster was restored from a backup, or those commits cannot be recovered",
       {Advice(Repair::forget_timeline, *voter, writer, "Let {node} vote for {other} again.")
            .with_warning("The commits of that newer timeline are lost.")});

@@ -378,6 +378,12 @@ TEST_CASE("no advice goes back behind a timeline that a voter remembers to have 
     CHECK(nodes.steps() == std::vector<std::string>{"root@n1 primgr --repair stop",
                                                     "root@n3 primgr --forget-timeline"});
   }
+  SUBCASE("the successor's standby is stopped, and has not been promoted") {
+    nodes.down(3, "stopped");
+    nodes.at(3)["history"] = Json::array({state_change("Standby", "Down", 20)});
+    CHECK(nodes.steps() == std::vector<std::string>{"root@n3 primgr --repair start",
+                                                    "root@n3 primgr --forget-timeline"});
+  }
   SUBCASE("both are stopped") {
     stop_writer(nodes, 1);
     stop_writer(nodes, 3);
