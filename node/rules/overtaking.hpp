@@ -49,7 +49,9 @@
 // shares a voter with that one.
 //
 // The argument needs voters that reach P at its own address in those intervals, because a request
-// for a vote alone must change nothing durable. All times are those of one clock, or ages.
+// for a vote alone must change nothing durable. A quorum of them must reach P in the same interval:
+// voters that take turns can keep P Primary with a quorum that is never recent. All times are those
+// of one clock, or ages.
 //
 // If P is idle, all of this counts from when it first flushes WAL that B lacks. Until then, the row
 // of a B that is cut off looks like that of any standby (confirms_wal()), and B can lack only
@@ -64,7 +66,8 @@
 // grace period, it would take its own silence for that of its standbys. It would record them all,
 // and so would a standby on its side. Both would refuse the rightful successor, whose quorum may
 // need them after a second failure. But the quorum of that primary stops being recent before the
-// grace period is over, as it ends altogether with the default timing.
+// grace period is over, as it ends altogether with the default timing. That holds while
+// refresh_interval + peer_timeout is shorter than the grace period.
 //
 // Rules 4 to 6 are not needed for the bound. They avoid the loss within it where that costs no
 // outage, and the outage where a void promotion would otherwise cause one.
