@@ -117,6 +117,8 @@ install_service() {
   command=$(readme_command --install)
   [[ $OPT_TIMING == tolerant ]] || has_timing "$1" || command+=' --timing fast'
   run_printed "$1" root '#' "$command"
+  # --install leaves a script in follow_command to the operator.
+  on_host "$1" root "grep -qs '^follow_command.* standby follow' $(conf_on_hosts)" || wrap_follow_command "$1"
 }
 
 # Writes HAProxy's sections to $DIR/sections.cfg. Errors: status 1 if the daemons report no primary.
