@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "config/timing.hpp"
 #include "daemon/http/http.hpp"
 #include "repmgr_node.hpp"
 #include "tests/support.hpp"
@@ -52,9 +53,6 @@ inline constexpr Phase turn_phases[] = {Phase::clock,    Phase::own_vote, Phase:
 Ask_Peer as_text(Http_Get get, const std::map<std::string, std::string>* found_at = nullptr);
 // No peer answers.
 void no_peers(const Question& question, Time, const std::function<void(Replied)>& done);
-
-// The timing that the guides install.
-inline constexpr Timing tolerant_timing{{14s, 7s}, 1s};
 
 // The clock stands still until the test moves it. The database and the peers answer what the test
 // chooses. The peers answer at once, or on release().
