@@ -695,6 +695,10 @@ TEST_CASE("while its database refuses, another one is asked, and the last list o
   for (const std::size_t connections : {1, 2, 3}) {
     CAPTURE(connections);
     Faked faked(connections);
+    // With one free connection there is no login probe, which would be counted below.
+    Pg_Row notes(20);
+    notes.back() = "1";
+    faked.answers["SELECT repmgr.repmgrd_is_running()"] = pg_table(notes.size(), {notes});
     REQUIRE(faked.look().nodes_known);
     faked.server.refuse = [](const std::string& started) {
       return is_to(started, "d") ? pg_error("3D000", "database \"d\" does not exist") : "";
