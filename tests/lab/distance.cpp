@@ -48,7 +48,8 @@ Connection open_write_session(const Lab& lab) {
 
 // Lab::node_document() does not speak TLS.
 primgr::Json status_of_primary(const Lab& lab) {
-  return primgr::Json::parse(lab.run("http n1 /node"));
+  const std::string response = lab.run("http n1 /node");
+  return primgr::Json::parse(response.substr(response.find('{')));
 }
 
 void play(const Scene& scene) {
