@@ -1,5 +1,7 @@
 // --remove: takes primgr off this host. What repmgr needs stays.
 
+#include <algorithm>
+
 #include "config/repmgrd_times.hpp"
 #include "ops/host/inspection/saved_nodes.hpp"
 #include "ops/host/system/shell_words.hpp"
@@ -59,8 +61,10 @@ void remove_service(const Host& host, Plan& plan) {
     // The directory has the state of the other clusters too. A membership that stayed would keep a
     // later installation from choosing a timing.
     if (!is_last && !is_instance) {
-      for (const std::string name : {"voters", "history", "keys"})
-        remove("this cluster's " + name, "/var/lib/primgr/" + name);
+      for (const std::string name : {"voters", "history", "keys"}) {
+        if (std::ranges::count(agent.other_units, "primgr@" + name) == 0)
+          remove("this cluster's " + name, "/var/lib/primgr/" + name);
+      }
     }
   }
   if (is_last && !agent.is_packaged) {

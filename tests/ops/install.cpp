@@ -228,6 +228,10 @@ TEST_CASE("the removal of a host's first cluster deletes its membership, and no 
   node.files["/var/lib/primgr"].exists = node.files["/var/lib/primgr/voters"].exists = true;
   CHECK(count(node.print_removal().actions, "rm -r /var/lib/primgr") == 1);
   CHECK(count(node.print_removal().actions, "rm -r /var/lib/primgr/voters") == 1);
+
+  node.host.agent.other_units = {"primgr@keys"};
+  node.files["/var/lib/primgr/keys"].exists = true;
+  CHECK(count(node.print_removal().actions, "rm -r /var/lib/primgr/keys") == 0);
 }
 
 TEST_CASE("the daemon is not started while the timing is left to the operator") {
