@@ -169,9 +169,15 @@ bool has_failed(const std::vector<Node_Status>& nodes, const Node& primary) {
   return !status || (!status->writes() && !status->is_primary());
 }
 
+// repmgrd exits if it starts without a primary, and systemd may start it again and again. So after
+// a failure, neither the grace of a start counts, nor a repmgrd that has never seen the primary.
+bool will_hold_election(const Node_Status& standby, bool has_primary_failed) {
+  if (!has_primary_failed) return standby.repmgrd_runs() == true;
+  return standby.notes.repmgrd_runs == true && standby.notes.upstream_seen;
+}
+
 Electorate find_electorate(const std::vector<Node_Status>& nodes, const Node& primary) {
-  // repmgrd exits if it starts without a primary, so then the grace of a start does not apply.
-  const bool has_grace = !has_failed(nodes, primary);
+  const bool has_primary_failed = has_failed(nodes, primary);
   Electorate found;
   for (const Node_Status& member : nodes) {
     if (member.row.upstream != primary.id || names_equal(member.row.name, primary.name)) continue;
@@ -184,8 +190,7 @@ Electorate find_electorate(const std::vector<Node_Status>& nodes, const Node& pr
       found.inactive.push_back(member.row.name);
       continue;
     }
-    const std::optional<bool> runs = has_grace ? member.repmgrd_runs() : member.notes.repmgrd_runs;
-    if (runs != true) found.stopped.push_back(member.row.name);
+    if (!will_hold_election(member, has_primary_failed)) found.stopped.push_back(member.row.name);
     if (member.row.priority > 0) found.candidates.push_back(&member);
     if (member.row.priority <= 0) found.excluded.push_back(member.row.name);
   }

@@ -86,6 +86,7 @@ TEST_CASE("a standby is promoted when the host of the primary is gone, and no re
   Nodes nodes;
   nodes.gone(1);
   nodes.at(2)["replication"]["staleSeconds"] = nodes.at(3)["replication"]["staleSeconds"] = 1;
+  for (const int id : {2, 3}) nodes.at(id)["repmgr"]["primarySeenSeconds"] = 1;
   CHECK(nodes.next().starts_with("Wait: repmgrd will promote n2"));
   nodes.at(1) = Json::object();
   nodes.no_repmgrd();
@@ -117,7 +118,11 @@ TEST_CASE("after a cold start, no failover is expected of a repmgrd that has not
     nodes.at(id)["repmgr"]["registered"] = false;
   }
   CHECK(nodes.next().starts_with("Start the host of n1"));
-  nodes.at(3)["repmgr"].update({{"running", true}, {"registered", true}});
+  // systemd starts it again and again, and each time it exits when it has not reached n1.
+  nodes.at(3)["repmgr"].update(
+      {{"running", true}, {"registered", true}, {"primarySeenSeconds", nullptr}});
+  CHECK(nodes.next().starts_with("Start the host of n1"));
+  nodes.at(3)["repmgr"]["primarySeenSeconds"] = 1;
   CHECK(nodes.next().starts_with("Wait: repmgrd will promote n3"));
 }
 

@@ -228,6 +228,7 @@ TEST_CASE("no prompt failover is promised after a shutdown that will begin a vet
   nodes.at(1)["lastPosition"] = "0/3800000";
   nodes.at(1)["transactions"] = {{"xmin", 705}, {"xmax", 705}};
   nodes.at(2)["transactions"] = {{"xmin", 700}, {"xmax", 700}};
+  nodes.at(2)["repmgr"]["primarySeenSeconds"] = 5;
   const auto first_step = [&] {
     std::vector<Node_Status> told = nodes.told();
     told.at(1).conf.times.asks_primgr = true;
