@@ -173,7 +173,7 @@ void check_balancers(const Cluster_Status& before, const Cluster_Status& cluster
   Texts problems;
   bool reports = false;
   for (const Balancer_Section& balancer : cluster.balancers) {
-    reports |= !balancer.section.empty();
+    reports |= balancer.reports_use;
     if (balancer.problem.empty()) continue;
     problems.push_back(balancer.name + " (" + balancer.section + "): " + balancer.problem);
   }

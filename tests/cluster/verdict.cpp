@@ -156,6 +156,19 @@ TEST_CASE("verdict: degraded if anything needs attention") {
   CHECK(nodes.verdict() == "degraded: n1 accepts writes, but " + reason);
 }
 
+TEST_CASE("--check-cluster does not count a load balancer whose checks have stopped") {
+  const auto findings_after = [](double seconds) {
+    Judged_Nodes nodes;
+    for (Json& document : nodes.documents) {
+      document["loadBalancers"] = {
+          {{"name", "lb1"}, {"server", "r/n"}, {"up", false}, {"ageSeconds", seconds}}};
+    }
+    return findings("load-balancers", nodes.status(), nodes.status());
+  };
+  CHECK(findings_after(0.1) == "");
+  CHECK(findings_after(20).starts_with("problem: no load balancer reports"));
+}
+
 TEST_CASE("verdict: what is unknown is not healthy") {
   Judged_Nodes nodes;
   const std::string unknown =

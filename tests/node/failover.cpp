@@ -529,7 +529,8 @@ Json good_cluster() {
   };
   return {{"from", "n1"},
           {"realPrimary", "n1"},
-          {"loadBalancers", {{{"name", "lb1"}, {"section", "w"}, {"problem", nullptr}}}},
+          {"loadBalancers",
+           {{{"name", "lb1"}, {"section", "w"}, {"up", {"n1"}}, {"problem", nullptr}}}},
           {"sites",
            {{{"site", "default"},
              {"failover",
