@@ -280,6 +280,16 @@ TEST_CASE("the dashboard lists and counts a node that has never answered") {
   CHECK(ran.status == 0);
 }
 
+TEST_CASE("a panel of the overview is not green without data") {
+  const Json document = dashboard();
+  for (const Json& panel : document["panels"]) {
+    if (panel["type"] != "stat") continue;
+    // Grafana gives a missing value the color of the first step.
+    const Json& first_step = panel["fieldConfig"]["defaults"]["thresholds"]["steps"][0];
+    CHECK_MESSAGE(first_step["color"] != "green", panel["title"].dump());
+  }
+}
+
 TEST_CASE("the dashboard can be imported: its own identifier, any data source, core panels only") {
   const Json document = dashboard();
   CHECK(document["uid"] == "primgr");
