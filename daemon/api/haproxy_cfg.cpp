@@ -196,11 +196,14 @@ int write_port_for(int peer_port) {
 }
 
 // The names and ports that let the sections of several clusters share a file. The name of a
-// variable begins with that of its section.
-Replacements names_and_ports(int peer_port) {
+// variable begins with that of its section. Only a further cluster of a host, which needs a file of
+// its own, gets other ports: README's guard against the operator's old section knows the usual
+// ones.
+Replacements names_and_ports(int peer_port, const std::string& config_file) {
   const bool is_default = peer_port == Peer_Addresses().port;
   const std::string suffix = is_default ? "" : "_" + std::to_string(peer_port);
-  const int write_port = write_port_for(peer_port);
+  const bool is_first = config_file == "/etc/primgr.conf";
+  const int write_port = write_port_for(is_first ? Peer_Addresses().port : peer_port);
   return {{"postgres_write", "postgres_write" + suffix},
           {"postgres_read", "postgres_read" + suffix},
           {"postgres_start", "postgres_start" + suffix},
@@ -278,7 +281,7 @@ std::string make_haproxy_cfg(std::vector<Node> nodes, const Config& config,
 
 std::string make_haproxy_sections(std::vector<Node> nodes, const Config& config,
                                   const Peer_Addresses& peers, const Resolve& resolve) {
-  Replacements own = names_and_ports(peers.port);
+  Replacements own = names_and_ports(peers.port, config.file);
   if (!config.tls.cert.empty()) own.emplace_back("rise 1", "rise 1 " + tls_options(config.tls));
   return adapt(shipped_sections, std::move(own), std::move(nodes), config, peers, resolve);
 }

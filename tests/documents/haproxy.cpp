@@ -377,6 +377,7 @@ TEST_CASE("the short sections of clusters with different ports share no name and
   for (const int port : {5999, 6999, 6000, 5998, 15999, 5000, 1, 65535}) {
     CAPTURE(port);
     Config config = on_n1();
+    config.file = "/etc/primgr/" + std::to_string(port) + ".conf";
     config.listen.port = config.peers.port = port;
     const std::string sections = make_sections(nodes, config);
     CHECK(count(sections, "default-server port " + std::to_string(port) + " inter") == 2);
@@ -389,6 +390,14 @@ TEST_CASE("the short sections of clusters with different ports share no name and
   CHECK(count(all, "\nlisten postgres_write_6999\n    bind *:7000\n") == 1);
   CHECK(count(all, "\nlisten postgres_read_6999\n    bind *:7001\n") == 1);
   CHECK(is_taken(in_own_file(all)));
+}
+
+TEST_CASE("the short sections of a host's first cluster bind the ports that README guards") {
+  Config config = on_n1();
+  config.file = "/etc/primgr.conf";
+  config.listen.port = config.peers.port = 8008;
+  CHECK(matches(make_sections(example_nodes(), config), R"(bind (\S+))") ==
+        std::vector<std::string>{"*:5000", "*:5001"});
 }
 
 TEST_CASE("/haproxy.cfg: the checks speak TLS where primgr does") {
