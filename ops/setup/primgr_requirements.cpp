@@ -59,9 +59,9 @@ void check_names_for_systemd(const Host& host) {
                       ": primgr.service already has the default port: set listen to another one");
   }
   if (host.is_hidden_from_service(agent.config_path)) {
-    throw Input_Error(
-        agent.config_path +
-        ": the service cannot see /home/, /root/ or /tmp/: move the file to /etc/primgr/");
+    throw Input_Error(agent.config_path +
+                      ": the service cannot see /home/, /root/, /tmp/ or /var/tmp/: move the file "
+                      "to /etc/primgr/");
   }
 }
 
