@@ -110,7 +110,8 @@ std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>
                                                 const Report& node, const Timing& timing,
                                                 Time now) {
   constexpr Time recent = 1h, time_to_end_sessions = 5s;
-  // HAProxy counts a session that it has shut down until the server has closed it too.
+  // A client that gives up on a hung server leaves a half-closed session. Without timeout
+  // server-fin, HAProxy keeps it despite shutdown-sessions.
   const bool server_hangs =
       node.server == Server::silent || node.clients_blocked.cause() == Cause::silent;
   const Time check_delay = timing.check_delay;

@@ -331,6 +331,21 @@ void forgotten_sessions(const Configuration& configuration) {
   CHECK(eventually(20, [&] { return sessions() == 0; }));
 }
 
+// Not even shutdown-sessions ends these, and primgr would report that this setting is missing.
+void abandoned_sessions(const Configuration& configuration) {
+  Fake_Cluster cluster;
+  Front front(whole_file(configuration.text));
+  start_plainly(front);
+  auto writer = open_session(write_port, "n1"), reader = open_session(read_port, "n2");
+  cluster[1].busy();
+  cluster[2].busy();
+  const auto sessions = [&] { return count(front.ask("show sess"), " be=postgres_"); };
+  CHECK(sessions() == 2);
+  writer.reset();
+  reader.reset();
+  CHECK(eventually(20, [&] { return sessions() == 0; }));
+}
+
 struct Event {
   const char* outcome;
   void (*play)(const Configuration&);
@@ -354,6 +369,7 @@ constexpr std::array tolerant_events = {
     Event{"a lost packet or a lost standby fails no connection", lost_first_packets},
     Event{"a connection that reaches an old primary late cannot write", late_connection},
     Event{"idle sessions are kept alive, and freed once closed", forgotten_sessions},
+    Event{"a session ends if its client has left a busy server", abandoned_sessions},
 };
 
 void play_events(std::span<const Event> events, const Configuration& configuration) {

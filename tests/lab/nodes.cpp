@@ -89,7 +89,7 @@ void Fake_Node::serve() {
     }
     is_listening_ = database >= 0;
     std::vector<pollfd> wait{{silent_ ? -1 : http, POLLIN, 0}, {database, POLLIN, 0}};
-    for (const int fd : sessions) wait.push_back({fd, POLLIN, 0});
+    for (const int fd : sessions) wait.push_back({busy_ ? -1 : fd, POLLIN, 0});
     ::poll(wait.data(), wait.size(), 10);
     if (wait[0].revents) {
       if (const int fd = ::accept4(http, nullptr, nullptr, SOCK_CLOEXEC); fd >= 0) reply(fd);
@@ -104,7 +104,7 @@ void Fake_Node::serve() {
       }
     }
     for (std::size_t i = 2; i < wait.size(); ++i) {
-      if (!wait[i].revents) continue;
+      if (!wait[i].revents || busy_) continue;
       char byte;
       if (::recv(wait[i].fd, &byte, 1, 0) == 1) {
         last_byte_ = seconds_now();

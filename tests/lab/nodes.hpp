@@ -49,6 +49,8 @@ class Fake_Node {
   void listen(bool on);
   // Closes the open sessions of port 5432, as idle_session_timeout does.
   void close_sessions() { closing_ = true; }
+  // Its sessions no longer notice what their clients do, like a backend that waits for a lock.
+  void busy() { busy_ = true; }
 
   struct Check {
     double when;
@@ -73,7 +75,7 @@ class Fake_Node {
   const int number_;
   std::atomic<Answers> answers_{Answers{503, 503}};
   std::atomic<bool> listening_ = true, is_listening_ = false, silent_ = false, ending_ = false;
-  std::atomic<bool> closing_ = false;
+  std::atomic<bool> closing_ = false, busy_ = false;
   std::atomic<double> last_200_ = -1, last_byte_ = -1;
   std::atomic<std::size_t> connections_ = 0;
   mutable std::mutex mutex_;  // guards checks_
