@@ -8,6 +8,7 @@
 #include "cli/check_config.hpp"
 #include "cli/client.hpp"
 #include "cli/state_access.hpp"
+#include "config/timing.hpp"
 #include "daemon/api/node_document.hpp"
 #include "daemon/state/state_directory.hpp"
 #include "ops/host/system/shell_words.hpp"
@@ -78,6 +79,37 @@ ops::Peer_Daemon decode_peer(const std::string& name, const ops::Call_Result& re
           .why = values[1]};
 }
 
+// Runs in the child.
+Own_Daemon ask_local_daemon(const Config& config) {
+  const Stderr_Log log(Log_Level::error, Log_Format::text);
+  const Tls tls(client_tls_files(config), log);
+  return ask_own_node(config, tls);
+}
+
+// As when the example configuration was copied over the file. A file that sets another timing is
+// not refused, because an interrupted --install leaves one.
+void require_timing_is_not_lost(const ops::Host& host) {
+  const ops::Agent& agent = host.agent;
+  if (!agent.unit.active || !is_same_timing(agent.config.node.timing(), default_timing)) return;
+  const auto find_lost_lines = [&]() -> ops::Strings {
+    const Own_Daemon daemon = ask_local_daemon(agent.config);
+    if (daemon.node.is_null()) return {};
+    const Timing running = read_node_status({}, daemon.node).timing.value_or(default_timing);
+    if (is_same_timing(running, default_timing)) return {};
+    return {"`vote_lease = " + print_duration(running.vote_lease) + "`",
+            "`check_delay = " + print_duration(running.check_delay) + "`",
+            "`switchover_delay = " + print_duration(running.switchover_delay) + "`"};
+  };
+  const ops::Strings lines = ops::call_as(find_asking_user(host), find_lost_lines);
+  if (lines.empty()) return;
+  throw Input_Error(
+      agent.config_path +
+      " lacks the timing with which primgr runs, so a restart could stop writes. Set " +
+      listed(lines) +
+      " there, or follow \"Change the timing\" in the manual's "
+      "loadbalancer.md");
+}
+
 }  // namespace
 
 bool has_stored_membership(const ops::Agent& agent) {
@@ -111,6 +143,7 @@ void require_daemon_can_start(const ops::Host& host) {
     check_named_files(read_config(agent.config.file), log);
   };
   with_context("for the user " + user.name + ": ", [&] { ops::do_as(user, check); });
+  require_timing_is_not_lost(host);
   const int port = agent.config.listen.port;
   // Without systemd, nothing tells this cluster's daemon from another process.
   const bool may_be_own = agent.unit.active || agent.unit.main_pid != 0 || !host.has_systemd;
@@ -124,9 +157,7 @@ void require_daemon_can_start(const ops::Host& host) {
 void report_own_daemon(const ops::Host& host, ops::Plan& plan) {
   if (ops::has_task(plan, "service")) return;  // nothing has started it
   const auto find_fault = [&] {
-    const Stderr_Log log(Log_Level::error, Log_Format::text);
-    const Tls tls(client_tls_files(host.agent.config), log);
-    const Own_Daemon daemon = ask_own_node(host.agent.config, tls);
+    const Own_Daemon daemon = ask_local_daemon(host.agent.config);
     if (daemon.node.is_null()) return ops::Strings{daemon.why};
     const Node_Status status = read_node_status({}, daemon.node);
     return status.is(State::down) ? ops::Strings{status.decision.reason} : ops::Strings();

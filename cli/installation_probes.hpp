@@ -18,7 +18,8 @@ bool has_stored_membership(const ops::Agent& agent);
 std::vector<ops::Peer_Daemon> ask_peer_daemons(const ops::Host& host);
 
 // For --install, before any change. Throws Input_Error if this version could not use the
-// configuration, and std::runtime_error if another process has the port.
+// configuration, or if that has lost the running timing, and std::runtime_error if another process
+// has the port.
 void require_daemon_can_start(const ops::Host& host);
 
 // For --install, after its changes. Adds a task if the daemon cannot reach its server.

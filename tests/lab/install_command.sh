@@ -97,6 +97,14 @@ replace_standby() {
   await 'all nodes vote' says n1 'primgr --status' '| 3 of 3 |'
 }
 
+# The restart would put the file's timing into force.
+lose_timing() {
+  step 'an upgrade after the timing was deleted from the file'
+  must n2 root "echo 'vote_lease = 5s' >/etc/primgr.conf && systemctl restart primgr && : >/etc/primgr.conf"
+  await 'n2 answers' answers n2 202
+  refuses n2 root '' 'vote_lease = 5s'
+}
+
 up --hosts debian --custom --bare
 lab/lab run-own-services
 for node in "${nodes[@]}"; do must "$node" root 'cp /run/lab/primgr .'; done
@@ -107,3 +115,4 @@ try_refusals
 install_everywhere
 upgrade_primary
 replace_standby
+lose_timing
