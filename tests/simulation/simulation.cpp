@@ -263,7 +263,7 @@ TEST_CASE(
     std::uint64_t seed;  // finds it, as long as the simulation goes the same way; searched first
   };
   const Rule rules[] = {
-      {"the silence after a start", Simulation::Broken::start_up_silence, 108},
+      {"the silence after a start", Simulation::Broken::start_up_silence, 397},
       {"a vote counts from its sending, not from its arrival",
        Simulation::Broken::counted_from_arrival, 21},
       {"a grant binds until it expires", Simulation::Broken::grants_ignored, 4},
