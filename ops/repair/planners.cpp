@@ -170,6 +170,15 @@ void add_missing_upstreams(const Node_Status& primary, const Login& login, Plan&
                   login.user, Run_Sql{{login, sql}}});
 }
 
+// The registration of a witness does not reach its repmgrd. One that has missed a failover goes on
+// waiting for the old primary, copies no rows, and so would miss the next failover too. It looks
+// for the primary when it starts.
+void restart_repmgrd_of_witness(const Host& host, Plan& plan) {
+  if (host.repmgrd.pid == 0) return;
+  if (can_restart_repmgrd(host)) return plan.restart_repmgrd(true);
+  plan.note("Restart repmgrd on " + host.name() + ", or it may miss the next failover.");
+}
+
 void plan_register(const Repair_Context& context, Plan& plan) {
   const Host& host = context.host;
   const Advice& advice = context.advice;
@@ -197,6 +206,7 @@ void plan_register(const Repair_Context& context, Plan& plan) {
   }
   add_repmgr(host, "Write the row of " + host.name() + " in repmgr.nodes", arguments, environment,
              "repmgr could not register the node", plan);
+  if (advice.on->is_witness()) restart_repmgrd_of_witness(host, plan);
   if (advice.on->is_witness() && advice.on->server == Server::refuses) {
     plan.add(
         Action{"Create the role primgr, and copy the cluster key",

@@ -234,8 +234,7 @@ void ensure_no_stale_slots(const Standby_Goal& goal, Plan& plan) {
 void ensure_repmgrd(const Standby_Goal& goal, Plan& plan) {
   const Host& host = goal.context.host;
   const bool is_in_use = goal.context.advice.other->notes.repmgrd_runs == true;
-  const bool has_service = host.repmgrd.unit.enabled && !is_repmgrd_service_off(host);
-  if (!is_in_use || !has_service || !host.is_root) return;
+  if (!is_in_use || !can_restart_repmgrd(host)) return;
   if (!delays_replay(goal.context)) return plan.restart_repmgrd(true);
   // It takes its upstream from this node's copy of repmgr.nodes, and ends if that one is down.
   plan.note("repmgrd cannot run here until " + host.name() +

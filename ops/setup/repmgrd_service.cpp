@@ -107,6 +107,10 @@ void turn_repmgrd_service_on(const Host& host, Plan& plan) {
   if (!is_planned && is_repmgrd_service_off(host)) plan_debian_defaults(host, plan);
 }
 
+bool can_restart_repmgrd(const Host& host) {
+  return host.is_root && host.repmgrd.unit.enabled && !is_repmgrd_service_off(host);
+}
+
 void plan_repmgrd_restart(const Host& host, Plan& plan) {
   const Repmgrd& repmgrd = host.repmgrd;
   if (repmgrd.unit.is_unknown)

@@ -17,6 +17,9 @@ bool is_repmgrd_service_off(const Host& host);
 // Adds the change of that file, if the service is off and the plan does not have it yet.
 void turn_repmgrd_service_on(const Host& host, Plan& plan);
 
+// Whether this user can restart repmgrd by a service that the operator already uses.
+bool can_restart_repmgrd(const Host& host);
+
 // Makes systemd start repmgrd again. It exits if its own server or the primary does not answer when
 // it starts, as after a power failure.
 void plan_repmgrd_restart(const Host& host, Plan& plan);

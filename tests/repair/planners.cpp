@@ -545,6 +545,7 @@ std::vector<Plan_Case> repmgr_and_agent_cases() {
          s.servers["n3"].role = Server_Evidence::Role::writer;
          s.nodes.at(2)["nodes"][2]["type"] = "witness";
          s.nodes.down(3, "refuses");
+         s.host.repmgrd.pid = 0;
        },
        "witness register --force\n1. Create the role primgr"},
       {Repair::unregister_node, 2, "n1", answering("node_id, type", {{"1", "primary", "s"}}),
@@ -754,6 +755,26 @@ TEST_CASE("a repair that lacks an address asks for it, and not for root's copy o
   Repair_Scene scene(1);
   scene.servers.erase("n2");
   CHECK(scene.outcome(Repair::rejoin, "n2").find("HOST:PORT") != std::string::npos);
+}
+
+TEST_CASE("the registration of a witness restarts its repmgrd, or asks for that") {
+  Repair_Scene scene(3);
+  const auto has = [&](const char* text) {
+    return scene.outcome(Repair::register_node, "n2").find(text) != std::string::npos;
+  };
+  CHECK(!has("repmgrd"));
+  scene.servers["n3"].role = Server_Evidence::Role::writer;
+  scene.nodes.at(2)["nodes"][2]["type"] = "witness";
+  scene.nodes.at(3)["nodes"][2]["type"] = "witness";
+  CHECK(has("witness register --force\n1. Restart repmgrd"));
+
+  scene.host.repmgrd.unit.enabled = false;
+  CHECK(!has("systemctl"));
+  CHECK(has("Restart repmgrd on n3, or"));
+
+  scene.host.repmgrd.pid = 0;
+  CHECK(has("witness register"));
+  CHECK(!has("repmgrd"));
 }
 
 TEST_CASE("no repair relies on Debian's repmgrd service while that is turned off") {
