@@ -205,11 +205,19 @@ TEST_CASE("a program gets its arguments unchanged, and its error shows no passwo
   CHECK(count(place.apply(ops::Run_Program{{"no-such-program"}}), "there is no program") == 1);
 }
 
-TEST_CASE("a process is ended with SIGTERM") {
+TEST_CASE("a process is ended with SIGTERM, or else with SIGKILL") {
+  int fatal_signal = 0;
+  SUBCASE("it obeys") {
+    fatal_signal = SIGTERM;
+  }
+  SUBCASE("it does not") {
+    fatal_signal = SIGKILL;
+  }
   const Workplace place;
   const pid_t child = fork();
   REQUIRE(child >= 0);
   if (child == 0) {
+    if (fatal_signal == SIGKILL && signal(SIGTERM, SIG_IGN) == SIG_ERR) _exit(1);
     execlp("sleep", "sleep", "60", nullptr);
     _exit(1);
   }
@@ -217,10 +225,10 @@ TEST_CASE("a process is ended with SIGTERM") {
   CHECK(eventually(20, [&] {
     return ops::inspect_process(child).value_or(ops::Process_Info()).name == "sleep";
   }));
-  CHECK(place.apply(ops::End_Process{child}) == "");
+  CHECK(place.apply(ops::End_Process{child, 5s}) == "");
   int status = 0;
   REQUIRE(waitpid(child, &status, 0) == child);
-  CHECK(WTERMSIG(status) == SIGTERM);
+  CHECK(WTERMSIG(status) == fatal_signal);
 }
 
 TEST_CASE("SQL runs after the search_path is fixed, and its parameters are not shown") {

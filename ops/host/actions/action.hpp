@@ -123,9 +123,11 @@ struct Run_Program {
   std::string failure = {};
 };
 
-// Sends SIGTERM, and waits until the process has ended.
+// Sends SIGTERM, then SIGKILL if necessary, and waits until the process has ended. repmgrd records
+// its shutdown on the primary, and hangs if that host is lost.
 struct End_Process {
   int pid;
+  Time patience = 30s;  // after each signal
 };
 
 // Sends SIGHUP.

@@ -124,8 +124,10 @@ void send_signal(const User& user, int pid, int signal, const std::string& verb)
 }
 
 void perform(const User& user, const End_Process& end) {
-  send_signal(user, end.pid, SIGTERM, "end");
-  if (holds_within(30s, [&] { return !inspect_process(end.pid); })) return;
+  for (const int signal : {SIGTERM, SIGKILL}) {
+    send_signal(user, end.pid, signal, "end");
+    if (holds_within(end.patience, [&] { return !inspect_process(end.pid); })) return;
+  }
   throw std::runtime_error("process " + std::to_string(end.pid) + " does not end");
 }
 
