@@ -54,7 +54,8 @@ class Core_Search {
     bool returned_knowing;  // n1 has returned within reach of the promotion, and no fault followed
     bool lagged;            // n2 lacks commits of the time before its promotion
     bool forgot;            // a daemon has lost what it had in memory
-    // While n1 is cut off from all: the standbys that confirmed its WAL until then. Bit 0 is n1.
+    // While n1 is cut off from all: the standbys that confirmed its WAL until then, and whose
+    // daemons answered it. Bit 0 is n1.
     std::uint8_t regular_standbys;
     std::uint8_t unused;
   };

@@ -38,6 +38,16 @@ bool is_split(int partition, int a, int b) {
          (partition == n2_from_all && has(n2));
 }
 
+// The nodes that the host knows to have had a regular role at most that long ago. Bit 0 is n1.
+std::uint8_t seen_in_regular_role(const Host& host, Time age) {
+  std::uint8_t seen = 0;
+  for (const auto& [id, member] : host.core.members.all) {
+    if (member.regular_role && member.regular_role->at >= host.now - age)
+      seen |= static_cast<std::uint8_t>(1U << (id - 1));
+  }
+  return seen;
+}
+
 }  // namespace
 
 bool Core_Search::has_server(const State& state, int k) {
@@ -184,8 +194,9 @@ void Core_Search::continue_story(State& state, const Action& action) {
     case network_splits:
       story.regular_standbys = 0;
       if (k == n1_from_all && primary(state, n1)) {
-        story.regular_standbys =
-            known(state, n1).host.database.followers & database_in_story(state, n1).followers;
+        const Host& first = known(state, n1).host;
+        story.regular_standbys = first.database.followers & database_in_story(state, n1).followers &
+                                 seen_in_regular_role(first, scope_.unit);
       }
       story.partition = action.a;
       return say(k == whole        ? "the network heals"

@@ -387,6 +387,33 @@ TEST_CASE("a primary that was cut off votes for its successor once it has been r
   CHECK(nodes.primary() == 2);
 }
 
+TEST_CASE("a standby whose daemon was down when the primary was cut off takes over") {
+  Timing timing = default_timing;
+  SUBCASE("the fast timing") {}
+  SUBCASE("the tolerant timing") {
+    timing = tolerant_timing;
+  }
+  bool was_recorded = false;
+  for (Time phase = 0s; phase < 1s; phase += 100ms) {
+    Overtaking_Cluster nodes("witness", timing);
+    nodes.stop_daemon(2);
+    nodes.pass(10s + phase);
+    nodes.isolate(1);
+    nodes.pass(10s);
+    if (!nodes[1].stored.voted.overtaken.empty()) was_recorded = true;
+    nodes.promote(2);
+    nodes.databases[3].names = 2;
+    nodes.boot(2);
+    nodes.pass(20s);
+    CHECK(nodes.primary() == 2);
+
+    nodes.cut.clear();
+    nodes.pass(5s);
+    CHECK(nodes[1].stored.voted.overtaken.empty());
+  }
+  CHECK(was_recorded);  // otherwise nothing had to be cleared
+}
+
 TEST_CASE("a primary reports absent nodes only while its quorum is recent") {
   Node_Settings settings = World::named("n1", tolerant_timing);
   Time recent = 2900ms;
