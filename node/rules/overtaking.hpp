@@ -68,9 +68,10 @@
 // need them after a second failure. But the quorum of that primary stops being recent before the
 // grace period is over, as it ends altogether with the default timing. That holds while
 // refresh_interval + peer_timeout is shorter than the grace period, and for a standby whose daemon
-// answered until the cut. Of any other standby, only the last confirmation is known. The bound
-// needs its age to be overestimated, so that standby may be recorded in the quorum's last moments.
-// The voters on its own side still elect it, and rule 3 then clears it.
+// answered until the network partition. If that daemon was down, the primary knows only when the
+// standby last confirmed WAL. The bound on data loss requires overestimating the time since then,
+// so the primary may record the standby just before its quorum stops being recent. The voters on
+// the standby's side of the partition still vote for it, and rule 3 later clears the record.
 //
 // Rules 4 to 6 are not needed for the bound. They avoid the loss within it where that costs no
 // outage, and the outage where a void promotion would otherwise cause one.

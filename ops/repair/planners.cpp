@@ -170,9 +170,9 @@ void add_missing_upstreams(const Node_Status& primary, const Login& login, Plan&
                   login.user, Run_Sql{{login, sql}}});
 }
 
-// The registration of a witness does not reach its repmgrd. One that has missed a failover goes on
-// waiting for the old primary, copies no rows, and so would miss the next failover too. It looks
-// for the primary when it starts.
+// `repmgr witness register` does not notify the running repmgrd. If repmgrd has missed a failover,
+// it still treats the old primary as its upstream and no longer synchronizes repmgr.nodes, so it
+// can miss the next failover too. A restart makes repmgrd find the current primary.
 void restart_repmgrd_of_witness(const Host& host, Plan& plan) {
   if (host.repmgrd.pid == 0) return;
   if (can_restart_repmgrd(host)) return plan.restart_repmgrd(true);
