@@ -201,8 +201,9 @@ TEST_CASE("--setup shows what it does, misses each right, and --remove leads bac
   // The repmgrd of a witness fills its list anew, again and again: here until somebody waits for
   // it.
   lab.sql("n1", "REVOKE SELECT ON primgr.cluster_keys FROM primgr");
-  // Its query would wait for the lock too, and end the transaction before --setup has begun.
-  hosts.run("n1", "root", "systemctl stop primgr-watch");
+  // The watch and the rehearsal log in as --setup does. Their queries would wait for the lock too,
+  // and end the transaction before --setup has begun.
+  hosts.must("n1", "root", "systemctl stop primgr-watch primgr-rehearsal.timer primgr-rehearsal");
   std::jthread filling([&] {
     CHECK(lab.attempt(
                  "psql n1 -X -q -v ON_ERROR_STOP=1 -c BEGIN"
