@@ -206,13 +206,14 @@ void plan_register(const Repair_Context& context, Plan& plan) {
   }
   add_repmgr(host, "Write the row of " + host.name() + " in repmgr.nodes", arguments, environment,
              "repmgr could not register the node", plan);
-  if (advice.on->is_witness()) restart_repmgrd_of_witness(host, plan);
   if (advice.on->is_witness() && advice.on->server == Server::refuses) {
     plan.add(
         Action{"Create the role primgr, and copy the cluster key",
                {},
                Run_Program{host.primgr_command({"--setup"}), {}, 10min, "primgr --setup failed"}});
   }
+  // This comes last, because the witness's vote must not wait for a restart that is slow or fails.
+  if (advice.on->is_witness()) restart_repmgrd_of_witness(host, plan);
   plan.result = host.name() + " is registered";
 }
 

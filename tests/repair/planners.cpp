@@ -545,9 +545,9 @@ std::vector<Plan_Case> repmgr_and_agent_cases() {
          s.servers["n3"].role = Server_Evidence::Role::writer;
          s.nodes.at(2)["nodes"][2]["type"] = "witness";
          s.nodes.down(3, "refuses");
-         s.host.repmgrd.pid = 0;
        },
-       "witness register --force\n1. Create the role primgr"},
+       "witness register --force\n1. Create the role primgr, and copy the cluster key.\n"
+       "    root@# primgr --setup\n1. Restart repmgrd"},
       {Repair::unregister_node, 2, "n1", answering("node_id, type", {{"1", "primary", "s"}}),
        "primary unregister --node-id=1", "slot"},
       {Repair::unregister_node, 2, "n1", unregister_with("primary", "on"),
