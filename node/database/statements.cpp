@@ -10,6 +10,7 @@
 #include "base/text.hpp"
 #include "node/database/conninfo.hpp"
 #include "node/database/database.hpp"
+#include "node/database/wal_timeline.hpp"
 
 namespace primgr {
 
@@ -358,14 +359,8 @@ const Database::Statement Database::statements[] = {
      }},
     // Without a WAL receiver, the timeline above is that of the last restartpoint, which may be
     // minutes old. That of what is replayed now is in the name of the WAL file from which it comes.
-    // A restored file of a newer timeline takes the place of an older one.
-    {"primgr_timeline",
-     "SELECT max(left(f.name, 8)) FROM pg_ls_waldir() AS f,"
-     " (SELECT pg_last_wal_replay_lsn() - '0/1'::pg_lsn AS position,"
-     " pg_size_bytes(current_setting('wal_segment_size')) AS size) AS r"
-     " WHERE length(f.name) = 24 AND right(f.name, 16) ="
-     " lpad(upper(to_hex(div(r.position, 4294967296)::bigint)), 8, '0') ||"
-     " lpad(upper(to_hex(div(mod(r.position, 4294967296), r.size)::bigint)), 8, '0')",
+    // Its SQL is that of wal_timeline_sql().
+    {"primgr_timeline", "",
      [](Database& database, Result& result) {
        const int found = whole_number(result.text(0), 16).value_or(0);
        auto& known = database.facts_.replication.timeline;
@@ -509,6 +504,7 @@ std::string Database::sql_of(int statement) const {
     return promotion_sql() + ", pg_is_in_recovery()";
   if (statement == faults && !has_current_schema_)
     return facts_.superuser ? std::string(faults_body) : unprivileged_faults_sql;
+  if (statement == timeline) return wal_timeline_sql("pg_last_wal_replay_lsn() - '0/1'::pg_lsn");
   std::string sql = statement == notes ? notes_sql() : statements[statement].sql;
   if (constexpr std::string_view place = "{has notice}"; statement == notes) {
     const bool can_read = !has_schema_ || has_notice_function_;

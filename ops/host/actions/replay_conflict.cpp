@@ -6,6 +6,7 @@
 #include <stdexcept>
 
 #include "base/text.hpp"
+#include "node/database/wal_timeline.hpp"
 #include "ops/host/actions/perform.hpp"
 #include "ops/host/inspection/logins.hpp"
 #include "ops/host/system/plan_error.hpp"
@@ -22,15 +23,6 @@ constexpr const char* startup_wait_sql =
     " FROM pg_locks AS wanted JOIN pg_locks AS held USING (database, relation)"
     " WHERE wanted.pid = a.pid AND NOT wanted.granted AND held.granted AND held.pid <> a.pid),"
     " pg_last_wal_replay_lsn() FROM pg_stat_activity AS a";
-
-// The first WAL segment of a timeline also has the records from before the switch.
-constexpr const char* replay_timeline_sql =
-    "SELECT max(left(name, 8)) FROM pg_ls_waldir(),"
-    " (SELECT $1::pg_lsn - '0/0' AS position,"
-    " pg_size_bytes(current_setting('wal_segment_size')) AS size) AS r"
-    " WHERE length(name) = 24 AND right(name, 16) ="
-    " lpad(upper(to_hex(div(position, 4294967296)::bigint)), 8, '0') ||"
-    " lpad(upper(to_hex(div(mod(position, 4294967296), r.size)::bigint)), 8, '0')";
 
 // The sessions whose snapshot may still need the removed row versions.
 constexpr const char* old_snapshots_sql =
@@ -52,7 +44,7 @@ Strings first_column(const Rows& rows) {
 
 std::optional<Wal_Change> read_wal_change(const Host& host, const Login& login,
                                           const std::string& position) {
-  const Rows timeline = host.query({login, replay_timeline_sql, {position}});
+  const Rows timeline = host.query({login, wal_timeline_sql("$1::pg_lsn - '0/0'"), {position}});
   const Program_Result dumped = host.run(
       host.postgres.owner,
       {host.server_program("pg_waldump"), "--path=" + host.postgres.data_directory + "/pg_wal",

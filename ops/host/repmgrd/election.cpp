@@ -6,6 +6,7 @@
 #include "base/text.hpp"
 #include "cluster/reports/veto_record.hpp"
 #include "config/repmgrd_times.hpp"
+#include "node/database/wal_timeline.hpp"
 #include "ops/host/inspection/logins.hpp"
 #include "ops/host/repmgrd/repmgrd_memory.hpp"
 #include "ops/host/system/plan_error.hpp"
@@ -24,14 +25,12 @@ constexpr Time standby_limit = 2s;
 // The timeline is that of the newest file with the last byte of its WAL. repmgr's role may lack the
 // privilege to list these files.
 std::string standby_wal_sql(int recent) {
+  const std::string timeline =
+      wal_timeline_sql("greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) - '0/1'");
   return R"(
 DO $$ BEGIN
-  PERFORM set_config('primgr.timeline', max(left(name, 8)), false) FROM pg_ls_waldir(),
-    (SELECT greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) - '0/1' AS last,
-            pg_size_bytes(current_setting('wal_segment_size')) AS segment) AS wal
-  WHERE length(name) = 24 AND right(name, 16) =
-    lpad(upper(to_hex(div(last, 4294967296)::bigint)), 8, '0') ||
-    lpad(upper(to_hex(div(mod(last, 4294967296), segment)::bigint)), 8, '0');
+  PERFORM set_config('primgr.timeline', ()" +
+         timeline + R"(), false);
 EXCEPTION WHEN insufficient_privilege THEN NULL;
 END $$;
 SELECT pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn(),
