@@ -16,6 +16,7 @@
 #include "cli/cluster_source.hpp"
 #include "cli/terminal.hpp"
 #include "cluster/failover/following.hpp"
+#include "config/repmgrd_times.hpp"
 #include "daemon/api/node_document.hpp"
 #include "ops/host/actions/abandoned_timeline.hpp"
 #include "ops/host/inspection/rehearsal_marks.hpp"
@@ -151,6 +152,16 @@ ops::Host inspect_or_record_failure(const std::string& config_file) try {
   throw;
 }
 
+// No daemon reads a script, so none reports that it lacks the fallback. If this node runs a script,
+// the others probably run the same one.
+bool needs_follow_fallback(const ops::Host& host, std::vector<Node_Status> nodes) {
+  const std::string command = host.repmgr.conf.value("follow_command");
+  if (!is_plain_follow(command) && !has_follow_fallback(command)) {
+    for (Node_Status& node : nodes) node.conf.lacks_follow_fallback = true;
+  }
+  return std::ranges::count(find_needed_fallbacks(nodes), host.name()) > 0;
+}
+
 // Returns false for a failure, which has to repeat before it is recorded.
 bool record_if_passed(ops::Inputs inputs) {
   const std::optional<Cluster_Status> cluster = ask_daemon(inputs.host);
@@ -174,8 +185,7 @@ void add_reports_of_daemons(ops::Inputs& inputs, const Cluster_Status& cluster, 
     if (node->is_up() && node->notes.started.value_or(0) > in_seconds(elapsed))
       running.insert(node->row.name);
   }
-  inputs.needs_follow_fallback =
-      std::ranges::count(find_needed_fallbacks(cluster.diagnosed_nodes()), inputs.host.name()) > 0;
+  inputs.needs_follow_fallback = needs_follow_fallback(inputs.host, cluster.diagnosed_nodes());
 }
 
 void refresh_rehearsal(const std::string& config_file, const ops::Inputs* probed) noexcept try {

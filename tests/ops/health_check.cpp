@@ -3,6 +3,9 @@
 #include <doctest/doctest.h>
 
 #include "cli/check_cluster.hpp"
+#include "cli/rehearse.hpp"
+#include "cluster/status/assessment.hpp"
+#include "tests/nodes.hpp"
 #include "tests/ops/example_host.hpp"
 #include "tests/support.hpp"
 
@@ -55,6 +58,25 @@ TEST_CASE("--check-cluster gives the line of the fallback where a failover depen
   CHECK(count(findings(),
               "follow_command = '/usr/local/bin/primgr --prepare-follow %n; repmgr standby follow "
               "|| /usr/local/bin/primgr --repair follow --unattended'") == 1);
+}
+
+TEST_CASE("--check-cluster names the calls that a script lacks, although no daemon reports it") {
+  Example_Host example(2);
+  example.set_repmgr_key("follow_command", "/opt/follow %n");
+  std::vector<Cluster_Node> members;
+  for (Node_Status node : Nodes().told()) {
+    node.lacks_setup = true;
+    if (node.is_standby()) node.failover = Failover_Votes{{2, 2, 3}, {}};
+    members.push_back({node, "{}", true});
+  }
+  add_reports_of_daemons(example.inputs, assess_cluster("n2", members, {}), 0s);
+  const auto requests_with = [&](const std::string& script) {
+    example.files["/opt/follow"] = {.exists = true, .text = script};
+    return count(checks::print_findings(checks::check_requirements(example.inputs), {}),
+                 "--prepare-follow %n; YOUR_COMMAND");
+  };
+  CHECK(requests_with("repmgr standby follow") == 1);
+  CHECK(requests_with("primgr --prepare-follow $1\nprimgr --repair follow --unattended") == 0);
 }
 
 TEST_CASE("the line of the fallback does not show a password in follow_command") {
