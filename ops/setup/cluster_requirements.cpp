@@ -4,7 +4,6 @@
 #include <algorithm>
 
 #include "base/text.hpp"
-#include "cluster/reports/node_status.hpp"
 #include "ops/setup/conninfo_limits.hpp"
 #include "ops/setup/requirements.hpp"
 
@@ -162,11 +161,7 @@ void compare_client_rules(const Inputs& inputs, Plan& plan) {
 }
 
 void compare_voters(const Inputs& inputs, Plan& plan) {
-  const Host& host = inputs.host;
-  const auto votes_here = [&](const Registered_Node& node) {
-    return have_same_voters(host.agent.config.node.consensus_cluster, *host.row(), node);
-  };
-  if (std::ranges::count_if(inputs.database().nodes, votes_here) != 2) return;
+  if (!inputs.has_two_voters()) return;
   plan.warnings.emplace_back(
       "there are only two voters, and a quorum needs both. Writes through HAProxy stop "
       "while either node is down, even the standby. Add a witness or a third node first.");

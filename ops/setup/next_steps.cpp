@@ -81,8 +81,10 @@ void add_next_steps(const Inputs& inputs, const Timing& timing, Plan& plan) {
     plan.note("When every node has primgr, put the lines of " + print_sections_url(inputs) +
               " into haproxy.cfg, in place of the section that routes writes today.");
   }
-  std::string check = "`" + quote_command(host.primgr_command({"--status"})) +
-                      "` must end in HEALTHY, with the votes of all nodes.";
+  std::string check =
+      "`" + quote_command(host.primgr_command({"--status"})) +
+      (inputs.has_two_voters() ? "` cannot say HEALTHY until there is a third voter."
+                               : "` must end in HEALTHY, with the votes of all nodes.");
   if (const Strings missing = find_missing_settings(inputs); !missing.empty()) {
     check += " It will report DEGRADED, with the steps, until you give repmgr " +
              joined(missing, " and ") + ".";

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <stdexcept>
 
+#include "base/error.hpp"
+#include "cluster/reports/node_status.hpp"
 #include "config/timing.hpp"
 #include "ops/host/inspection/logins.hpp"
 #include "ops/host/system/shell_words.hpp"
@@ -32,6 +34,13 @@ const Node_Probe* Inputs::probe_of(const Registered_Node& node) const {
   const auto found = std::ranges::find_if(
       probes.nodes, [&](const Node_Probe& probe) { return probe.node.id == node.id; });
   return found == probes.nodes.end() ? nullptr : &*found;
+}
+
+bool Inputs::has_two_voters() const {
+  const auto votes_here = [&](const Registered_Node& node) {
+    return have_same_voters(host.agent.config.node.consensus_cluster, *host.row(), node);
+  };
+  return std::ranges::count_if(database().nodes, votes_here) == 2;
 }
 
 const Requirements& requirements() {
@@ -75,8 +84,8 @@ Inputs gather_inputs(Host host) {
 }
 
 bool is_part_of_health_check(const Requirement& requirement) {
-  const Strings names = {"program", "unit",    "configuration",
-                         "timing",  "service", "follow-fallback"};
+  const Strings names = {"program",         "unit",  "configuration", "timing", "service",
+                         "follow-fallback", "voters"};
   return std::ranges::count(names, requirement.name) > 0;
 }
 

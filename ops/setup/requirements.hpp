@@ -65,6 +65,8 @@ struct Inputs {
   // Null for this node and for inactive nodes.
   const Node_Probe* probe_of(const Registered_Node& node) const;
   bool is_witness() const { return host.row()->type == "witness"; }
+  // Whether this node's electorate has exactly two nodes.
+  bool has_two_voters() const;
 };
 
 // How --check-cluster reports a requirement that does not hold.

@@ -260,6 +260,15 @@ TEST_CASE("--install ends with the timing, its price, and what is next") {
   CHECK(count(node.print_next_steps(), "DEGRADED") == 0);
 }
 
+TEST_CASE("--install warns of two voters, and does not promise HEALTHY") {
+  New_Node node;
+  CHECK(count(node.print_plan().remarks, "only two voters") == 0);
+  CHECK(count(node.print_next_steps(), "must end in HEALTHY") == 1);
+  node.database().nodes.pop_back();
+  CHECK(count(node.print_plan().remarks, "only two voters") == 1);
+  CHECK(count(node.print_next_steps(), "must end in HEALTHY") == 0);
+}
+
 TEST_CASE("--install --remove restores follow_command first, and needs no database") {
   New_Node node;
   const ops::Plan installation = node.plan();
