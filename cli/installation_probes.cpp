@@ -1,5 +1,6 @@
 #include "cli/installation_probes.hpp"
 
+#include <algorithm>
 #include <filesystem>
 #include <future>
 #include <nlohmann/json.hpp>
@@ -8,7 +9,6 @@
 #include "cli/check_config.hpp"
 #include "cli/client.hpp"
 #include "cli/state_access.hpp"
-#include "config/timing.hpp"
 #include "daemon/api/node_document.hpp"
 #include "daemon/state/state_directory.hpp"
 #include "ops/host/system/shell_words.hpp"
@@ -61,22 +61,32 @@ ops::Peer_Daemon ask_peer_daemon(const ops::Agent& agent, const Node& peer) {
   return {.name = peer.name, .kind = Peer_Kind::member, .timing = *status.timing};
 }
 
+ops::Strings encode_timing(const Timing& timing) {
+  return {print_milliseconds(timing.vote_lease), print_milliseconds(timing.check_delay),
+          print_milliseconds(timing.switchover_delay)};
+}
+
+// From the first three values.
+Timing decode_timing(const ops::Strings& values) {
+  const auto time = [&](std::size_t index) {
+    return 1ms * whole_number(values.at(index)).value_or(0);
+  };
+  return {{time(0), time(1)}, time(2)};
+}
+
 ops::Strings encode_peer(const ops::Peer_Daemon& peer) {
-  return {std::to_string(static_cast<int>(peer.kind)), peer.why,
-          print_milliseconds(peer.timing.vote_lease), print_milliseconds(peer.timing.check_delay),
-          print_milliseconds(peer.timing.switchover_delay)};
+  ops::Strings values = encode_timing(peer.timing);
+  values.insert(values.end(), {std::to_string(static_cast<int>(peer.kind)), peer.why});
+  return values;
 }
 
 ops::Peer_Daemon decode_peer(const std::string& name, const ops::Call_Result& result) {
   const ops::Strings& values = result.values;
   if (values.size() != 5) return {.name = name, .kind = Peer_Kind::unclear, .why = result.error};
-  const auto time = [&](std::size_t index) {
-    return 1ms * whole_number(values[index]).value_or(0);
-  };
   return {.name = name,
-          .kind = static_cast<Peer_Kind>(whole_number(values[0]).value_or(0)),
-          .timing = {{time(2), time(3)}, time(4)},
-          .why = values[1]};
+          .kind = static_cast<Peer_Kind>(whole_number(values[3]).value_or(0)),
+          .timing = decode_timing(values),
+          .why = values[4]};
 }
 
 // Runs in the child.
@@ -86,28 +96,14 @@ Own_Daemon ask_local_daemon(const Config& config) {
   return ask_own_node(config, tls);
 }
 
-// As when the example configuration was copied over the file. A file that sets another timing is
-// not refused, because an interrupted --install leaves one.
-void require_timing_is_not_lost(const ops::Host& host) {
-  const ops::Agent& agent = host.agent;
-  if (!agent.unit.active || !is_same_timing(agent.config.node.timing(), default_timing)) return;
-  const auto find_lost_lines = [&]() -> ops::Strings {
-    const Own_Daemon daemon = ask_local_daemon(agent.config);
-    if (daemon.node.is_null()) return {};
-    const Timing running = read_node_status({}, daemon.node).timing.value_or(default_timing);
-    if (is_same_timing(running, default_timing)) return {};
-    return {"`vote_lease = " + print_duration(running.vote_lease) + "`",
-            "`check_delay = " + print_duration(running.check_delay) + "`",
-            "`switchover_delay = " + print_duration(running.switchover_delay) + "`"};
+// What `read` takes from the status of this host's daemon, in a child. Empty: it does not answer.
+ops::Strings read_own_status(const ops::Host& host,
+                             const std::function<ops::Strings(const Node_Status&)>& read) {
+  const auto ask = [&] {
+    const Own_Daemon daemon = ask_local_daemon(host.agent.config);
+    return daemon.node.is_null() ? ops::Strings() : read(read_node_status({}, daemon.node));
   };
-  const ops::Strings lines = ops::call_as(find_asking_user(host), find_lost_lines);
-  if (lines.empty()) return;
-  throw Input_Error(
-      agent.config_path +
-      " lacks the timing with which primgr runs, so a restart could stop writes. Set " +
-      listed(lines) +
-      " there, or follow \"Change the timing\" in the manual's "
-      "loadbalancer.md");
+  return ops::call_all({{find_asking_user(host), ask}}).front().values;
 }
 
 }  // namespace
@@ -135,6 +131,27 @@ std::vector<ops::Peer_Daemon> ask_peer_daemons(const ops::Host& host) {
   return peers;
 }
 
+std::optional<Timing> ask_own_timing(const ops::Host& host) {
+  if (!host.agent.unit.active) return std::nullopt;
+  const ops::Strings values = read_own_status(host, [](const Node_Status& status) {
+    return status.timing ? encode_timing(*status.timing) : ops::Strings();
+  });
+  return values.size() == 3 ? std::optional(decode_timing(values)) : std::nullopt;
+}
+
+std::string describe_traffic_at_stake(const ops::Host& host) {
+  const ops::Strings consequence = read_own_status(host, [](const Node_Status& status) {
+    if (std::ranges::none_of(status.balancers, &Load_Balancer::is_recent)) return ops::Strings();
+    return ops::Strings{status.is_primary()
+                            ? "all writes through it stop, because this is the primary"
+                            : "it sends no clients to this node"};
+  });
+  if (consequence.empty()) return {};
+  return "Warning: a load balancer checks " + host.name() + ". Without primgr, " +
+         consequence.front() +
+         ". To avoid that, reconfigure it first, as \"Remove\" in the manual's setup.md describes.";
+}
+
 void require_daemon_can_start(const ops::Host& host) {
   const ops::Agent& agent = host.agent;
   const ops::User user = find_asking_user(host);
@@ -143,7 +160,6 @@ void require_daemon_can_start(const ops::Host& host) {
     check_named_files(read_config(agent.config.file), log);
   };
   with_context("for the user " + user.name + ": ", [&] { ops::do_as(user, check); });
-  require_timing_is_not_lost(host);
   const int port = agent.config.listen.port;
   // Without systemd, nothing tells this cluster's daemon from another process.
   const bool may_be_own = agent.unit.active || agent.unit.main_pid != 0 || !host.has_systemd;

@@ -4,6 +4,8 @@
 
 #pragma once
 
+#include <optional>
+#include <string>
 #include <vector>
 
 #include "ops/setup/requirements.hpp"
@@ -17,9 +19,14 @@ bool has_stored_membership(const ops::Agent& agent);
 // database.
 std::vector<ops::Peer_Daemon> ask_peer_daemons(const ops::Host& host);
 
+// The timing with which this host's service runs. None: it does not run, or does not tell.
+std::optional<Timing> ask_own_timing(const ops::Host& host);
+
+// For --remove: a warning if a load balancer checks this node. Empty: none is known to.
+std::string describe_traffic_at_stake(const ops::Host& host);
+
 // For --install, before any change. Throws Input_Error if this version could not use the
-// configuration, or if that has lost the running timing, and std::runtime_error if another process
-// has the port.
+// configuration, and std::runtime_error if another process has the port.
 void require_daemon_can_start(const ops::Host& host);
 
 // For --install, after its changes. Adds a task if the daemon cannot reach its server.

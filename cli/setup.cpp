@@ -167,10 +167,18 @@ class Setup_Run : Reporter {
     std::cout << fit_action(terminal_, plan.actions().at(number - 1), number, node()) << std::flush;
   }
 
+  // Unlike a note, this is printed before the first action.
+  void warn_first(const std::string& warning) {
+    if (warning.empty()) return;
+    if (options_.json) return plan_->note(warning);
+    std::cout << terminal_.paragraph("", printable(warning), 0) << std::endl;
+  }
+
   void make_plan(const ops::Follow_Ups& pending) {
     if (options_.remove) {
       if (!installs_) ops::require_database(inputs_.host);
       ops::plan_removal(inputs_.host, plan_.emplace(inputs_.host, pending, options_.keep));
+      warn_first(describe_traffic_at_stake(inputs_.host));
       return;
     }
     gather_inputs();
@@ -200,6 +208,7 @@ class Setup_Run : Reporter {
     inputs_.kept = options_.keep;
     inputs_.find_older_nodes = [this] { return find_older_nodes(inputs_); };
     inputs_.has_membership = has_stored_membership(inputs_.host.agent);
+    inputs_.ask_own_timing = [this] { return ask_own_timing(inputs_.host); };
     inputs_.ask_peers = [this] {
       if (!peers_) peers_ = ask_peer_daemons(inputs_.host);
       return *peers_;

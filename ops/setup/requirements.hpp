@@ -46,6 +46,8 @@ struct Inputs {
   // None: that is not known.
   std::function<std::optional<Strings>()> find_older_nodes = [] { return std::nullopt; };
   bool has_membership = false;  // this node's daemon has stored one
+  // Asks this host's daemon. None: its service does not run, or it does not tell.
+  std::function<std::optional<Timing>()> ask_own_timing = [] { return std::nullopt; };
   // Asks the other registered nodes.
   std::function<std::vector<Peer_Daemon>()> ask_peers = [] { return std::vector<Peer_Daemon>(); };
   // What the daemons report. --setup does not know that, nor does a user who cannot ask them.

@@ -5,9 +5,7 @@
 
 #include "base/error.hpp"
 #include "base/text.hpp"
-#include "config/repmgrd_times.hpp"
 #include "config/timing.hpp"
-#include "ops/host/inspection/saved_nodes.hpp"
 
 namespace primgr::ops {
 
@@ -48,20 +46,13 @@ bool has_timing_key(const Host& host) {
       [&](const std::string& key) { return find_setting(text, Syntax::primgr, key).has_value(); });
 }
 
-// The Debian package starts the daemon at once. If the cluster has the role primgr, a new node then
-// stores the membership before any command can give it a timing. The marks of a command are root's
-// copy of the nodes, and the calls in follow_command.
-bool was_only_started_by_package(const Host& host) {
-  const Agent& agent = host.agent;
-  return agent.is_packaged && agent.unit.user == primgr_name &&
-         !host.file({}, saved_nodes_path(agent)).exists &&
-         !has_follow_fallback(host.repmgr.conf.value("follow_command"));
-}
-
 // There is no membership until every node has a daemon, and --timing fast leaves no key. So until
-// then, only the installed service shows that the defaults were chosen.
+// then, only the running service shows that the defaults were chosen, unless a package has started
+// it.
 Timing_Choice choose_for_new_cluster(const Host& host) {
-  const bool is_installed = host.agent.unit.active && !was_only_started_by_package(host);
+  const Agent& agent = host.agent;
+  const bool is_installed =
+      agent.unit.active && !(agent.is_packaged && agent.unit.user == primgr_name);
   return {host.installs_health_check && !is_installed ? tolerant_timing : default_timing,
           Timing_Source::new_cluster};
 }
@@ -88,20 +79,43 @@ Timing_Choice find_timing_of_cluster(const Inputs& inputs) {
                  inputs.host.agent.config_path + " cannot have");
 }
 
+// As when the example configuration was copied over the file.
+void require_timing_is_not_lost(const Inputs& inputs, const Timing& chosen) {
+  const Timing running = inputs.ask_own_timing().value_or(default_timing);
+  if (is_same_timing(running, default_timing) || is_same_timing(running, chosen)) return;
+  Strings lines;
+  for (const auto& [key, value] : set_timing(inputs.host.agent, running).settings)
+    lines.push_back("`" + key + " = " + value + "`");
+  throw Input_Error(
+      inputs.host.agent.config_path +
+      " lacks the timing with which primgr runs, so a restart could stop writes. Set " +
+      listed(lines) + " there, or follow \"Change the timing\" in the manual's loadbalancer.md");
+}
+
 }  // namespace
 
+// Taking the timing of all other members costs no vote, whereas a fast node among tolerant ones
+// gives votes that count for nobody. In the middle of a change of the timing, the others agree only
+// if this node is the first or the last to make a step, and either side of a step is safe.
 Timing_Choice choose_timing(const Inputs& inputs) {
-  const Host& host = inputs.host;
-  Timing_Choice own{host.agent.config.node.timing(), Timing_Source::node};
-  if (has_timing_key(host)) return own;
-  if (!inputs.has_membership) {
-    return inputs.timing ? Timing_Choice{*inputs.timing, Timing_Source::option}
-                         : find_timing_of_cluster(inputs);
+  const Timing_Choice own{inputs.host.agent.config.node.timing(), Timing_Source::node};
+  if (has_timing_key(inputs.host)) return own;
+  if (inputs.timing && !inputs.has_membership) {
+    require_timing_is_not_lost(inputs, *inputs.timing);
+    return {*inputs.timing, Timing_Source::option};
   }
-  if (!was_only_started_by_package(host)) return own;
-  // Taking the timing that all other members have cannot cost a vote.
   const Timing_Choice others = find_timing_of_cluster(inputs);
-  return others.source == Timing_Source::cluster ? others : own;
+  const bool is_agreed = others.source == Timing_Source::cluster;
+  const bool keeps_own =
+      inputs.has_membership && (!is_agreed || is_same_timing(others.timing, own.timing));
+  const Timing_Choice& chosen = keeps_own ? own : others;
+  // A node that does not answer may depend on the timing with which this one runs.
+  const auto is_member = [](const Peer_Daemon& peer) {
+    return peer.kind == Peer_Daemon::Kind::member;
+  };
+  if (!is_agreed || !std::ranges::all_of(inputs.ask_peers(), is_member))
+    require_timing_is_not_lost(inputs, chosen.timing);
+  return chosen;
 }
 
 void compare_timing(const Inputs& inputs, Plan& plan) {
@@ -109,7 +123,8 @@ void compare_timing(const Inputs& inputs, Plan& plan) {
   const Agent& agent = host.agent;
   const auto [timing, source, doubt] = choose_timing(inputs);
   if (inputs.timing && !is_same_timing(*inputs.timing, timing)) {
-    throw Input_Error(host.name() + " has " + describe_timing(timing) +
+    throw Input_Error((source == Timing_Source::cluster ? "the cluster" : host.name()) + " has " +
+                      describe_timing(timing) +
                       ", and a change on one node can stop writes. Leave --timing out, or follow "
                       "\"Change the timing\" in the manual's loadbalancer.md");
   }

@@ -1,5 +1,6 @@
 // The row "timing". The timing belongs to the cluster, and a change on one node can stop writes. So
-// a node that has a timing keeps it, and a new node takes that of the others.
+// a file with a key of the timing keeps it, and any other gets the timing on which the other
+// members agree.
 
 #pragma once
 
@@ -27,7 +28,8 @@ struct Timing_Choice {
 inline constexpr const char* timing_source_names[] = {"node", "option", "cluster", "new",
                                                       "unknown"};
 
-// The timing that this node is to have. It asks the other nodes only if their answers matter.
+// The timing that this node is to have. It asks the daemons only if their answers matter. Throws
+// Input_Error if the file has lost the running timing, and the other nodes cannot replace it.
 Timing_Choice choose_timing(const Inputs& inputs);
 
 // Throws Input_Error if --timing contradicts the node's timing, and std::runtime_error if --install

@@ -97,11 +97,12 @@ replace_standby() {
   await 'all nodes vote' says n1 'primgr --status' '| 3 of 3 |'
 }
 
-# The restart would put the file's timing into force.
+# The restart would put the file's timing into force, and nobody can tell whether it is that of the cluster.
 lose_timing() {
   step 'an upgrade after the timing was deleted from the file'
   must n2 root "echo 'vote_lease = 5s' >/etc/primgr.conf && systemctl restart primgr && : >/etc/primgr.conf"
   await 'n2 answers' answers n2 202
+  must n3 root 'systemctl stop primgr'
   refuses n2 root '' 'vote_lease = 5s'
 }
 

@@ -1,6 +1,6 @@
 #!/bin/bash
 # timing.sh health-check|managed: changes a running cluster to the tolerant timing as doc/loadbalancer.md says, interrupts its network
-# under open sessions, and changes it back.
+# under open sessions, and changes it back. Nodes are upgraded in the middle of both changes.
 # play in CI: health-check
 # play: managed
 # shellcheck source=tests/manual/player.sh
@@ -14,42 +14,56 @@ readonly page=doc/loadbalancer.md
 
 count_timeouts() { on lb root "journalctl -u haproxy | grep -c 'postgres_write/$primary is DOWN, reason: Layer7 timeout' || true"; }
 
-# edit_node_by_node COMMAND: after that edit, the restart of "Change the timing", which must fail no write. The exception is that of
-# doc/operations.md: on a busy machine, the primary's daemon can be silent for longer than the fast checks bear.
-edit_node_by_node() {
-  local node timeouts
-  recipe $page 'Change the timing'
-  take 'systemctl restart'
-  for node in "${standbys[@]}" "$primary"; do
-    timeouts=$(count_timeouts)
-    must "$node" root "$1"
-    follow <<<"root@$node# ${taken#* }"
-    await 'all nodes vote again' says "$primary" 'primgr --status' '| 3 of 3 |'
-    await_commits
-    if (($(count_timeouts) > timeouts)); then
-      step "  the checks of $primary have timed out, so failed writes are excused"
-      await_reconnection
-    fi
-    expect_no_errors
-  done
-  await_healthy
+# restart_by NODE COMMAND: the command restarts primgr there, which must fail no write. The exception is that of doc/operations.md: on a
+# busy machine, the primary's daemon can be silent for longer than the fast checks bear.
+restart_by() {
+  local timeouts
+  timeouts=$(count_timeouts)
+  follow <<<"root@$1# $2"
+  await 'all nodes vote again' says "$primary" 'primgr --status' '| 3 of 3 |'
+  await_commits
+  if (($(count_timeouts) > timeouts)); then
+    step "  the checks of $primary have timed out, so failed writes are excused"
+    await_reconnection
+  fi
+  expect_no_errors
 }
 
-# set_lines KEY…: the lines that "To the tolerant timing" quotes for these keys.
-set_lines() {
+# edit_nodes COMMAND NODE…: after that edit, the restart of "Change the timing".
+edit_nodes() {
+  local node
+  recipe $page 'Change the timing'
+  take 'systemctl restart'
+  for node in "${@:2}"; do
+    must "$node" root "$1"
+    restart_by "$node" "${taken#* }"
+  done
+}
+
+# upgrade NODE LEASE: afterwards it runs with that vote_lease.
+upgrade() {
+  local command=--install
+  ! is_managed || command=--setup
+  must "$1" root 'cp /usr/local/bin/primgr . && echo newer >>primgr'
+  restart_by "$1" "./primgr $command"
+  says "$1" 'curl -s localhost:5999/node' "\"voteLeaseSeconds\":$2." || fail "after the upgrade, $1 has a vote_lease of $2 s"
+}
+
+# setting KEY…: prints the edit that sets the lines which "To the tolerant timing" quotes for these keys.
+setting() {
   local key lines='' script=''
   for key; do
     lines+=$(quoted $page 'To the tolerant timing' "$key = ")$'\n'
     script+="/^$key /d;"
   done
-  edit_node_by_node "echo >>/etc/primgr.conf && sed -i '$script' /etc/primgr.conf && echo '$lines' >>/etc/primgr.conf"
+  echo "echo >>/etc/primgr.conf && sed -i '$script' /etc/primgr.conf && echo '$lines' >>/etc/primgr.conf"
 }
 
-# remove_lines KEY…: "To the fast timing" must name these keys.
-remove_lines() {
+# removal KEY…: prints the edit that removes them. "To the fast timing" must name these keys.
+removal() {
   local key script=''
   for key; do script+="/^$(quoted $page 'To the fast timing' "$key") /d;"; done
-  edit_node_by_node "sed -i '$script' /etc/primgr.conf"
+  echo "sed -i '$script' /etc/primgr.conf"
 }
 
 # expect_checks TEXT: each daemon has a timing for which it generates these checks.
@@ -68,9 +82,17 @@ await_reconnection() {
 }
 
 play_to_tolerant() {
+  local edit
   recipe $page 'To the tolerant timing'
-  set_lines vote_lease
-  set_lines check_delay switchover_delay
+  edit=$(setting vote_lease)
+  edit_nodes "$edit" "${standbys[0]}"
+  upgrade "${standbys[1]}" 4
+  edit_nodes "$edit" "${standbys[1]}"
+  upgrade "$primary" 14
+  edit_nodes "$edit" "$primary"
+  edit=$(setting check_delay switchover_delay)
+  edit_nodes "$edit" "${standbys[@]}" "$primary"
+  await_healthy
   expect_checks 'inter 500ms fastinter 40ms fall 11'
   fetch_configuration
   await_reconnection
@@ -99,14 +121,23 @@ play_interruption() {
 }
 
 play_to_fast() {
-  local checks
+  local checks edit node
   recipe $page 'To the fast timing'
   checks=$(quoted $page 'To the fast timing' fastinter)
   edit_haproxy "s/^ *default-server port \\d+ \\Kinter .* fall \\d+/$checks/mg"
   apply_change
   await_reconnection
-  remove_lines check_delay switchover_delay
-  remove_lines vote_lease
+  edit=$(removal check_delay switchover_delay)
+  edit_nodes "$edit" "${standbys[@]}" "$primary"
+  edit=$(removal vote_lease)
+  edit_nodes "$edit" "${standbys[0]}"
+  upgrade "${standbys[0]}" 14
+  edit_nodes "$edit" "${standbys[@]}"
+  upgrade "${standbys[1]}" 4
+  edit_nodes "$edit" "$primary"
+  step 'a rolling upgrade of the fast cluster'
+  for node in "${standbys[@]}" "$primary"; do upgrade "$node" 4; done
+  await_healthy
   expect_checks "$checks"
   fetch_configuration
   await_reconnection

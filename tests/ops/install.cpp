@@ -174,12 +174,11 @@ TEST_CASE("if the other nodes do not tell one timing, --install stops and --setu
   }
 }
 
-TEST_CASE("a node keeps its timing, and refuses another --timing") {
+TEST_CASE("a node with a key of the timing keeps it, and refuses another --timing") {
   for (const bool installs : {true, false}) {
-    for (const char* text : {"", "vote_lease = 4s\n", "check_delay = 500ms\n"}) {
+    for (const char* text : {"vote_lease = 4s\n", "check_delay = 500ms\n"}) {
       New_Node node({member("n1", tolerant_timing)}, installs);
       node.write_config(text);
-      node.inputs.has_membership = *text == '\0';
       CHECK(node.print_row("timing").all().empty());
       node.inputs.timing = tolerant_timing;
       CHECK_THROWS_WITH_AS(node.plan(), doctest::Contains("Change the timing"), Input_Error);
@@ -187,17 +186,37 @@ TEST_CASE("a node keeps its timing, and refuses another --timing") {
   }
 }
 
-TEST_CASE("a new node whose package has started the daemon still takes the cluster's timing") {
-  for (const bool has_members : {true, false}) {
-    New_Node node(has_members ? Peers{member("n1", tolerant_timing)} : Peers(), false);
-    node.host.agent.is_packaged = node.inputs.has_membership = true;
-    node.host.agent.unit.user = "primgr";
-    CHECK(count(node.print_row("timing").actions, "vote_lease = '14s'") == (has_members ? 1 : 0));
-    node.files["/var/lib/primgr-nodes"].exists = true;
-    CHECK(node.print_row("timing").all().empty());
-    node.files.erase("/var/lib/primgr-nodes");
-    node.set_repmgr_key("follow_command", with_follow_fallback("repmgr standby follow", "primgr"));
-    CHECK(node.print_row("timing").all().empty());
+TEST_CASE("a member without a key gets the timing of all others, whatever was installed before") {
+  for (const bool installs : {true, false}) {
+    for (const Timing& timing : {tolerant_timing, Timing{{14s, 1s}, 1s}, default_timing}) {
+      New_Node node({member("n1", timing), member("n3", timing)}, installs);
+      node.inputs.has_membership = node.files["/var/lib/primgr-nodes"].exists = true;
+      node.set_repmgr_key("follow_command",
+                          with_follow_fallback("repmgr standby follow", "primgr"));
+      node.inputs.ask_own_timing = [] { return tolerant_timing; };
+      node.inputs.timing = other_timing;
+      CHECK_THROWS_WITH_AS(node.plan(), doctest::Contains("Change the timing"), Input_Error);
+      node.inputs.timing.reset();
+      CHECK(is_same_timing(node.planned_timing(), timing));
+    }
+  }
+}
+
+TEST_CASE(
+    "if the others differ or are silent, a member keeps its file, unless that lost a timing") {
+  for (const bool installs : {true, false}) {
+    for (const Peers& peers :
+         {Peers{member("n1", tolerant_timing), member("n3", default_timing)},
+          Peers{member("n1", tolerant_timing), {"n3", Peer::Kind::unclear}},
+          Peers{member("n1", default_timing), {"n3"}}, Peers{{"n1"}, {"n3"}}}) {
+      New_Node node(peers, installs);
+      node.inputs.has_membership = true;
+      node.inputs.ask_own_timing = [] { return default_timing; };
+      CHECK(node.print_row("timing").all().empty());
+      CHECK(ops::choose_timing(node.inputs).source == ops::Timing_Choice::Source::node);
+      node.inputs.ask_own_timing = [] { return tolerant_timing; };
+      CHECK_THROWS_WITH_AS(node.plan(), doctest::Contains("Set `vote_lease = 14s`, "), Input_Error);
+    }
   }
 }
 
@@ -207,6 +226,7 @@ TEST_CASE("a second run keeps the fast timing before the cluster has a membershi
   CHECK(node.print_row("timing").all().empty());
   node.host.agent.is_packaged = true;
   node.host.agent.unit.user = "primgr";
+  node.set_repmgr_key("follow_command", with_follow_fallback("repmgr standby follow", "primgr"));
   CHECK(is_same_timing(node.planned_timing(), tolerant_timing));
 }
 
