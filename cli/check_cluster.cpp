@@ -158,6 +158,14 @@ Findings check_requirements(const ops::Inputs& inputs) {
     if (requirement.severity != ops::Severity::none && requirement.concerns(inputs))
       add_findings(requirement, inputs, findings);
   }
+  if (const std::string other = inputs.host.describe_other_conf(); !other.empty()) {
+    std::erase_if(findings, [](const Finding& finding) { return finding.level == Level::ok; });
+    findings.push_back(
+        {Level::warning, "configuration",
+         inputs.host.name() + ": " + other + ". Then run `primgr " +
+             (inputs.lacks_setup ? "--install" : "--setup") +
+             "` again. Until then, the checks of this host are about the wrong file."});
+  }
   if (inputs.lacks_setup) {
     findings.push_back({Level::skipped, "setup",
                         inputs.host.name() +

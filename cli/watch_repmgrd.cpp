@@ -9,8 +9,8 @@
 #include <utility>
 
 #include "base/text.hpp"
+#include "ops/host/inspection/repmgrd_process.hpp"
 #include "ops/host/inspection/server.hpp"
-#include "ops/host/inspection/server_environment.hpp"
 #include "ops/host/repmgrd/repmgrd_memory.hpp"
 #include "ops/host/repmgrd/stranded_standby.hpp"
 #include "ops/host/system/plan_error.hpp"

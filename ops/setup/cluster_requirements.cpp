@@ -15,8 +15,8 @@ Task refused_replication(const Inputs& inputs, const std::string& failure,
                          const std::string& error) {
   return {.description = failure +
                          " for replication. Check its pg_hba.conf. If this login needs a password, "
-                         "repmgr reads it only from ~" +
-                         inputs.host.postgres.owner.name + "/.pgpass here.",
+                         "repmgr reads it from ~" +
+                         inputs.host.postgres.owner.name + "/.pgpass here, and not from conninfo.",
           .output = error};
 }
 
@@ -49,6 +49,10 @@ void compare_node_logins(const Inputs& inputs, Plan& plan) {
           "This node could not follow " + probe.node.name + ", because repmgr cannot log in there",
           probe.replication_error));
     }
+  }
+  if (!inputs.probes.knows_follow_password && !inputs.is_witness()) {
+    plan.add(Unchecked{.reason = "follow_command provides a password in a way that needs a shell",
+                       .kind = Unchecked::Kind::never_tried});
   }
   if (const std::string& error = inputs.probes.own_replication_error; !error.empty()) {
     plan.add(refused_replication(

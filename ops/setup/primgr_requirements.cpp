@@ -11,6 +11,7 @@
 #include "ops/setup/rejoin_timer.hpp"
 #include "ops/setup/requirements.hpp"
 #include "ops/setup/timing_choice.hpp"
+#include "ops/setup/unit_changes.hpp"
 
 namespace primgr::ops {
 
@@ -150,13 +151,46 @@ void check_shared_user(const Inputs& inputs, const std::string& user) {
                     agent.config_path);
 }
 
+// A package's unit takes the place of one that starts the copied program.
+bool has_unit_from_before_package(const Host& host) {
+  const Agent& agent = host.agent;
+  const std::string present = host.file({}, unit_path(agent)).text.value_or("");
+  return agent.is_packaged && agent.program != copied_program &&
+         present.find(std::string("\nExecStart=") + copied_program) != present.npos;
+}
+
+// Returns whether the unit that was there before the package is removed.
+bool plan_unit_file(const Host& host, const std::string& user, const Follow_Ups& restart,
+                    Plan& plan) {
+  const Agent& agent = host.agent;
+  const std::string path = unit_path(agent);
+  const bool is_due = !agent.is_packaged || has_unit_from_before_package(host);
+  const bool is_replaced = is_due && !plan.is_kept(path);
+  // The arguments come first, so that an interruption cannot lose them.
+  if (!plan_unit_arguments(host, is_replaced, plan) || !is_due) return false;
+  if (is_replaced) note_lost_unit_settings(host, plan);
+  if (!agent.is_packaged) {
+    plan.add(Action{"Install the systemd unit of this version",
+                    {},
+                    Write_File{path, unit_text(agent, user)},
+                    restart});
+    return false;
+  }
+  if (host.has_systemd) {
+    plan.add(Action{"Disable the unit that was installed before the package",
+                    {},
+                    Control_Unit{{"disable"}, agent.unit.name}});
+  }
+  return plan.add(Action{
+      "Remove the old unit, which overrides the package's unit", {}, Remove_Path{path}, restart});
+}
+
 void compare_unit(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const Agent& agent = host.agent;
   check_names_for_systemd(host);
   const Follow_Ups restart = {Follow_Up::reload_systemd, Follow_Up::restart_primgr};
-  const std::string path = unit_path(agent), drop_ins = drop_in_directory(agent);
-  const std::string present = host.file({}, path).text.value_or("");
+  const std::string drop_ins = drop_in_directory(agent);
   const std::string user = planned_user(host);
   if (host.installs_health_check) {
     check_shared_user(inputs, user);
@@ -164,44 +198,26 @@ void compare_unit(const Inputs& inputs, Plan& plan) {
     if (postpone_change_of_user(inputs, plan)) return;
     remove_owner_from_drop_ins(host, restart, plan);
   }
-  if (!agent.is_packaged) {
-    plan.add(Action{"Install the systemd unit of this version",
-                    {},
-                    Write_File{path, unit_text(agent, user)},
-                    restart});
-  } else if (agent.program != copied_program &&
-             present.find(std::string("\nExecStart=") + copied_program) != present.npos) {
-    if (host.has_systemd) {
-      plan.add(Action{"Disable the unit that was installed before the package",
-                      {},
-                      Control_Unit{{"disable"}, agent.unit.name}});
-    }
-    plan.add(Action{
-        "Remove the old unit, which overrides the package's unit", {}, Remove_Path{path}, restart});
-  }
+  const bool is_old_unit_removed = plan_unit_file(host, user, restart, plan);
   // The package's unit names primgr. The user that systemd reports may be that of the old unit.
   if (agent.is_packaged && host.installs_health_check &&
-      user != (has_action(plan, "unit") ? primgr_name : agent.unit.user)) {
+      user != (is_old_unit_removed ? primgr_name : agent.unit.user)) {
     plan.add(Action{"Let the service run as " + user,
                     {},
                     Write_File{drop_ins + "/user.conf", "[Service]\nUser=" + user + "\n"},
                     restart});
   }
-  const bool is_configured =
-      agent.unit.command.find(" " + agent.config_path + " ") != std::string::npos;
-  if (!has_usual_config(agent) && !is_configured) {
-    plan.add(Action{"Let the service read " + agent.config_path,
+  const auto let_service_see = [&](const std::string& what, const char* name, const char* line) {
+    if (host.file({}, drop_ins + "/" + name).exists) return;
+    plan.add(Action{"Let the service see " + what,
                     {},
-                    Write_File{drop_ins + "/config.conf", config_drop_in(agent)},
+                    Write_File{drop_ins + "/" + name, "[Service]\n" + std::string(line) + "\n"},
                     restart});
-  }
-  if (host.postgres.socket.at("host").starts_with("/tmp") &&
-      !host.file({}, drop_ins + "/tmp.conf").exists) {
-    plan.add(Action{"Let the service see PostgreSQL's socket in /tmp",
-                    {},
-                    Write_File{drop_ins + "/tmp.conf", "[Service]\nPrivateTmp=no\n"},
-                    restart});
-  }
+  };
+  if (host.postgres.socket.at("host").starts_with("/tmp"))
+    let_service_see("PostgreSQL's socket in /tmp", "tmp.conf", "PrivateTmp=no");
+  if (host.repmgr.is_in_home)
+    let_service_see("repmgr.conf in a home directory", "home.conf", "ProtectHome=read-only");
   plan.reload_systemd();
 }
 

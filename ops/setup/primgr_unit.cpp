@@ -13,13 +13,14 @@ constexpr const char* shipped_unit =
 #include "primgr.service.inc"
     ;
 
-// Adds --config to a line of the unit that runs primgr, and gives it another program.
+// Adds --config to a line of the unit that runs primgr, and gives it another program. The default
+// file is not named, because it need not exist.
 std::string with_config(const std::string& line, const std::string& program,
                         const std::string& config_path) {
   const std::size_t at = line.find(copied_program);
   if (!line.starts_with("Exec") || at == line.npos) return line;
   return std::string(line).replace(at, std::string_view(copied_program).size(), program) +
-         " --config " + config_path;
+         (config_path == "/etc/primgr.conf" ? "" : " --config " + config_path);
 }
 
 }  // namespace
@@ -52,11 +53,14 @@ bool has_usual_config(const Agent& agent) {
          (agent.instance.empty() ? "/etc/primgr.conf" : "/etc/primgr/" + agent.instance + ".conf");
 }
 
-std::string config_drop_in(const Agent& agent) {
+std::string arguments_drop_in(const Agent& agent, const Strings& arguments) {
   std::string text = "[Service]\nExecStart=\nExecReload=\n";
   for (const std::string& line : split(shipped_unit, '\n')) {
-    if (line.starts_with("Exec"))
-      text += with_config(line, agent.program, agent.config_path) + "\n";
+    if (!line.starts_with("Exec")) continue;
+    Strings words = {with_config(line, agent.program, agent.config_path)};
+    if (line.starts_with("ExecStart="))
+      words.insert(words.end(), arguments.begin(), arguments.end());
+    text += joined(words, " ") + "\n";
   }
   return text;
 }

@@ -18,8 +18,9 @@ std::string drop_in_directory(const Agent& agent);
 // Whether the unit reads the agent's configuration file without a drop-in.
 bool has_usual_config(const Agent& agent);
 
-// A drop-in that makes the unit read the agent's configuration file.
-std::string config_drop_in(const Agent& agent);
+// A drop-in that starts the daemon with the agent's configuration file, and with those arguments.
+// They must be words that mean nothing to systemd.
+std::string arguments_drop_in(const Agent& agent, const Strings& arguments);
 
 // The value of event_notification_command that makes this cluster's daemon query its database.
 std::string look_command(const Host& host, const std::string& program);

@@ -13,6 +13,7 @@
 #include "ops/host/inspection/logins.hpp"
 #include "ops/host/system/plan_error.hpp"
 #include "ops/setup/database_access.hpp"
+#include "ops/setup/follow_command.hpp"
 
 namespace primgr::ops {
 
@@ -112,9 +113,10 @@ Login repmgr_login(const Host& host, const Registered_Node& node) {
 }
 
 // `repmgr standby follow` does not use the password in conninfo for this login.
-Login follower_login(const Host& host, const Registered_Node& node) {
+Login follower_login(const Host& host, const Registered_Node& node, const Environment& assigned) {
   Login login = as_repmgrd(host, replication_login(host, node.conninfo, node.replication_user));
   login.conninfo.erase("password");
+  for (const auto& [name, value] : assigned) login.environment[name] = value;
   return login;
 }
 
@@ -182,6 +184,8 @@ void probe_nodes(const Host& host, Probes& probes) {
   const Registered_Node& self = *host.row();
   Query_Batch batch;
   bool may_follow_sibling = false;
+  const std::optional<Environment> assigned = find_follow_variables(host);
+  probes.knows_follow_password = assigned.has_value();
   probes.primary_error = "repmgr.nodes lists no active primary";
   probes.nodes.reserve(database.nodes.size());  // the batch keeps references
   batch.add(server_query(database.superuser),
@@ -199,14 +203,15 @@ void probe_nodes(const Host& host, Probes& probes) {
       probe.server = read_server(result);
     });
     if (self.type == "witness" || !(may_be_primary(node) || node.id == self.upstream)) continue;
+    if (!assigned) continue;
     may_follow_sibling |= node.type == "standby";
-    batch.add({follower_login(host, node)},
+    batch.add({follower_login(host, node, *assigned)},
               [&probe](const Query_Result& result) { probe.replication_error = result.error; });
   }
   if (may_follow_sibling && database.in_recovery) {
     Registered_Node own = self;
     own.conninfo = host.repmgr.conf.conninfo;
-    batch.add({follower_login(host, own)},
+    batch.add({follower_login(host, own, *assigned)},
               [&](const Query_Result& result) { probes.own_replication_error = result.error; });
   }
   batch.run();

@@ -80,6 +80,7 @@ struct Probes {
   bool is_upstream_change_unsure = false;
   std::string upstream_mark = {};          // for upstream_mark_path(); empty: the old one stays
   std::string own_replication_error = {};  // a standby logs in to itself before it follows
+  bool knows_follow_password = true;       // if not, no login for replication was tried
   std::vector<Command_Probe> commands = {};
   std::optional<Server_Probe> own_server = {};
   bool has_role = false;  // this node's database has all that deploy/primgr.sql creates

@@ -49,7 +49,12 @@ void remove_service(const Host& host, Plan& plan) {
                     {},
                     Follow_Up::restart_primgr});
   }
-  if (!is_left_to_package) {
+  if (is_left_to_package) {
+    for (const std::string name : {"home.conf", "tmp.conf"}) {
+      remove("the drop-in " + name, drop_in_directory(agent) + "/" + name,
+             {Follow_Up::reload_systemd});
+    }
+  } else {
     remove("the unit's drop-ins", drop_in_directory(agent), {Follow_Up::reload_systemd});
     for (const std::string directory : {"/run/primgr", "/var/lib/primgr"}) {
       if (is_last && !agent.is_packaged) {

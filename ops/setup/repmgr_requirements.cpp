@@ -9,6 +9,7 @@
 #include "config/repmgrd_times.hpp"
 #include "ops/host/system/shell_words.hpp"
 #include "ops/setup/conninfo_limits.hpp"
+#include "ops/setup/follow_command.hpp"
 #include "ops/setup/max_loss.hpp"
 #include "ops/setup/repmgr_grants.hpp"
 #include "ops/setup/repmgrd_log.hpp"
@@ -169,18 +170,6 @@ void compare_failover_settings(const Inputs& inputs, Plan& plan) {
     set_missing_keys(inputs, plan, "Keep the witness's copy of repmgr.nodes current",
                      {{"witness_sync_interval", "1"}});
   }
-}
-
-// Whether the command names a script that has the two calls of primgr.
-bool has_fallback_in_script(const Host& host, const std::string& command) {
-  const auto parts = split_commands(command);
-  if (is_plain_follow(command) || !parts || parts->empty()) return false;
-  return std::ranges::any_of(parts->front(), [&](const std::string& word) {
-    if (!word.starts_with('/')) return false;
-    const std::string text = host.file(host.postgres.owner, word).text.value_or("");
-    return text.find(" --prepare-follow ") != text.npos &&
-           text.find(" --repair follow --unattended") != text.npos;
-  });
 }
 
 // For a command that primgr does not recognize in full. --install is the one occasion to say it, so

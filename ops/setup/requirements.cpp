@@ -8,6 +8,7 @@
 #include "config/timing.hpp"
 #include "ops/host/inspection/logins.hpp"
 #include "ops/host/system/shell_words.hpp"
+#include "ops/setup/unit_changes.hpp"
 
 namespace primgr::ops {
 
@@ -90,6 +91,9 @@ bool is_part_of_health_check(const Requirement& requirement) {
 }
 
 void plan_setup(const Inputs& inputs, Plan& plan) {
+  require_config_of_service(inputs.host);
+  if (const std::string other = inputs.host.describe_other_conf(); !other.empty())
+    throw Input_Error(other + ". Nothing was changed");
   for (const Requirement& requirement : requirements()) {
     if (inputs.host.installs_health_check && !is_part_of_health_check(requirement)) continue;
     plan.begin(requirement.name);

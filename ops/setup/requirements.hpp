@@ -118,7 +118,8 @@ void require_database(const Host& host);
 // Whether --install applies the row.
 bool is_part_of_health_check(const Requirement& requirement);
 
-// Adds what is missing for all requirements, or for those of --install.
+// Adds what is missing for all requirements, or for those of --install. Throws Input_Error if
+// the service reads another primgr.conf or repmgrd another repmgr.conf, and what the rows throw.
 void plan_setup(const Inputs& inputs, Plan& plan);
 
 // What is missing for one requirement, so that no other planned change hides it.

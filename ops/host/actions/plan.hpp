@@ -75,6 +75,8 @@ class Plan {
   // Adds a remark that asks for nothing.
   void note(std::string text) { notes_.push_back(std::move(text)); }
 
+  // Whether --keep names that file.
+  bool is_kept(const std::string& path) const;
   // Whether an earlier action or run needs the follow-up, and no action completes it yet.
   bool is_due(Follow_Up follow_up) const { return due_.contains(follow_up); }
   // Add these follow-ups if they are due.
@@ -118,8 +120,6 @@ class Plan {
   std::string result;  // a sentence that is true once all actions are applied
 
  private:
-  bool is_kept(const std::string& path) const;
-
   const Host& host_;
   Follow_Ups due_;
   const Strings kept_;

@@ -5,6 +5,7 @@
 
 #include "base/text.hpp"
 #include "ops/host/system/plan_error.hpp"
+#include "ops/host/system/shell_words.hpp"
 
 namespace primgr::ops {
 
@@ -47,6 +48,13 @@ bool Host::is_hidden_from_service(const std::string& path) const {
   return has_systemd &&
          std::ranges::any_of(Strings{"/home/", "/root/", "/tmp/", "/var/tmp/"},
                              [&](const std::string& hidden) { return path.starts_with(hidden); });
+}
+
+std::string Host::describe_other_conf() const {
+  if (repmgrd.other_conf.empty()) return {};
+  return "repmgrd reads " + quote_word(repmgrd.other_conf) + ", but primgr uses " +
+         repmgr.conf_path + ". Set repmgr_conf in " + agent.config_path +
+         " to the file of repmgrd, or restart repmgrd with " + repmgr.conf_path;
 }
 
 Loss_Limit Host::loss_limit() const {

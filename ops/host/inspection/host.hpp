@@ -110,6 +110,7 @@ struct Repmgr {
   Repmgr_Conf conf = {};
   User editor = {};  // on whose behalf its files are changed: root if only root controls them
   bool is_readable_by_daemon = false;
+  bool is_in_home = false;    // one of its files is in a home directory, or is a link into one
   std::string database = {};  // the name of repmgr's database
   std::string program = {};   // only the server's owner may run it
   std::string version = {};   // "5.4.1"
@@ -129,6 +130,9 @@ struct Repmgrd {
   std::string program = {};  // one that only root controls
   int pid = 0;               // 0: it does not run, or the server is not there to tell
   Time age{};
+  // The repmgr.conf that this process reads, if that is certain and is not Repmgr::conf_path. It is
+  // only for messages; see repmgrd_process.hpp.
+  std::string other_conf = {};
   bool is_stray = false;         // its unit does not know the process, and would not stop it
   Environment environment = {};  // of its process, or else of its unit
   bool is_environment_incomplete = false;  // this user may not read the unit's EnvironmentFile
@@ -202,6 +206,8 @@ struct Host {
   bool is_config_hidden_from_owner() const;
   // Whether the sandbox of primgr's service hides that path.
   bool is_hidden_from_service(const std::string& path) const;
+  // Says that repmgrd reads another repmgr.conf, and what to do. Empty: it is not known to.
+  std::string describe_other_conf() const;
   // The value of --max-loss.
   Loss_Limit loss_limit() const;
   // The path of one of PostgreSQL's programs. Throws Plan_Error if it is not installed.

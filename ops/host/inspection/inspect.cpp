@@ -6,6 +6,7 @@
 
 #include <cstdlib>
 #include <filesystem>
+#include <set>
 
 #include "base/error.hpp"
 #include "base/text.hpp"
@@ -121,6 +122,18 @@ bool daemon_can_read(const Host& host) {
       .error.empty();
 }
 
+// The directories that ProtectHome= hides.
+bool is_conf_in_home(const Host& host) {
+  std::set<std::string> paths = {host.repmgr.conf_path};
+  for (const auto& [key, file] : host.repmgr.conf.files) paths.insert(file);
+  const auto is_in_home = [](const std::string& path) {
+    return path.starts_with("/home/") || path.starts_with("/root/");
+  };
+  return std::ranges::any_of(paths, [&](const std::string& path) {
+    return is_in_home(path) || is_in_home(resolve_links(host.postgres.owner, path));
+  });
+}
+
 void inspect_beyond_configuration(Host& host) {
   host.stamp = make_stamp();
   host.has_systemd = has_systemd();
@@ -192,6 +205,7 @@ void inspect_agent(Host& host) {
   agent.runs_old_program =
       pid != 0 && !have_same_contents("/proc/" + std::to_string(pid) + "/exe", agent.program);
   host.repmgr.is_readable_by_daemon = daemon_can_read(host);
+  host.repmgr.is_in_home = is_conf_in_home(host);
 }
 
 Host inspect_configuration(const std::string& config_file) {

@@ -8,6 +8,7 @@
 #include "base/error.hpp"
 #include "base/text.hpp"
 #include "ops/host/inspection/inspect.hpp"
+#include "ops/host/inspection/repmgrd_process.hpp"
 #include "ops/host/inspection/server_environment.hpp"
 #include "ops/host/server_files/edits.hpp"
 #include "ops/host/system/shell_words.hpp"
@@ -83,6 +84,15 @@ std::string pgdg_bindir(const Host& host) {
   return "/usr/pgsql-" + std::to_string(host.postgres.version) + "/bin";
 }
 
+// Two hard links count as two files, because a change replaces only one of them.
+std::string find_other_conf(const Host& host, int pid) {
+  const std::string named = read_repmgrd_conf(pid);
+  if (named.empty() || named == host.repmgr.conf_path) return {};
+  const User& owner = host.postgres.owner;
+  const std::string resolved = resolve_links(owner, named);
+  return resolved.empty() || resolved == resolve_links(owner, host.repmgr.conf_path) ? "" : named;
+}
+
 void read_repmgrd_process(Host& host) {
   const std::optional<Database_Facts>& database = host.postgres.database;
   if (!database) return;
@@ -92,6 +102,7 @@ void read_repmgrd_process(Host& host) {
   Repmgrd& repmgrd = host.repmgrd;
   repmgrd.pid = pid;
   repmgrd.age = process->age;
+  repmgrd.other_conf = find_other_conf(host, pid);
   repmgrd.environment = read_process_environment(host.postgres.owner, pid);
 }
 
@@ -171,10 +182,12 @@ void inspect_repmgr_conf(Host& host) {
     }
   }
   if (host.repmgr.conf_path.empty()) {
+    const Strings in_use = list_confs_of_repmgrd();
     throw Input_Error("found no repmgr.conf with a node_name" +
                       (reasons.empty() ? "" : " (" + joined(reasons, "; ") + ")") +
-                      ": register this node in repmgr first, or set repmgr_conf in " +
-                      host.agent.config_path);
+                      (in_use.empty() ? "" : ", but repmgrd runs with " + listed(in_use)) +
+                      ": set repmgr_conf in " + host.agent.config_path +
+                      " to the file with which this node is registered in repmgr");
   }
   check_control(host);
   host.postgres.data_directory = host.repmgr.conf.data_directory;

@@ -1,8 +1,8 @@
 #include "ops/host/inspection/logins.hpp"
 
 #include "base/text.hpp"
+#include "ops/host/inspection/repmgrd_process.hpp"
 #include "ops/host/inspection/server.hpp"
-#include "ops/host/inspection/server_environment.hpp"
 
 namespace primgr::ops {
 

@@ -1,6 +1,5 @@
 #include "ops/host/inspection/server_environment.hpp"
 
-#include <algorithm>
 #include <fstream>
 
 #include "base/text.hpp"
@@ -46,19 +45,6 @@ Environment read_process_environment(const User& user, int pid) {
   // Only that process may report to systemd.
   environment.erase("NOTIFY_SOCKET");
   return environment;
-}
-
-Environment find_repmgrd_environment(const User& owner, const std::string& conf_path) {
-  std::vector<int> all = find_processes_of(owner, "repmgrd");
-  const auto names_conf = [&](int pid) {
-    std::ifstream file("/proc/" + std::to_string(pid) + "/cmdline");
-    for (std::string argument; std::getline(file, argument, '\0');) {
-      if (argument.ends_with(conf_path)) return true;
-    }
-    return false;
-  };
-  const auto found = all.size() == 1 ? all.begin() : std::ranges::find_if(all, names_conf);
-  return found == all.end() ? Environment() : read_process_environment(owner, *found);
 }
 
 Environment find_server_environment(const Postgres& postgres) {

@@ -12,10 +12,6 @@ namespace primgr::ops {
 // Empty: the process has ended, or is not that user's.
 Environment read_process_environment(const User& user, int pid);
 
-// That of the repmgrd which `owner` runs with that repmgr.conf, found without the server's help.
-// Empty: there is none, or it is not clear which of several it is.
-Environment find_repmgrd_environment(const User& owner, const std::string& conf_path);
-
 // That of the postmaster. For a stopped server, it is what Debian's file `environment` or else the
 // server's unit sets.
 Environment find_server_environment(const Postgres& postgres);

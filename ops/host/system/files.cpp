@@ -201,6 +201,12 @@ File_State inspect_file(const User& user, const std::string& path) {
   return {.exists = true, .text = found[2], .link = found[0], .replaceable = !found[3].empty()};
 }
 
+std::string resolve_links(const User& user, const std::string& path) {
+  const auto resolve = [&] { return Strings{fs::canonical(path)}; };
+  const Strings resolved = call_all({{user, resolve}}).front().values;
+  return resolved.empty() ? "" : resolved.front();
+}
+
 void replace_file(const User& user, const std::string& path, const Edit& edit, mode_t mode) {
   // Returns false if it takes root to keep the file's owner, or to rename in its directory.
   const auto replace = [&] {

@@ -23,6 +23,9 @@ struct File_State {
 // Reads the file as `user`, or as the user of this process if that is not root.
 File_State inspect_file(const User& user, const std::string& path);
 
+// The path without symbolic links, as `user` finds it. Empty: there is no such file for that user.
+std::string resolve_links(const User& user, const std::string& path);
+
 // Computes the new contents of a file from the present ones, which are empty for a new file.
 using Edit = std::function<std::string(const std::string&)>;
 

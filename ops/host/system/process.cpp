@@ -366,14 +366,20 @@ std::optional<Process_Info> inspect_process_of(const User& user, int pid) {
   return process && process->uid == user.uid ? process : std::nullopt;
 }
 
-std::vector<int> find_processes_of(const User& user, std::string_view name) {
+std::vector<int> find_processes(std::string_view name) {
   std::vector<int> found;
   std::error_code error;
   for (const auto& entry : std::filesystem::directory_iterator("/proc", error)) {
     const auto pid = whole_number(entry.path().filename().string());
-    const auto process = pid ? inspect_process_of(user, *pid) : std::nullopt;
+    const auto process = pid ? inspect_process(*pid) : std::nullopt;
     if (process && process->name.starts_with(name)) found.push_back(*pid);
   }
+  return found;
+}
+
+std::vector<int> find_processes_of(const User& user, std::string_view name) {
+  std::vector<int> found = find_processes(name);
+  std::erase_if(found, [&](int pid) { return !inspect_process_of(user, pid); });
   return found;
 }
 

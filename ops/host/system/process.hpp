@@ -99,7 +99,8 @@ std::optional<Process_Info> inspect_process(int pid);
 // process is another user's.
 std::optional<Process_Info> inspect_process_of(const User& user, int pid);
 
-// The processes of that user whose name, as in ps(1), begins with `name`.
+// The processes whose name, as in ps(1), begins with `name`: all, or those of one user.
+std::vector<int> find_processes(std::string_view name);
 std::vector<int> find_processes_of(const User& user, std::string_view name);
 
 // Whether the process ID in a postmaster.pid of `owner` is that of a PostgreSQL server.

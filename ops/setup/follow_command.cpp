@@ -1,0 +1,58 @@
+#include "ops/setup/follow_command.hpp"
+
+#include <algorithm>
+
+#include "base/text.hpp"
+#include "config/repmgrd_times.hpp"
+#include "ops/host/system/shell_words.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+// The text of the files that the command names first. Empty if it runs only repmgr.
+std::string read_follow_script(const Host& host, const std::string& command) {
+  const auto parts = split_commands(without_follow_fallback(command));
+  if (is_plain_follow(command) || !parts || parts->empty()) return {};
+  std::string text;
+  for (const std::string& word : parts->front()) {
+    if (word.starts_with('/')) text += host.file(host.postgres.owner, word).text.value_or("");
+  }
+  return text;
+}
+
+bool assigns_password(const std::string& text) {
+  return text.find("PGPASSWORD=") != text.npos || text.find("PGPASSFILE=") != text.npos;
+}
+
+}  // namespace
+
+bool has_fallback_in_script(const Host& host, const std::string& command) {
+  const std::string text = read_follow_script(host, command);
+  return text.find(" --prepare-follow ") != text.npos &&
+         text.find(" --repair follow --unattended") != text.npos;
+}
+
+std::optional<Environment> find_follow_variables(const Host& host) {
+  const std::string configured = host.repmgr.conf.value("follow_command");
+  if (assigns_password(read_follow_script(host, configured))) return std::nullopt;
+  if (!assigns_password(configured)) return Environment();
+  const auto parts = split_commands(follow_command_for(without_follow_fallback(configured), 0));
+  if (!parts || parts->size() != 1) return std::nullopt;
+  Environment variables;
+  bool has_program = false;
+  for (const std::string& word : parts->front()) {
+    const std::string name = word.substr(0, word.find('='));
+    if (word == "env" || word == "/usr/bin/env") continue;
+    has_program = has_program || name == word || !is_word(name, "_");
+    if (has_program && assigns_password(word)) return std::nullopt;
+    if (has_program || !name.starts_with("PG")) continue;
+    const std::string value = word.substr(name.size() + 1);
+    // Whether the shell expands a tilde depends on quotes, which are gone here.
+    if (value.starts_with('~') || value.find(":~") != value.npos) return std::nullopt;
+    variables[name] = value;
+  }
+  return variables;
+}
+
+}  // namespace primgr::ops

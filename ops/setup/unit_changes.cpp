@@ -1,0 +1,166 @@
+#include "ops/setup/unit_changes.hpp"
+
+#include <algorithm>
+#include <filesystem>
+#include <map>
+#include <optional>
+
+#include "base/error.hpp"
+#include "base/text.hpp"
+#include "ops/host/system/shell_words.hpp"
+#include "ops/setup/primgr_unit.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+using Unit_Setting = std::pair<std::string, std::string>;
+
+// A line that continues another one counts as a setting of its own, which is then not recognized.
+std::vector<Unit_Setting> list_unit_settings(const std::string& text) {
+  std::vector<Unit_Setting> settings;
+  for (const std::string& line : split(text, '\n')) {
+    const std::size_t equals = line.find('=');
+    const std::string_view key = trimmed(std::string_view(line).substr(0, equals));
+    if (equals != line.npos && is_word(key, ""))
+      settings.emplace_back(key, trimmed(std::string_view(line).substr(equals + 1)));
+  }
+  return settings;
+}
+
+struct Daemon_Arguments {
+  std::string config = {};  // the value of --config; empty: there is none
+  Strings others = {};
+};
+
+// Recognizes only primgr itself with the daemon's options, in words that mean nothing to systemd.
+std::optional<Daemon_Arguments> parse_daemon_arguments(const std::string& command) {
+  const Strings names = {"--config",    "-c", "--listen",     "-l",
+                         "--log-level", "-L", "--log-format", "-F"};
+  Strings words = split(one_line(command), ' ');
+  const auto is_plain = [](const std::string& word) { return is_word(word, "/_.@+-=:*[]"); };
+  if (!std::ranges::all_of(words, is_plain) || !words[0].starts_with('/') ||
+      !words[0].ends_with("/primgr")) {
+    return std::nullopt;
+  }
+  Daemon_Arguments arguments;
+  for (std::size_t i = 1; i < words.size(); ++i) {
+    Strings option = words[i].starts_with("--") ? split(words[i], '=') : Strings{words[i]};
+    if (option.size() == 1 && ++i < words.size()) option.push_back(words[i]);
+    if (option.size() != 2 || std::ranges::count(names, option[0]) == 0) return std::nullopt;
+    if (option[0] != "--config" && option[0] != "-c") {
+      arguments.others.insert(arguments.others.end(), option.begin(), option.end());
+    } else if (is_safe_path(option[1])) {
+      arguments.config = std::filesystem::path(option[1]).lexically_normal();
+    } else {
+      return std::nullopt;
+    }
+  }
+  return arguments;
+}
+
+std::string arguments_drop_in_path(const Agent& agent) {
+  return drop_in_directory(agent) + "/config.conf";
+}
+
+// The ExecStart that is in force.
+struct Start_Line {
+  std::string file = {};  // empty: it is that of a package, or there is none
+  std::optional<Daemon_Arguments> arguments = Daemon_Arguments();  // none: it is not recognized
+};
+
+// From the files, because systemd prints the command without its quotes, and has not yet loaded
+// what an interrupted run has written.
+Start_Line find_start_line(const Host& host) {
+  const Agent& agent = host.agent;
+  // systemd applies drop-ins in the order of their names.
+  std::map<std::string, std::string> files = {{"", unit_path(agent)},
+                                              {"config.conf", arguments_drop_in_path(agent)}};
+  for (const std::string& path : agent.unit.drop_ins)
+    files.emplace(std::filesystem::path(path).filename(), path);
+  Start_Line start;
+  for (const auto& [name, path] : files) {
+    for (auto [key, value] : list_unit_settings(host.file({}, path).text.value_or(""))) {
+      if (key != "ExecStart") continue;
+      if (const std::size_t at = value.find("/%i."); at != value.npos)
+        value.replace(at + 1, 2, agent.instance);
+      start = {path, parse_daemon_arguments(value)};
+    }
+  }
+  return start;
+}
+
+// Other values may contain a secret.
+std::string print_unit_setting(const Unit_Setting& setting) {
+  return setting.first + "=" + (is_word(setting.second, "/_.-") ? setting.second : "...");
+}
+
+}  // namespace
+
+void require_config_of_service(const Host& host) {
+  const Agent& agent = host.agent;
+  const auto [file, arguments] = find_start_line(host);
+  const std::string config = arguments ? arguments->config : "";
+  if (!has_usual_config(agent) || config.empty() || config == agent.config_path) return;
+  throw Input_Error("the service reads " + config + ", as ExecStart in " + file +
+                    " says, and not " + agent.config_path + ". Run this command with --config " +
+                    config + ", or change that line");
+}
+
+bool plan_unit_arguments(const Host& host, bool is_replaced, Plan& plan) {
+  const Agent& agent = host.agent;
+  const auto [file, arguments] = find_start_line(host);
+  const std::string own_file = arguments_drop_in_path(agent), unit_file = unit_path(agent);
+  const bool reads_config =
+      has_usual_config(agent) ||
+      (arguments ? arguments->config == agent.config_path
+                 : agent.unit.command.find(" " + agent.config_path + " ") != std::string::npos);
+  if (reads_config && (file != unit_file || !is_replaced)) return true;
+
+  if (!file.empty() && file != unit_file && file != own_file) {
+    throw Input_Error("the service does not read " + agent.config_path + ". Give ExecStart in " +
+                      file + " the argument --config " + agent.config_path);
+  }
+  // The unit of several clusters passes its arguments to all of them.
+  const bool is_shared = file == unit_file && !agent.instance.empty();
+  if (!arguments || (is_shared && !arguments->others.empty())) {
+    throw Input_Error(
+        "the arguments of ExecStart in " + file + " would be lost, so nothing was changed. Run " +
+        "`systemctl edit " + (is_shared ? "primgr@" : agent.unit.name) +
+        "`, and put an empty `ExecStart=` and then that line into the section [Service], with " +
+        agent.program + " as the program. Or delete the file, if you do not need it");
+  }
+  if (has_usual_config(agent) && arguments->others.empty()) return true;
+  return plan.add(Action{arguments->others.empty()
+                             ? "Let the service read " + agent.config_path
+                             : "Keep the arguments of the service in a drop-in",
+                         {},
+                         Write_File{own_file, arguments_drop_in(agent, arguments->others)},
+                         {Follow_Up::reload_systemd, Follow_Up::restart_primgr}});
+}
+
+void note_lost_unit_settings(const Host& host, Plan& plan) {
+  const auto list_compared = [](const std::string& text) {
+    std::vector<Unit_Setting> settings = list_unit_settings(text);
+    std::erase_if(settings, [](const Unit_Setting& setting) {
+      return setting.first == "User" || setting.first == "ExecStart" ||
+             (setting.first == "ExecReload" &&
+              setting.second.find(" --check-config") != std::string::npos);
+    });
+    return settings;
+  };
+  const std::string path = unit_path(host.agent);
+  const auto present = list_compared(host.file({}, path).text.value_or(""));
+  const auto shipped = list_compared(unit_text(host.agent));
+  if (present.empty() || present == shipped) return;
+  Strings lost;
+  for (const Unit_Setting& setting : present) {
+    if (std::ranges::count(shipped, setting) == 0) lost.push_back(print_unit_setting(setting));
+  }
+  plan.note(
+      "Warning: " + path + " has been edited, or is that of another version, and is replaced" +
+      (lost.empty() ? "" : " by a unit without " + listed(lost)) +
+      ". Put your own changes into a drop-in, with `systemctl edit " + host.agent.unit.name + "`.");
+}
+
+}  // namespace primgr::ops
