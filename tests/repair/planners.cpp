@@ -691,6 +691,45 @@ TEST_CASE("every repair is planned, refused or replaced as its table says") {
   }
 }
 
+TEST_CASE("a .partial file is no WAL for a rewind, because nothing reads it") {
+  constexpr Lsn size = 0x1000000;
+  Repair_Scene scene(1);
+  busy_primary(0)(scene);
+  const auto source_has = [&](const ops::Strings& names) {
+    ops::Rows& rows = scene.answers["pg_ls_waldir"];
+    rows.clear();
+    for (const std::string& name : names) rows.push_back({"on", name, std::to_string(size)});
+  };
+  std::string expected;
+  SUBCASE("the source has recycled the first segment of its timeline") {
+    source_has({"000000010000000000000002.partial", "000000020000000000000003"});
+    expected = "clone: pg_rewind cannot be used, because n2 no longer has the WAL";
+  }
+  SUBCASE("the segment of the redo point is left only as such a file") {
+    scene.segments.front().name += ".partial";
+    expected = "clone: pg_rewind cannot be used, because neither n1 nor n2 has the WAL";
+  }
+  SUBCASE("a promoted node has recycled the first segment of its own timeline") {
+    scene.servers["n1"].timeline = 2;
+    scene.servers["n1"].ancestors = {{1, 2 * size + 0x5000}};
+    scene.servers["n2"].timeline = 1;
+    scene.servers["n2"].ancestors.emplace();
+    source_has({"000000010000000000000002"});
+    scene.segments = {{"000000010000000000000002.partial", 1, 2 * size, 3 * size},
+                      {"000000020000000000000003", 2, 3 * size, 4 * size}};
+    expected = "clone: pg_rewind cannot be used, because n1 has recycled";
+  }
+  SUBCASE("after two failovers, the source has the fork on an earlier timeline than its own") {
+    scene.servers["n2"].timeline = 3;
+    scene.servers["n2"].ancestors->push_back({2, 3 * size + 0x5000});
+    source_has({"000000010000000000000002.partial", "000000020000000000000002",
+                "000000020000000000000003.partial", "000000030000000000000003"});
+    expected = "pg_rewind can be used";
+  }
+  const std::string outcome = scene.outcome(Repair::rejoin, "n2");
+  CHECK_MESSAGE(outcome.find(expected) != std::string::npos, outcome);
+}
+
 TEST_CASE("the primary's history is known although repmgr's role may not read its files") {
   Repair_Scene scene(1);
   scene.answers = {{"SELECT pg_is_in_recovery(), system", {{"f", "7", "2", "0/9000", "f", "", ""}}},

@@ -59,6 +59,7 @@ bool have_wal(const Wal_Segments& segments, Lsn from, Lsn to) {
   Wal_Segments by_position = segments;
   std::ranges::sort(by_position, {}, &Wal_Segment::begin);
   for (const Wal_Segment& segment : by_position) {
+    if (segment.name.ends_with(".partial")) continue;
     if (segment.begin <= from) from = std::max(from, segment.end);
   }
   return from >= to;

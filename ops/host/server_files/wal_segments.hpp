@@ -31,7 +31,9 @@ Wal_Segments read_wal_segments(const std::filesystem::path& directory);
 bool is_damaged_segment(const std::filesystem::path& file,
                         const std::string& system_identifier = {});
 
-// Whether the segments have all WAL from one position to the other, on whichever timeline.
+// Whether the segments have all WAL from one position to the other, on whichever timeline. A
+// .partial file does not count, because neither recovery nor pg_rewind reads it. A checkpoint
+// leaves it when it recycles the segment with the same number.
 bool have_wal(const Wal_Segments& segments, Lsn from, Lsn to);
 
 // None: that is not the name of a segment. `size`: that of each segment.
