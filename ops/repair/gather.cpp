@@ -189,22 +189,15 @@ void read_own_files(const Host& host, Server_Evidence& self) {
   if (!control) return;
   self.system_identifier = control->system_identifier;
   self.timeline = std::max(self.timeline, control->timeline);
-  const auto history_of = [&](int timeline) {
-    return host.file(host.postgres.owner,
-                     host.postgres.data_directory + "/pg_wal/" + history_file_name(timeline));
-  };
-  Wal_Segments wal = host.own_wal();
-  // pg_rewind keeps a segment of the abandoned timeline, and removes only its history file.
-  while (!wal.empty() && wal.back().timeline > self.timeline &&
-         !history_of(wal.back().timeline).exists) {
-    wal.pop_back();
-  }
+  const Wal_Segments wal = host.own_wal();
   if (!wal.empty()) {
     self.timeline = std::max(self.timeline, wal.back().timeline);
     // A standby that was restarted has not received what it has on its disk.
     self.wal_end = std::max(self.wal_end, wal.back().begin);
   }
-  const File_State history = history_of(self.timeline);
+  const File_State history =
+      host.file(host.postgres.owner,
+                host.postgres.data_directory + "/pg_wal/" + history_file_name(self.timeline));
   self.ancestors.reset();
   if (history.text || self.timeline == 1) {
     self.ancestors = parse_timeline_history(history.text.value_or(""));

@@ -451,6 +451,28 @@ TEST_CASE_FIXTURE(Server_Files, "after a rewind, no complete WAL file is left to
   CHECK(list(wal / "archive_status") == own + ".done " + diverged + ".done 00000002.history.done");
 }
 
+TEST_CASE_FIXTURE(Server_Files, "the segment that pg_rewind keeps is not taken for the last one") {
+  using primgr::ops::read_wal_segments;
+  const std::string complete = "000000010000000000000001", current = "000000010000000000000002",
+                    kept = "000000020000000000000001";
+  put_segment(complete, 64);
+  put_segment(current, 128);
+  put_segment(kept, 64);
+  CHECK(read_wal_segments(wal).back().name == current);
+  fs::create_directories(wal / "archive_status");
+  primgr::ops::Rewind_Files(data).mark_wal_as_archived();
+  CHECK(list(wal / "archive_status") == complete + ".done");
+
+  SUBCASE("with its history file, it is the last one") {
+    put(wal / "00000002.history", "");
+    CHECK(read_wal_segments(wal).back().name == kept);
+  }
+  SUBCASE("it is removed with its timeline") {
+    primgr::ops::remove_wal_after(wal, 2, 0);
+    CHECK_FALSE(fs::exists(wal / kept));
+  }
+}
+
 TEST_CASE_FIXTURE(Server_Files, "before old data are deleted, their WAL is kept without a copy") {
   const std::string prefix = "00000002000000000000000", history = "00000002.history";
   for (const unsigned number : {1U, 2U, 3U})

@@ -28,6 +28,29 @@ Segment_Header read_header(const std::filesystem::path& file) {
   return header;
 }
 
+// Those that contain WAL, of whichever timeline.
+Wal_Segments read_written_segments(const std::filesystem::path& directory) {
+  Wal_Segments segments;
+  for (const std::filesystem::path& file : contents_of(directory)) {
+    std::error_code is_gone;  // a running server may have recycled it
+    const std::uintmax_t size = std::filesystem::file_size(file, is_gone);
+    const auto segment = is_gone ? std::nullopt : segment_named(file.filename(), size);
+    if (segment && read_header(file).address == segment->begin) segments.push_back(*segment);
+  }
+  std::ranges::sort(segments, {}, &Wal_Segment::name);
+  return segments;
+}
+
+// By the history files. The first timeline has none.
+int find_newest_timeline(const std::filesystem::path& directory) {
+  int newest = 1;
+  for (const std::filesystem::path& file : contents_of(directory)) {
+    if (file.extension() != ".history") continue;
+    newest = std::max(newest, whole_number(file.stem().string(), 16).value_or(0));
+  }
+  return newest;
+}
+
 }  // namespace
 
 std::optional<Wal_Segment> segment_named(const std::string& name, Lsn size) {
@@ -67,7 +90,7 @@ bool have_wal(const Wal_Segments& segments, Lsn from, Lsn to) {
 
 void remove_wal_after(const std::filesystem::path& directory, int timeline, Lsn position) {
   namespace fs = std::filesystem;
-  for (const Wal_Segment& segment : read_wal_segments(directory)) {
+  for (const Wal_Segment& segment : read_written_segments(directory)) {
     if (segment.timeline < timeline || segment.end <= position) continue;
     const fs::path file = directory / segment.name, cut = directory / incomplete_name;
     fs::remove(directory / "archive_status" / (segment.name + ".ready"));
@@ -86,14 +109,9 @@ void remove_wal_after(const std::filesystem::path& directory, int timeline, Lsn 
 }
 
 Wal_Segments read_wal_segments(const std::filesystem::path& directory) {
-  Wal_Segments segments;
-  for (const std::filesystem::path& file : contents_of(directory)) {
-    std::error_code is_gone;  // a running server may have recycled it
-    const std::uintmax_t size = std::filesystem::file_size(file, is_gone);
-    const auto segment = is_gone ? std::nullopt : segment_named(file.filename(), size);
-    if (segment && read_header(file).address == segment->begin) segments.push_back(*segment);
-  }
-  std::ranges::sort(segments, {}, &Wal_Segment::name);
+  Wal_Segments segments = read_written_segments(directory);
+  const int newest = find_newest_timeline(directory);
+  std::erase_if(segments, [&](const Wal_Segment& segment) { return segment.timeline > newest; });
   return segments;
 }
 

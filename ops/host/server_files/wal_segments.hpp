@@ -23,7 +23,9 @@ struct Wal_Segment {
 using Wal_Segments = std::vector<Wal_Segment>;
 
 // The segments in that directory that contain WAL. Those that were preallocated, or recycled for
-// later use, are left out. Call it as the server's owner. Throws std::filesystem::filesystem_error.
+// later use, are left out. So are those that pg_rewind has kept of an abandoned timeline, by the
+// rule of wal_timeline_sql(). Call it as the server's owner. Throws
+// std::filesystem::filesystem_error.
 Wal_Segments read_wal_segments(const std::filesystem::path& directory);
 
 // Whether a file has the name of a segment, but not that segment's header or size. With a
