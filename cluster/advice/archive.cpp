@@ -1,8 +1,26 @@
 // The archive lacks WAL that an old primary had not archived when its data were replaced, or has a
 // timeline that the cluster has abandoned.
 
+#include "cluster/advice/archive.hpp"
+
+#include <cstdio>
+
 #include "base/text.hpp"
 #include "cluster/advice/situations.hpp"
+
+namespace primgr {
+
+// A promotion also archives the segment in which it left the previous timeline, as a .partial file.
+// The next promotion needs the same name if the primary has not completed that segment.
+std::string describe_archive_cleanup(const std::string& history, int timeline_of_primary) {
+  char partial[32];
+  std::snprintf(partial, sizeof partial, "%08X*.partial",
+                static_cast<unsigned>(timeline_of_primary));
+  return history + ", any later history file, the WAL of these timelines, and " + partial +
+         " out of the archive. Then delete those history files in pg_wal on each standby";
+}
+
+}  // namespace primgr
 
 namespace primgr::situations {
 
@@ -38,13 +56,11 @@ Advices timeline_is_abandoned(const Cluster_View& view) {
     const char* const look_again =
         standby->lacks_setup ? ", and run primgr --check-cluster there as root, which looks again"
                              : "";
-    return {Advice(Repair::by_hand, *view.primary,
-                   "Move {value}. Until then, a standby may fail to restart or to follow a new "
-                   "primary, and a switchover fails.")
-                .with_value(file +
-                            ", any later history file, and the WAL of these timelines out of the "
-                            "archive. Then delete those history files in pg_wal on each standby" +
-                            look_again)};
+    return {
+        Advice(Repair::by_hand, *view.primary,
+               "Move {value}. Until then, a standby may fail to restart or to follow a new "
+               "primary, and a switchover fails.")
+            .with_value(describe_archive_cleanup(file, timeline_of(*view.primary)) + look_again)};
   }
   return {};
 }

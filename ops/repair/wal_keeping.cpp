@@ -1,7 +1,9 @@
 #include "ops/repair/wal_keeping.hpp"
 
 #include "base/text.hpp"
+#include "cluster/advice/archive.hpp"
 #include "cluster/guards/objections.hpp"
+#include "ops/host/actions/abandoned_timeline.hpp"
 #include "ops/host/actions/diverged_wal.hpp"
 #include "ops/host/inspection/server_settings.hpp"
 #include "ops/repair/server_steps.hpp"
@@ -10,13 +12,18 @@ namespace primgr::ops {
 
 namespace {
 
-// A server archives its new timeline as soon as it is promoted, with or without a quorum.
-void note_abandoned_timeline(const Repair_Context& context, int own, Plan& plan) {
-  const int primarys = timeline_of(*context.advice.other);
+// A server archives its new timeline as soon as it is promoted, with or without a quorum. Without a
+// restore_command, the next promotion does not see that history file, and takes the same number.
+// REQUIRES: the fork is known.
+void note_abandoned_timeline(const Repair_Context& context, Plan& plan) {
+  const int own = context.evidence.self.timeline;
+  const int primarys = context.evidence.find(context.advice.other->row.name)->timeline;
   if (own <= primarys || read_archive_command(context.host).empty()) return;
   plan.note("The archive may have the abandoned timeline " + std::to_string(own) +
-            ", which a restore follows by default. Until the next promotion, restore with "
-            "recovery_target_timeline = " +
+            ", which a restore follows by default, and which can stop the next primary's archiver. "
+            "Before the next promotion, but never after it, move " +
+            describe_archive_cleanup(history_file_name(primarys + 1), primarys) +
+            " that has them. Until then, restore with recovery_target_timeline = " +
             std::to_string(primarys) + ".");
 }
 
@@ -138,7 +145,7 @@ void Wal_Keeping::add_actions(const Area_Survey& survey, Old_Data old_data,
   };
   const std::string diverged = place_of(diverged_name()), unarchived = place_of(unarchived_name());
   add_loss_record(old_places.empty() ? diverged : old_places, old_data != Old_Data::rewound, plan);
-  note_abandoned_timeline(context_, fork_->timeline, plan);
+  note_abandoned_timeline(context_, plan);
   add_archiving(unarchived, old_data == Old_Data::deleted, plan);
   if (old_data != Old_Data::deleted || survey.wal_places.empty()) return;
   const bool discards_nothing = commits_.are_none() && !may_run(host);

@@ -730,6 +730,38 @@ TEST_CASE("a .partial file is no WAL for a rewind, because nothing reads it") {
   CHECK_MESSAGE(outcome.find(expected) != std::string::npos, outcome);
 }
 
+TEST_CASE("a repair that abandons a timeline names the files that must leave the archive") {
+  Repair_Scene scene(1);
+  scene.settings["archive_command"] = "save %p";
+  scene.servers["n1"].timeline = 3;
+  scene.servers["n1"].ancestors = {{1, 0x5000}, {2, 0x6000}};
+  std::string expected =
+      "Before the next promotion, but never after it, move 00000003.history, any later history "
+      "file, the WAL of these timelines, and 00000002*.partial out of the archive.";
+  SUBCASE("it branches off the primary's timeline") {}
+  SUBCASE("it branches off an earlier timeline") {
+    scene.servers["n1"].ancestors = {{1, 0x6000}};
+  }
+  SUBCASE("the primary's daemon reports no timeline") {
+    scene.nodes.at(2)["timeline"] = nullptr;
+  }
+  SUBCASE("nothing is archived") {
+    scene.settings.clear();
+    expected.clear();
+  }
+  SUBCASE("an old primary abandons none") {
+    scene.servers["n1"].timeline = 1;
+    scene.servers["n1"].ancestors.emplace();
+    expected.clear();
+  }
+  for (const Repair repair : {Repair::rejoin, Repair::clone}) {
+    const std::string notes = joined(scene.plan(repair, "n2").notes(), "\n");
+    CAPTURE(notes);
+    CHECK(notes.find(expected) != std::string::npos);
+    CHECK((notes.find("abandoned") == std::string::npos) == expected.empty());
+  }
+}
+
 TEST_CASE("the primary's history is known although repmgr's role may not read its files") {
   Repair_Scene scene(1);
   scene.answers = {{"SELECT pg_is_in_recovery(), system", {{"f", "7", "2", "0/9000", "f", "", ""}}},
