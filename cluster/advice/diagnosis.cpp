@@ -41,6 +41,7 @@ constexpr Situation by_urgency[] = {
     situations::timing_differs,           // a new primary would get no quorum
     situations::restart_changes_timing,   // a restart could stop writes
     situations::next_login_would_fail,    // a restart would make the node Down
+    situations::timeline_was_given_up,    // a node that remembers it never votes again
     situations::lost_node_is_registered,  // its row would count again
     situations::no_reads,                 // replay is paused, or the node is drained
     situations::delayed_voter,            // a failover would lack its vote

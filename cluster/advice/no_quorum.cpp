@@ -1,4 +1,5 @@
-// One server accepts writes, because it was promoted or has come back, but it has no quorum.
+// One server accepts writes, because it was promoted or has come back, but it has no quorum,
+// or a voter refuses it.
 
 #include <algorithm>
 
@@ -26,19 +27,24 @@ bool knows_newer_timeline(const Voter& voter) {
   return !voter.counts && voter.why.cause() == Cause::newer_timeline;
 }
 
-// Voters remember a timeline that no server has any more. This is certain only if all are up.
-Advices restored_from_backup(const Cluster_View& view, const Node_Status& writer) {
+// The voter refuses the writer because it remembers a newer timeline. Empty: a server has that
+// timeline, or may have it because it is down and has not been declared lost.
+Advices forget_vanished_timeline(const Cluster_View& view, const Node_Status& voter,
+                                 const Node_Status& writer) {
   const bool none_is_newer = std::ranges::all_of(view.all, [&](const Node_Status& node) {
-    return std::ranges::count(writer.lost, node.row.name) > 0 ||
-           (node.is_up() && timeline_of(node) <= timeline_of(writer));
+    return node.is_up() ? timeline_of(node) <= timeline_of(writer)
+                        : std::ranges::count(writer.lost, node.row.name) > 0;
   });
   if (!none_is_newer) return {};
+  return {{Repair::forget_timeline, voter, writer,
+           "{node} has voted for a primary on a newer timeline that no server has any more, as "
+           "after a restore from a backup or after --lost."}};
+}
+
+Advices restored_from_backup(const Cluster_View& view, const Node_Status& writer) {
   for (const Voter& voter : writer.voters) {
     const Node_Status* node = view.find(voter.name);
-    if (!node || !knows_newer_timeline(voter)) continue;
-    return {{Repair::forget_timeline, *node, writer,
-             "{node} has voted for a primary on a newer timeline that no server has any more, as "
-             "after a restore from a backup."}};
+    if (node && knows_newer_timeline(voter)) return forget_vanished_timeline(view, *node, writer);
   }
   return {};
 }
@@ -255,6 +261,19 @@ Advices no_quorum(const Cluster_View& view) {
   if (std::ranges::count(advices, Repair::forget_timeline, &Advice::repair) > 0) return advices;
   return or_else(advices, "Only if no other node was the primary after {other}",
                  overrule_refusal(view, writer));
+}
+
+// The primary does not list a node that is declared lost among its voters, so the node's own report
+// must show that it refuses.
+Advices timeline_was_given_up(const Cluster_View& view) {
+  if (!view.primary) return {};
+  const Node_Status& primary = *view.primary;
+  for (const Node_Status& node : view.all) {
+    const bool can_vote = node.is_up() && have_same_voters(view.all, node, primary);
+    if (can_vote && remembers_higher_timeline(node, primary))
+      return forget_vanished_timeline(view, node, primary);
+  }
+  return {};
 }
 
 }  // namespace primgr::situations

@@ -33,6 +33,7 @@ const Node_Status* find_better_primary(const Cluster_View& view, const Node_Stat
 // ---- no_quorum.cpp: one server accepts writes, and lacks votes
 
 Advices no_quorum(const Cluster_View& view);
+Advices timeline_was_given_up(const Cluster_View& view);
 // `old` admits no new clients, and has left the state Primary because of that promotion.
 Advices old_primary_gives_way(const Cluster_View& view, const Node_Status& old,
                               const Node_Status& promoted);

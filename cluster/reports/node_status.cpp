@@ -87,16 +87,21 @@ bool have_same_voters(const std::vector<Node_Status>& nodes, const Node_Status& 
                           other.row);
 }
 
-namespace {
-
-bool remembers_successor(const std::vector<Node_Status>& nodes, const Node_Status& voter,
-                         const Node_Status& node) {
+bool remembers_higher_timeline(const Node_Status& voter, const Node_Status& node) {
   const Last_Vote& vote = voter.last_vote;
   const int timeline = node.replication.timeline.value_or(node.last_vote.timeline);
   if (timeline == 0 || vote.timeline <= timeline) return false;
   // A major upgrade counts the timelines afresh.
   const std::string& system = node.last_vote.system;
-  if (!system.empty() && !vote.system.empty() && system != vote.system) return false;
+  return system.empty() || vote.system.empty() || system == vote.system;
+}
+
+namespace {
+
+bool remembers_successor(const std::vector<Node_Status>& nodes, const Node_Status& voter,
+                         const Node_Status& node) {
+  if (!remembers_higher_timeline(voter, node)) return false;
+  const Last_Vote& vote = voter.last_vote;
   // Two nodes can have had a quorum side by side, in two sites or after --lost. Then a higher
   // timeline is not a later one, and the histories decide as far as they are known.
   const Node_Status* successor = find_status(nodes, vote.primary);

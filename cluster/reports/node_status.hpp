@@ -182,6 +182,10 @@ bool have_same_voters(bool votes_for_cluster, const Node& one, const Node& other
 bool have_same_voters(const std::vector<Node_Status>& nodes, const Node_Status& one,
                       const Node_Status& other);
 
+// Whether the voter's last vote was for a Primary of the same cluster on a higher timeline than
+// that of `node`. It then refuses to vote for `node`. False: the timeline of `node` is not known.
+bool remembers_higher_timeline(const Node_Status& voter, const Node_Status& node);
+
 // A voter that remembers a Primary on a later timeline than that of `node`. To continue with `node`
 // would give up what that Primary has acknowledged, and its own history cannot show that if it is
 // lost. Of several voters, it is one with the latest timeline, and if possible one that

@@ -459,4 +459,52 @@ TEST_CASE("a timeline of another site counts while a server there still runs on 
   CHECK_FALSE(is_superseded());
 }
 
+TEST_CASE("a node that returns after --lost is told to forget the timeline that was given up") {
+  Nodes nodes;
+  nodes.at(1)["lost"]["names"] = {"n2", "n3"};
+  nodes.at(1)["votes"] = {
+      {"counted", 1}, {"needed", 1}, {"of", 1}, {"voters", {{{"name", "n1"}, {"counts", true}}}}};
+  remembers(nodes, 1, 1, "n1");
+  remembers(nodes, 3, 2, "n2");
+  bool is_advised = true;
+  SUBCASE("the primary of that timeline has rejoined too") {}
+  SUBCASE("it is still gone") {
+    nodes.gone(2);
+  }
+  SUBCASE("the present primary has been restarted since") {
+    nodes.at(1)["history"] = {state_change("Primary", "Down", 60),
+                              state_change("Down", "Primary", 50)};
+    nodes.at(2)["history"] = {state_change("Primary", "Down", 400),
+                              state_change("Down", "Standby", 100)};
+  }
+  SUBCASE("it is gone, but not declared lost") {
+    nodes.gone(2);
+    nodes.at(1)["lost"]["names"] = {"n3"};
+    is_advised = false;
+  }
+  SUBCASE("it is declared lost, but runs on that timeline") {
+    nodes.at(2)["timeline"] = 2;
+    is_advised = false;
+  }
+  SUBCASE("the timeline is from before a major upgrade") {
+    remembers(nodes, 3, 2, "n2", "6");
+    is_advised = false;
+  }
+  SUBCASE("the node votes in another site") {
+    move_to_site(nodes, 3, "west");
+    is_advised = false;
+  }
+  CHECK((nodes.next() == "root@n3 primgr --forget-timeline") == is_advised);
+}
+
+TEST_CASE("without a quorum, too, no timeline is given up while a lost node runs on it") {
+  Nodes nodes;
+  nodes.writes(1, "Unknown", 1);
+  nodes.at(1)["lost"]["names"] = {"n2"};
+  nodes.at(1)["votes"]["voters"][2].update({{"error", "newer"}, {"cause", "newerTimeline"}});
+  REQUIRE(nodes.next() == "root@n3 primgr --forget-timeline");
+  nodes.at(2)["timeline"] = 2;
+  CHECK(nodes.next() != "root@n3 primgr --forget-timeline");
+}
+
 TEST_SUITE_END();
