@@ -159,12 +159,12 @@ Findings check_requirements(const ops::Inputs& inputs) {
       add_findings(requirement, inputs, findings);
   }
   if (const std::string other = inputs.host.describe_other_conf(); !other.empty()) {
-    std::erase_if(findings, [](const Finding& finding) { return finding.level == Level::ok; });
-    findings.push_back(
-        {Level::warning, "configuration",
-         inputs.host.name() + ": " + other + ". Then run `primgr " +
-             (inputs.lacks_setup ? "--install" : "--setup") +
-             "` again. Until then, the checks of this host are about the wrong file."});
+    // What has passed proves nothing, and the changes to make would be for the wrong file.
+    std::erase_if(findings, [](const Finding& finding) { return finding.level != Level::problem; });
+    findings.push_back({Level::warning, "configuration",
+                        inputs.host.name() + ": " + other + ". Then run `primgr " +
+                            (inputs.lacks_setup ? "--install" : "--setup") +
+                            "` again. Until then, this host cannot be checked in full."});
   }
   if (inputs.lacks_setup) {
     findings.push_back({Level::skipped, "setup",

@@ -142,9 +142,10 @@ std::optional<Timing> ask_own_timing(const ops::Host& host) {
 std::string describe_traffic_at_stake(const ops::Host& host) {
   const ops::Strings consequence = read_own_status(host, [](const Node_Status& status) {
     if (std::ranges::none_of(status.balancers, &Load_Balancer::is_recent)) return ops::Strings();
-    return ops::Strings{status.is_primary()
-                            ? "all writes through it stop, because this is the primary"
-                            : "it sends no clients to this node"};
+    return ops::Strings{
+        status.is_primary()
+            ? "all writes through it stop, because this is the primary"
+            : "it sends no clients here, and all writes stop if the primary needs this vote"};
   });
   if (consequence.empty()) return {};
   return "Warning: a load balancer checks " + host.name() + ". Without primgr, " +

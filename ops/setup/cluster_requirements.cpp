@@ -38,6 +38,19 @@ void report_failed_login(const Inputs& inputs, const Node_Probe& probe, Plan& pl
   }
 }
 
+// A variable in follow_command reaches only repmgr.
+void report_unshared_password(const Inputs& inputs, const Node_Probe& probe, Plan& plan) {
+  const bool streams = inputs.probes.saves_follow_password;
+  const Task task{
+      .description = (streams ? "primgr's fallback in follow_command" : "The WAL receiver") +
+                     (" could not log in to " + probe.node.name) +
+                     ", because it does not get the password of follow_command. Put that into ~" +
+                     inputs.host.postgres.owner.name + "/.pgpass here.",
+      .output = probe.receiver_error};
+  if (streams) return plan.note(task.with_output().description);
+  plan.add(task);
+}
+
 void compare_node_logins(const Inputs& inputs, Plan& plan) {
   if (!require_repmgrd_environment(inputs.host, plan)) return;
   for (const Node_Probe& probe : inputs.probes.nodes) {
@@ -48,6 +61,8 @@ void compare_node_logins(const Inputs& inputs, Plan& plan) {
           inputs,
           "This node could not follow " + probe.node.name + ", because repmgr cannot log in there",
           probe.replication_error));
+    } else if (!probe.receiver_error.empty()) {
+      report_unshared_password(inputs, probe, plan);
     }
   }
   if (!inputs.probes.knows_follow_password && !inputs.is_witness()) {

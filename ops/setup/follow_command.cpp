@@ -35,7 +35,9 @@ bool has_fallback_in_script(const Host& host, const std::string& command) {
 
 std::optional<Environment> find_follow_variables(const Host& host) {
   const std::string configured = host.repmgr.conf.value("follow_command");
-  if (assigns_password(read_follow_script(host, configured))) return std::nullopt;
+  for (const std::string& line : split(read_follow_script(host, configured), '\n')) {
+    if (!trimmed(line).starts_with('#') && assigns_password(line)) return std::nullopt;
+  }
   if (!assigns_password(configured)) return Environment();
   const auto parts = split_commands(follow_command_for(without_follow_fallback(configured), 0));
   if (!parts || parts->size() != 1) return std::nullopt;

@@ -120,6 +120,13 @@ Login follower_login(const Host& host, const Registered_Node& node, const Enviro
   return login;
 }
 
+// The WAL receiver has the password in conninfo, but not the variables of follow_command.
+Login receiver_login(const Host& host, const Registered_Node& node) {
+  Login login = as_repmgrd(host, replication_login(host, node.conninfo, node.replication_user));
+  login.environment = host.postgres.environment;
+  return login;
+}
+
 void read_registrations(const Host& host, const Query_Result& result, Probes& probes) {
   for (const Strings& row : result.rows) {
     const int node_id = whole_number(row.at(0)).value_or(0);
@@ -186,6 +193,12 @@ void probe_nodes(const Host& host, Probes& probes) {
   bool may_follow_sibling = false;
   const std::optional<Environment> assigned = find_follow_variables(host);
   probes.knows_follow_password = assigned.has_value();
+  probes.saves_follow_password =
+      setting_is_on(host.repmgr.conf.settings, "use_primary_conninfo_password") &&
+      (!assigned || assigned->contains("PGPASSWORD"));
+  // Without such variables, repmgr's own login stands for that of the WAL receiver.
+  const bool tries_receiver =
+      assigned != Environment() && !(host.is_rehearsal && probes.saves_follow_password);
   probes.primary_error = "repmgr.nodes lists no active primary";
   probes.nodes.reserve(database.nodes.size());  // the batch keeps references
   batch.add(server_query(database.superuser),
@@ -203,6 +216,10 @@ void probe_nodes(const Host& host, Probes& probes) {
       probe.server = read_server(result);
     });
     if (self.type == "witness" || !(may_be_primary(node) || node.id == self.upstream)) continue;
+    if (tries_receiver) {
+      batch.add({receiver_login(host, node)},
+                [&probe](const Query_Result& result) { probe.receiver_error = result.error; });
+    }
     if (!assigned) continue;
     may_follow_sibling |= node.type == "standby";
     batch.add({follower_login(host, node, *assigned)},

@@ -42,6 +42,8 @@ struct Node_Probe {
   std::optional<Hba> hba = {};  // none: repmgr's user could not read that node's rules
   std::optional<Server_Probe> server = {};
   bool accepts_connections = true;  // false: it is down, or not at that address
+  std::string receiver_error =
+      {};  // of the login for replication without follow_command's password
 };
 
 // Whether the server's owner can run a command of repmgr.conf.
@@ -80,7 +82,8 @@ struct Probes {
   bool is_upstream_change_unsure = false;
   std::string upstream_mark = {};          // for upstream_mark_path(); empty: the old one stays
   std::string own_replication_error = {};  // a standby logs in to itself before it follows
-  bool knows_follow_password = true;       // if not, no login for replication was tried
+  bool knows_follow_password = true;       // if not, repmgr's logins for replication were not tried
+  bool saves_follow_password = false;      // repmgr copies it into primary_conninfo
   std::vector<Command_Probe> commands = {};
   std::optional<Server_Probe> own_server = {};
   bool has_role = false;  // this node's database has all that deploy/primgr.sql creates

@@ -79,6 +79,15 @@ Timing_Choice find_timing_of_cluster(const Inputs& inputs) {
                  inputs.host.agent.config_path + " cannot have");
 }
 
+// A node whose daemon does not answer may be a member with another timing. Empty: all answer.
+std::string find_missing_daemon(const Inputs& inputs) {
+  for (const Peer_Daemon& peer : inputs.ask_peers()) {
+    if (peer.kind == Peer_Daemon::Kind::silent || peer.kind == Peer_Daemon::Kind::absent)
+      return peer.name;
+  }
+  return {};
+}
+
 // As when the example configuration was copied over the file.
 void require_timing_is_not_lost(const Inputs& inputs, const Timing& chosen) {
   const Timing running = inputs.ask_own_timing().value_or(default_timing);
@@ -105,16 +114,15 @@ Timing_Choice choose_timing(const Inputs& inputs) {
     return {*inputs.timing, Timing_Source::option};
   }
   const Timing_Choice others = find_timing_of_cluster(inputs);
-  const bool is_agreed = others.source == Timing_Source::cluster;
-  const bool keeps_own =
-      inputs.has_membership && (!is_agreed || is_same_timing(others.timing, own.timing));
-  const Timing_Choice& chosen = keeps_own ? own : others;
-  // A node that does not answer may depend on the timing with which this one runs.
-  const auto is_member = [](const Peer_Daemon& peer) {
-    return peer.kind == Peer_Daemon::Kind::member;
-  };
-  if (!is_agreed || !std::ranges::all_of(inputs.ask_peers(), is_member))
-    require_timing_is_not_lost(inputs, chosen.timing);
+  const std::string missing = find_missing_daemon(inputs);
+  const bool is_agreed = others.source == Timing_Source::cluster && missing.empty();
+  Timing_Choice chosen = inputs.has_membership ? own : others;
+  if (others.source == Timing_Source::cluster && !is_same_timing(others.timing, chosen.timing)) {
+    if (is_agreed) return others;
+    chosen.doubt =
+        missing + " does not answer, although the others have " + describe_timing(others.timing);
+  }
+  if (!is_agreed) require_timing_is_not_lost(inputs, chosen.timing);
   return chosen;
 }
 
@@ -138,6 +146,10 @@ void compare_timing(const Inputs& inputs, Plan& plan) {
     plan.warnings.push_back(why +
                             "This node gets the fast timing. If the others have another "
                             "one, see \"Change the timing\" in the manual's loadbalancer.md.");
+  }
+  if (source == Timing_Source::node && !doubt.empty()) {
+    plan.warnings.push_back(host.name() + " keeps the fast timing, because " + doubt +
+                            ". Run this command again when every node answers.");
   }
   const Set_Keys set = set_timing(agent, timing);
   if (source == Timing_Source::node || set.settings.empty()) return;

@@ -21,7 +21,7 @@ struct Timing_Choice {
 
   Timing timing;
   Source source;
-  std::string doubt = {};  // why the source is unknown, as a clause
+  std::string doubt = {};  // why the other nodes have not decided, as a clause
 };
 
 // For programs, by Source.

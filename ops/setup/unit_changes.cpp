@@ -90,6 +90,12 @@ Start_Line find_start_line(const Host& host) {
   return start;
 }
 
+bool has_variables(const Host& host, const std::string& path) {
+  return std::ranges::any_of(
+      list_unit_settings(host.file({}, path).text.value_or("")),
+      [](const Unit_Setting& setting) { return setting.first.starts_with("Environment"); });
+}
+
 // Other values may contain a secret.
 std::string print_unit_setting(const Unit_Setting& setting) {
   return setting.first + "=" + (is_word(setting.second, "/_.-") ? setting.second : "...");
@@ -102,9 +108,15 @@ void require_config_of_service(const Host& host) {
   const auto [file, arguments] = find_start_line(host);
   const std::string config = arguments ? arguments->config : "";
   if (!has_usual_config(agent) || config.empty() || config == agent.config_path) return;
-  throw Input_Error("the service reads " + config + ", as ExecStart in " + file +
-                    " says, and not " + agent.config_path + ". Run this command with --config " +
-                    config + ", or change that line");
+  const std::filesystem::path own = agent.config_path;
+  if ((own.parent_path() / host.file({}, own).link).lexically_normal() == config) return;
+  // With --config, a file in that directory would be taken for another cluster's.
+  const bool can_be_named = !config.starts_with("/etc/primgr/");
+  throw Input_Error(
+      "the service reads " + config + ", as ExecStart in " + file + " says, and not " +
+      agent.config_path + ". " +
+      (can_be_named ? "Run this command with --config " + config + ", or make " : "Make ") +
+      agent.config_path + " a symbolic link to that file");
 }
 
 bool plan_unit_arguments(const Host& host, bool is_replaced, Plan& plan) {
@@ -115,11 +127,15 @@ bool plan_unit_arguments(const Host& host, bool is_replaced, Plan& plan) {
       has_usual_config(agent) ||
       (arguments ? arguments->config == agent.config_path
                  : agent.unit.command.find(" " + agent.config_path + " ") != std::string::npos);
+  if (is_replaced && !arguments && file != unit_file && has_variables(host, unit_file)) {
+    throw Input_Error("ExecStart in " + file + " may need the Environment settings of " +
+                      unit_file + ", which would be lost. Move them into that drop-in");
+  }
   if (reads_config && (file != unit_file || !is_replaced)) return true;
 
   if (!file.empty() && file != unit_file && file != own_file) {
-    throw Input_Error("the service does not read " + agent.config_path + ". Give ExecStart in " +
-                      file + " the argument --config " + agent.config_path);
+    throw Input_Error("ExecStart in " + file + " does not name " + agent.config_path +
+                      ". Give it the argument --config " + agent.config_path);
   }
   // The unit of several clusters passes its arguments to all of them.
   const bool is_shared = file == unit_file && !agent.instance.empty();

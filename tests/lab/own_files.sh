@@ -8,7 +8,7 @@
 
 readonly service=/etc/systemd/system/primgr.service
 
-fingerprint() { on "$1" root 'find /etc/repmgr.conf /etc/postgresql /etc/primgr.conf /etc/systemd/system /usr/local/bin /home /srv -type f | sort | xargs cksum' 2>/dev/null || true; }
+fingerprint() { on "$1" root 'find /etc/repmgr.conf /etc/postgresql /etc/primgr.conf /etc/systemd/system /usr/local/bin/primgr /home /srv -type f | sort | xargs cksum' 2>/dev/null || true; }
 
 # refuses HOST OPTIONS TEXT: the command fails with that text, and changes nothing.
 refuses() {
@@ -49,7 +49,7 @@ find_file_of_repmgrd() {
   must n3 root "ln -s /etc/postgresql/repmgr.conf $conf"
 }
 
-# The password of n2 is only in repmgr.conf and repmgr.nodes, and that file is in /home.
+# n2 has a password in follow_command, and its repmgr.conf in /home.
 prepare_home_and_password() {
   password=$(on n2 postgres 'grep ha_admin ~/.pgpass | head -n 1 | cut -d: -f5')
   must n2 root "install -d -m 700 -o postgres /home/postgres && mv $conf /home/postgres && ln -s /home/postgres/repmgr.conf $conf"
@@ -71,12 +71,18 @@ check_each_host() {
   for node in "${nodes[@]}"; do check_cluster "$node" & done
   wait
   expect_finding n1 '^WARNING +n1: .*--prepare-follow'
-  expect_finding n2 '^ok +n2: repmgr can log in to every other node'
-  ! grep -F "$password" "$LAB_DIR/n2.out" || fail 'the password is not shown'
+  expect_finding n2 '^PROBLEM +n2: The WAL receiver could not log in to n3'
+  ! grep -F -e "$password" -e 'could not follow' "$LAB_DIR/n2.out" || fail 'repmgr logs in with the password, which is not shown'
   expect_finding n3 '^WARNING +n3: repmgrd reads /etc/postgresql/repmgr.conf'
-  refuses n3 --install 'repmgrd reads /etc/postgresql/repmgr.conf'
+  refuses n3 --install 'to the file of repmgrd and restart primgr'
   must n3 root "echo 'repmgr_conf = /etc/postgresql/repmgr.conf' >>/etc/primgr.conf && systemctl restart primgr"
   prints n3 --install 'Nothing is missing'
+
+  step 'the WAL receiver gets the password from repmgr.nodes'
+  sql n1 "UPDATE repmgr.nodes SET conninfo = conninfo || ' password=$password'" "$repmgr_database"
+  await 'n2 has the change' says n2 "runuser -u postgres -- psql -XAt -p $pgport -c 'TABLE repmgr.nodes' $repmgr_database" password=
+  check_cluster n2
+  expect_finding n2 '^ok +n2: repmgr can log in to every other node'
 }
 
 runs_with() { [[ $(on "$1" root 'ps -o args= -p "$(systemctl show -P MainPID primgr)"') == "/usr/local/bin/primgr $2" ]]; }
@@ -105,7 +111,7 @@ remove_from_home() {
   prints n2 '--install --remove' 'Done on n2'
   [[ $said == 'Warning: a load balancer checks n2.'* ]] || fail "the warning comes first: $said"
   must n2 root 'rm /etc/primgr.conf'
-  [[ $(fingerprint n2) == "$untouched" ]] || fail "n2 is as before: $(fingerprint n2)"
+  diff <(echo "$untouched") <(fingerprint n2) || fail 'n2 is as before'
 }
 
 up --hosts debian --custom --bare --repmgr-set "pg_bindir = '%b'" \

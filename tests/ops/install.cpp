@@ -220,6 +220,15 @@ TEST_CASE(
   }
 }
 
+TEST_CASE("a member does not take the timing of some others while one more does not answer") {
+  for (const Peer::Kind kind : {Peer::Kind::silent, Peer::Kind::absent}) {
+    New_Node node({member("n1", tolerant_timing), {"n3", kind}});
+    node.inputs.has_membership = true;
+    CHECK(node.print_row("timing").actions.empty());
+    CHECK(count(node.print_row("timing").remarks, "fast timing, because n3 does not answer") == 1);
+  }
+}
+
 TEST_CASE("a second run keeps the fast timing before the cluster has a membership") {
   New_Node node;
   node.host.agent.unit = {.name = "primgr", .exists = true, .active = true, .user = "postgres"};

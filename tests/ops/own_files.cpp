@@ -131,9 +131,34 @@ TEST_CASE("the command stops if the service would read another primgr.conf than 
   SUBCASE("by the operator's drop-in, which overrides ours") {
     example.host.agent.config_path = "/srv/a.conf";
     example.add_drop_in("override.conf", "/usr/local/bin/primgr --log-format json");
-    advice = "override.conf the argument --config /srv/a.conf";
+    advice = "override.conf does not name /srv/a.conf";
   }
   CHECK_THROWS_WITH_AS(example.plan(), doctest::Contains(advice), Input_Error);
+}
+
+TEST_CASE("a service may read /etc/primgr.conf under the name of a link's target") {
+  Edited_Host example;
+  example.edit_unit("ExecStart", "ExecStart=/usr/local/bin/primgr -c /etc/primgr/primgr.conf");
+  CHECK_THROWS_WITH(example.plan(), doctest::Contains(". Make /etc/primgr.conf a symbolic link"));
+  example.files["/etc/primgr.conf"] = {.exists = true, .text = "", .link = "primgr/primgr.conf"};
+  CHECK_NOTHROW(example.plan());
+}
+
+TEST_CASE("a unit is not replaced while a drop-in may need its variables") {
+  Edited_Host example;
+  example.edit_unit("UMask", "Environment=\"OPTIONS=--config /srv/a.conf\"");
+  CHECK_NOTHROW(example.plan());
+  example.add_drop_in("override.conf", "/usr/local/bin/primgr $OPTIONS");
+  CHECK_THROWS_WITH_AS(example.plan(), doctest::Contains("Move them"), Input_Error);
+}
+
+TEST_CASE("a password that only repmgr gets is a problem, unless repmgr passes it on") {
+  Example_Host example(2);
+  example.probes.nodes.back().receiver_error = "no password supplied";
+  CHECK(count(example.print_row("node-logins").tasks, "WAL receiver could not log in to n3") == 1);
+  example.probes.saves_follow_password = true;
+  CHECK(example.print_row("node-logins").tasks.empty());
+  CHECK(count(example.print_row("node-logins").remarks, "fallback") == 1);
 }
 
 TEST_CASE("the unit of several clusters is replaced only if it has no arguments of its own") {
@@ -179,6 +204,7 @@ TEST_CASE("a password in follow_command is used if it is plain, and otherwise is
     example.set_repmgr_key("follow_command", with_follow_fallback(command, "primgr"));
     return ops::find_follow_variables(example.host);
   };
+  example.files["/opt/other"] = {.exists = true, .text = "# Needs PGPASSWORD=.\n"};
   CHECK(variables_of("repmgr standby follow -f $CONF") == ops::Environment());
   CHECK(variables_of("PGPASSWORD='a %% b=' repmgr standby follow") ==
         ops::Environment{{"PGPASSWORD", "a % b="}});

@@ -54,7 +54,7 @@ std::string Host::describe_other_conf() const {
   if (repmgrd.other_conf.empty()) return {};
   return "repmgrd reads " + quote_word(repmgrd.other_conf) + ", but primgr uses " +
          repmgr.conf_path + ". Set repmgr_conf in " + agent.config_path +
-         " to the file of repmgrd, or restart repmgrd with " + repmgr.conf_path;
+         " to the file of repmgrd and restart primgr, or restart repmgrd with " + repmgr.conf_path;
 }
 
 Loss_Limit Host::loss_limit() const {
