@@ -8,7 +8,7 @@
 
 readonly service=/etc/systemd/system/primgr.service
 
-fingerprint() { on "$1" root 'find /etc/repmgr.conf /etc/postgresql /etc/primgr.conf /etc/systemd/system /usr/local/bin/primgr /home /srv -type f | sort | xargs cksum' 2>/dev/null || true; }
+fingerprint() { on "$1" root 'find /etc/repmgr.conf /etc/postgresql /etc/primgr.conf /etc/systemd/system /usr/local/bin/primgr /home /var/local -type f | sort | xargs cksum' 2>/dev/null || true; }
 
 # refuses HOST OPTIONS TEXT: the command fails with that text, and changes nothing.
 refuses() {
@@ -35,8 +35,8 @@ run_repmgrd_with() {
 
 find_file_of_repmgrd() {
   step 'repmgrd reads another file'
-  must n3 root "cp -p $conf /etc/postgresql/repmgr.conf && cp -p $conf /srv/other.conf && chmod 644 /srv/other.conf && cp /bin/sh /srv/repmgrd"
-  on n3 root 'setsid runuser -u nobody -- /srv/repmgrd -c "sleep 300; :" -f /srv/other.conf </dev/null &>/dev/null &'
+  must n3 root "cp -p $conf /etc/postgresql/repmgr.conf && cp -p $conf /var/local/other.conf && chmod 644 /var/local/other.conf && cp /bin/sh /var/local/repmgrd"
+  on n3 root 'setsid runuser -u nobody -- /var/local/repmgrd -c "sleep 300; :" -f /var/local/other.conf </dev/null &>/dev/null &'
   await 'another user runs a process of that name' on n3 root 'pgrep -u nobody -x repmgrd'
   prints n3 '--install --dry-run' 'This was a dry run'
   run_repmgrd_with n3 /etc/postgresql/repmgr.conf
@@ -88,14 +88,14 @@ check_each_host() {
 runs_with() { [[ $(on "$1" root 'ps -o args= -p "$(systemctl show -P MainPID primgr)"') == "/usr/local/bin/primgr $2" ]]; }
 
 keep_arguments() {
-  local arguments='--config /srv/primgr.conf --log-format json'
+  local arguments='--config /var/local/primgr.conf --log-format json'
   step 'an upgrade of a unit with arguments'
-  must n3 root "mv /etc/primgr.conf /srv && sed -i 's|^ExecStart=.*|& $arguments\nNice=1|' $service && systemctl daemon-reload && systemctl restart primgr"
-  refuses n3 --install 'Run this command with --config /srv/primgr.conf'
-  prints n3 '--install --config /srv/primgr.conf' 'by a unit without Nice=1'
+  must n3 root "mv /etc/primgr.conf /var/local && sed -i 's|^ExecStart=.*|& $arguments\nNice=1|' $service && systemctl daemon-reload && systemctl restart primgr"
+  refuses n3 --install 'Run this command with --config /var/local/primgr.conf'
+  prints n3 '--install --config /var/local/primgr.conf' 'by a unit without Nice=1'
   runs_with n3 "$arguments" || fail "the daemon keeps its arguments: $said"
   must n3 root 'systemctl reload primgr'
-  prints n3 '--install --config /srv/primgr.conf --json' '"changed":false'
+  prints n3 '--install --config /var/local/primgr.conf --json' '"changed":false'
 
   step 'a drop-in for the JSON log'
   block doc/monitoring.md "The log" ExecStart | put n1 "$service.d/override.conf"
