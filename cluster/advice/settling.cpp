@@ -47,7 +47,9 @@ std::optional<Advice> await_settling(const std::vector<Node_Status>& nodes, Repa
       time_to_settle + wait_for_leases(nodes, writer) - default_timing.vote_lease;
   for (const Node_Status& node : nodes) {
     // primgr's own start makes no repair needless. An older version reports no uptime.
-    const bool has_booted = repair == Repair::wait && node.uptime > 0s && node.uptime < after_boot;
+    const bool is_new = node.uptime > 0s && node.uptime < after_boot;
+    const bool has_booted =
+        repair == Repair::wait && (is_new || counts_vote_from_before_boot(writer, node));
     const Time limit = has_booted ? after_boot : time_to_settle;
     if (is_within(node.notes.started, time_to_settle))
       return wait_after(node, "Wait: PostgreSQL on {node} has just started.", limit);

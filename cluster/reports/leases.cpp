@@ -28,6 +28,12 @@ Time wait_for_leases(const std::vector<Node_Status>& nodes, const Node_Status& n
   return longest;
 }
 
+bool counts_vote_from_before_boot(const Node_Status& primary, const Node_Status& voter) {
+  return voter.unknown_lease && std::ranges::any_of(primary.voters, [&](const Voter& vote) {
+           return vote.counts && names_equal(vote.name, voter.row.name);
+         });
+}
+
 bool has_too_short_lease(const std::vector<Node_Status>& nodes, const Node_Status& voter,
                          const Node_Status& winner) {
   if (!winner.timing || !voter.answered) return false;

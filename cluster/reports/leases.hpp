@@ -16,6 +16,10 @@ std::optional<Time> find_vote_lease(const std::vector<Node_Status>& nodes, const
 // vote for another node, or after a boot of either. Never less than the default vote_lease.
 Time wait_for_leases(const std::vector<Node_Status>& nodes, const Node_Status& node);
 
+// Whether the primary still counts a vote that the voter gave before its boot. That vote expires
+// before the voter renews it.
+bool counts_vote_from_before_boot(const Node_Status& primary, const Node_Status& voter);
+
 // Whether the voter's vote is known not to count for `winner`, because their timings differ.
 bool has_too_short_lease(const std::vector<Node_Status>& nodes, const Node_Status& voter,
                          const Node_Status& winner);

@@ -12,6 +12,7 @@
 #include "cluster/failover/failover_loss.hpp"
 #include "cluster/failover/following.hpp"
 #include "cluster/reports/contact.hpp"
+#include "cluster/reports/leases.hpp"
 #include "node/rules/voting.hpp"
 
 namespace primgr {
@@ -55,10 +56,14 @@ std::string describe_losses(std::size_t losses, std::size_t spare, bool candidat
   return "The cluster tolerates the loss of any " + std::to_string(losses) + " nodes.";
 }
 
-Vote_Count count_available_votes(const Node_Status& primary) {
+Vote_Count count_available_votes(const std::vector<Node_Status>& nodes,
+                                 const Node_Status& primary) {
   Vote_Count votes = primary.votes;
   for (const Voter& voter : primary.voters) {
     if (is_vote_only_late(primary, voter)) ++votes.counted;
+  }
+  for (const Node_Status& voter : nodes) {
+    if (votes.counted > 0 && counts_vote_from_before_boot(primary, voter)) --votes.counted;
   }
   return votes;
 }
@@ -208,7 +213,7 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
       return std::ranges::count(other.lost, member.row.name) > 0;
     });
     if (!member.answered && !is_lost) silent.push_back(member.row.name);
-    if (member.is_primary() && member.votes.of > 0) now = count_available_votes(member);
+    if (member.is_primary() && member.votes.of > 0) now = count_available_votes(nodes, member);
     if (!promoted || would_fail_promotion(member)) continue;
     if (promoted->enough()) {
       outlook.candidates.push_back(member.row.name);

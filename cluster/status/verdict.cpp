@@ -5,6 +5,7 @@
 #include "cluster/advice/guesses.hpp"
 #include "cluster/advice/routing.hpp"
 #include "cluster/advice/situations.hpp"
+#include "cluster/reports/leases.hpp"
 #include "cluster/status/assessment.hpp"
 
 namespace primgr {
@@ -86,6 +87,14 @@ std::string find_danger_to_data(const Cluster_View& view) {
   return "a load balancer checks it too slowly to prevent split brain";
 }
 
+std::string find_booted_voter(const Cluster_View& view) {
+  const Subject booted(view.all, [&](const Node_Status& node) {
+    return counts_vote_from_before_boot(*view.primary, node);
+  });
+  if (booted.empty()) return {};
+  return booted.with("has", "have") + " just started, and cannot vote yet";
+}
+
 std::string find_lack_of_redundancy(const Cluster_View& view, const Outlook& outlook) {
   if (outlook.losses != 0U) return {};
   if (!std::ranges::all_of(view.all, &Node_Status::is_up))
@@ -127,7 +136,7 @@ std::string find_weakness(const Assessment& assessment) {
   const auto& [view, advices, outlooks, balancers] = assessment;
   const Outlook& outlook = outlooks.at(view.primary->row.site);
   for (const std::string& reason :
-       {find_danger_to_data(view), find_balancer_in_trouble(balancers),
+       {find_danger_to_data(view), find_balancer_in_trouble(balancers), find_booted_voter(view),
         find_lack_of_redundancy(view, outlook), find_node_in_trouble(view)}) {
     if (!reason.empty()) return reason;
   }

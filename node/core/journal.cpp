@@ -481,6 +481,7 @@ Report Journal::report(const Core& core, Now at) const {
     if (member.reported && !listed) report.elsewhere.push_back({node.name, host, node.host});
   }
   report.last_vote = last_vote_of(core);
+  report.unknown_lease = core.promise.silence_left(now);
   if (const Node* lost = find_node(core.nodes, core.voted.last.lost)) report.lost_wal = lost->name;
   for (const int id : core.voted.last.overtaken) report.overtaken.push_back(core.node_of(id).name);
   if (const Node* by = find_node(core.nodes, core.voted.last.node); by && !report.overtaken.empty())

@@ -108,6 +108,11 @@ class Promise {
   std::string_view bound_to(Time now) const {
     return now < grant_.until ? std::string_view(grant_.to) : std::string_view();
   }
+  // What is left of silence(). None: it is over, or the last promise was known.
+  std::optional<Time> silence_left(Time now) const {
+    const bool is_silent = grant_.to.empty() && now < grant_.until;
+    return is_silent ? std::optional(grant_.until - now) : std::nullopt;
+  }
   // Whether it is bound to another node than `candidate`.
   bool is_bound_to_another(const Caller& candidate, Time now) const {
     return now < grant_.until && !is_promised_to(grant_, candidate);

@@ -196,6 +196,8 @@ struct Report {
   std::string votes_for_unreachable;
   std::string lost_wal;  // the node whose server has lost WAL, as this voter knows; empty: none
   Last_Vote last_vote;
+  // For how long it still gives no vote because it does not know its last lease, as after a boot.
+  std::optional<Time> unknown_lease;
   // The nodes whose promotion, if they have one, is void as this voter knows; and the last Primary
   // that it has voted for, if there are any.
   std::vector<std::string> overtaken;

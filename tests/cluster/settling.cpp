@@ -52,6 +52,25 @@ TEST_CASE("a restart explains a missing vote for some seconds") {
   }
 }
 
+TEST_CASE("a vote from before the voter's boot does not make the cluster healthy") {
+  Settled_Nodes nodes;
+  nodes.at(2)["uptimeSeconds"] = 1;
+  REQUIRE(nodes.status().verdict->health == Health::healthy);  // the daemon has only restarted
+
+  nodes.at(2)["unknownLeaseSeconds"] = 13;
+  SUBCASE("it waits for its own lease") {}
+  SUBCASE("it waits for a longer lease that it had before") {
+    nodes.at(2)["uptimeSeconds"] = 30;
+  }
+  const Cluster_Status status = nodes.status();
+  CHECK(status.verdict->summary ==
+        "n1 accepts writes, but n2 has just started, and cannot vote yet.");
+  CHECK(status.verdict->health == Health::degraded);
+  CHECK(status.verdict->is_settling);
+  CHECK(status.sites.at(0).failover.losses == 0U);
+  CHECK(nodes.step().why.starts_with("Wait: primgr on n2 has just started."));
+}
+
 TEST_CASE("a restart postpones no step for a fault that stays") {
   Settled_Nodes nodes;
   nodes.at(3)["uptimeSeconds"] = 1;

@@ -534,6 +534,21 @@ TEST_CASE("/node tells a candidate's votes, and a standby's lag") {
       R"([{"name":"n9","address":"10.0.0.9","state":"streaming","sync":"async","lagBytes":2048,"lagSeconds":0.02,"silentSeconds":null,"flushLagBytes":null}])");
 }
 
+TEST_CASE("/node tells for how long a node that does not know its last lease gives no vote") {
+  const auto wait_of = [](World& world) {
+    return Json::parse(Served(world).ask("GET", "/node").body)["unknownLeaseSeconds"];
+  };
+  World booted(World::named("n2"), {});
+  CHECK(wait_of(booted) == 4);
+  booted.pass(3s);
+  CHECK(wait_of(booted) == 1);
+  booted.pass(1s);
+  CHECK(wait_of(booted).is_null());
+
+  World restarted(World::named("n2"), {[] { return Grant{"n1", 1003s}; }, nullptr});
+  CHECK(wait_of(restarted).is_null());
+}
+
 TEST_CASE("/node and /metrics read repmgr.conf every three seconds at most") {
   const State_Folder folder;
   const std::string path = folder.path("repmgr.conf");

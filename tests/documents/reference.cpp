@@ -355,7 +355,7 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
     told.notes.fixed_timeline = "current";
     told.failed_repair = Failed_Repair{"rejoin", target, "The login failed."};
     told.veto = Veto_Record{"n1 is running"};
-    told.time_starting = 3s;
+    told.time_starting = told.unknown_lease = 3s;
     told.certificate_left.reset();
     told.conf.max_loss = 0;
     told.guesses = {true, {"/var/lib/pgsql/repmgr.conf"}, target, false, 5999};
@@ -379,7 +379,7 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
     for (const char* key : {"repair", "replication", "repmgr", "discarded", "archiveGap", "history",
                             "primaryPosition", "rehearsal", "problemDetails", "overtaken",
                             "overtakenBy", "earlierCrashSeconds", "guesses", "startingSeconds",
-                            "abandonedHistory", "certificateSeconds"})
+                            "abandonedHistory", "certificateSeconds", "unknownLeaseSeconds"})
       after_failure[key] = written[key];
     reference.check("/node", after_failure);
   }

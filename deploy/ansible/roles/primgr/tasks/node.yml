@@ -42,6 +42,17 @@
         primgr_timing_arguments: "{{ ['--timing', primgr_timing] if primgr_timing_source == 'new' else [] }}"
 
     # The next node must not be restarted before this one votes again. A new node has no vote to lose.
+    # The other nodes alone can be a quorum, so the task after this one does not show that.
+    - name: Wait for the nodes that do not vote yet because they have booted or lost their state_file
+      ansible.builtin.command: primgr --status --json
+      register: primgr_cluster
+      until: primgr_cluster.stdout is not search('"unknownLeaseSeconds":\s*[0-9]')
+      retries: 70
+      delay: 1
+      changed_when: false
+      failed_when: false
+      when: primgr_state.rc in [0, 1] and not ansible_check_mode
+
     - name: Wait for a primary with a quorum
       ansible.builtin.command: primgr --once real-primary
       register: primgr_primary
