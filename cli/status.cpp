@@ -165,10 +165,11 @@ std::string print_balancers(const Cluster_Status& cluster, const Terminal& termi
                           balancer.reports_use ? std::to_string(balancer.sessions) : "",
                           describe_used_nodes(balancer)});
   }
-  if (table.rows.empty()) return "";
-  const std::string unreported = describe_unreported(cluster.balancers);
-  return join_sections(
-      {table.print(terminal), unreported.empty() ? "" : print_sentence(unreported, terminal)});
+  std::string notes;
+  for (const std::string& text : {cluster.no_balancer, describe_unreported(cluster.balancers)}) {
+    if (!text.empty()) notes += print_sentence(at_margin(text), terminal);
+  }
+  return join_sections({table.rows.empty() ? "" : table.print(terminal), notes});
 }
 
 // What begins a sentence about that site; empty if it is the only one.

@@ -13,9 +13,6 @@ namespace {
 
 // A longer value is not from HAProxy: it has a few names of at most some dozen bytes each.
 constexpr std::size_t max_field = 512;
-// Load balancers that do not say that they are one ask at least this often. Monitoring and scripts
-// do not.
-constexpr Time often = 5s;
 
 // The decimal number that the text begins with; `otherwise` if there is none.
 std::uint64_t leading_number(std::string_view text, std::uint64_t otherwise) {
@@ -45,7 +42,7 @@ std::string find_delay_below_interval(const Load_Balancer& balancer, const Timin
   const bool sends_writes = balancer.state
                                 ? balancer.for_writes && balancer.state->is_used()
                                 : balancer.purpose == Check_For::writes && balancer.status == 200 &&
-                                      balancer.interval <= often;
+                                      balancer.interval <= usual_check_interval;
   if (!sends_writes || !balancer.interval) return {};
   // It stops using the node after the interval in which the last 200 came, one in which a check may
   // hang, and that of the check that fails: see the sum in deploy/haproxy.cfg.
@@ -121,7 +118,8 @@ std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>
   for (const Load_Balancer& balancer : balancers) {
     if (!balancer.is_recent()) continue;
     const std::string name = "load balancer " + describe_balancer(balancer);
-    if (balancer.purpose == Check_For::neither && (balancer.state || balancer.interval <= often)) {
+    if (balancer.purpose == Check_For::neither &&
+        (balancer.state || balancer.interval <= usual_check_interval)) {
       problems.push_back(
           name + " checks " + balancer.request +
           ", which returns 200 on standbys too: check /leader for writes, and /replica for reads");

@@ -17,6 +17,10 @@
 
 namespace primgr {
 
+// Load balancers that do not say that they are one ask at least this often. Monitoring and scripts
+// do not.
+constexpr Time usual_check_interval = 5s;
+
 // What a load balancer learns from a 200.
 enum class Check_For {
   writes,  // the node is the Primary

@@ -2,6 +2,7 @@
 
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <optional>
 #include <string>
@@ -85,6 +86,9 @@ struct Node_Status : Report {
   Conf_Notes conf;
   std::vector<Reported_Change> history;
   std::vector<Load_Balancer> balancers;
+  // Since the last check of any load balancer, listed or not; `uptime` if there was none. None: the
+  // node is of an older version.
+  std::optional<Time> unchecked;
   std::string state_file, state_directory, consensus, version;
   std::size_t most_connections = 0;
   std::string role;       // as which primgr logs in to the server
@@ -129,6 +133,11 @@ struct Node_Status : Report {
   bool writes() const { return is_up() && !in_recovery && !is_witness(); }
   // It is a database node whose server is down, and whose data directory is not known to be empty.
   bool is_down_with_data() const { return answered && !is_up() && !is_witness() && !conf.no_data; }
+  // Whether a load balancer is known to check it, if only since a moment ago.
+  bool is_checked() const {
+    return (unchecked && *unchecked < std::min(uptime, usual_check_interval)) ||
+           std::ranges::any_of(balancers, &Load_Balancer::is_recent);
+  }
   // A load balancer that checks this node does not use it. `others`: but other ones; else none.
   bool is_unused(bool for_writes, bool others) const;
   bool promotes_itself() const { return conf.automatic == true; }  // with repmgrd

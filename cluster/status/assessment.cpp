@@ -187,6 +187,18 @@ Site_Status assess_site(const Assessment& assessment, const std::string& name,
   return {name, outages.find(), std::move(failover), std::move(members)};
 }
 
+// Empty unless every node has gone without a check for longer than a load balancer pauses. This is
+// no part of the verdict, because scripts, a virtual IP and a staged rollout need no load balancer.
+std::string describe_lack_of_balancer(const std::vector<Node_Status>& nodes) {
+  Time unchecked = Time::max();
+  for (const Node_Status& node : nodes)
+    unchecked = std::min(unchecked, node.is_checked() ? 0s : node.unchecked.value_or(0s));
+  if (unchecked < usual_check_interval) return {};
+  return "In the last " + describe_duration(unchecked) +
+         ", no load balancer has checked any node. primgr protects only the clients that are "
+         "routed by its answers.";
+}
+
 }  // namespace
 
 Assessment::Assessment(const std::vector<Node_Status>& nodes)
@@ -244,6 +256,7 @@ Cluster_Status assess_cluster(const std::string& from, std::vector<Cluster_Node>
   cluster.old_primaries = find_old_primaries(view);
   cluster.authentication = summarize_authentication(nodes);
   cluster.balancers = assessment.balancers;
+  cluster.no_balancer = describe_lack_of_balancer(nodes);
   cluster.steps = make_steps(assessment.next_steps());
 
   std::map<std::string, std::vector<Cluster_Node>> sites;

@@ -79,7 +79,8 @@ void cluster_fields(Fields& f, Cluster_Status& cluster) {
   if (!f.writes() || !cluster.claimants.empty()) f("claimants", cluster.claimants);
   verdict_fields(f, cluster.verdict);
   f("oldPrimaries", cluster.old_primaries)("authentication", cluster.authentication);
-  f("loadBalancers", cluster.balancers)("steps", cluster.steps);
+  f("loadBalancers", cluster.balancers)("noLoadBalancer", cluster.no_balancer);
+  f("steps", cluster.steps);
   f("collectionSeconds", cluster.collection_time);
 }
 

@@ -30,6 +30,7 @@ std::optional<Load_Balancer> Load_Balancers::checked(const Request& check, Check
   if (!state && is_interactive_or_script(check.user_agent)) return std::nullopt;
   const Key key{check.client_address, state ? state->balancer + " " + state->server : request};
   const Mutex_Lock lock(mutex_);
+  last_check_ = now;
   if (!entries_.contains(key) && !make_room(check.client_address, now)) return std::nullopt;
   Entry& entry = entries_[key];
   entry.address = check.client_address;
@@ -150,6 +151,11 @@ std::vector<Load_Balancer> Load_Balancers::list(Time now) const {
   }
   std::ranges::stable_sort(known, {}, &Load_Balancer::first_check);
   return known;
+}
+
+std::optional<Time> Load_Balancers::last_check() const {
+  const Mutex_Lock lock(mutex_);
+  return last_check_;
 }
 
 }  // namespace primgr

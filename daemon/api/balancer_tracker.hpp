@@ -15,6 +15,8 @@
 // - He can say that he has dropped the Primary, once in drop_interval for each name. Each name has
 //   its own list of these, so he displaces nothing of a real load balancer or of the node's
 //   history.
+// - With a single check, he keeps --status from saying for some seconds that no load balancer
+// checks.
 //
 // What a client says that waits no longer is old, and does not count (Request::abandoned): HAProxy
 // gives a check up after its timeout, and this process may have been stopped meanwhile.
@@ -56,6 +58,9 @@ class Load_Balancers {
   // come is the first, so that nobody who comes later hides him where only some are shown.
   std::vector<Load_Balancer> list(Time now) const;
 
+  // The time of the last check, also of a client that is not listed yet. None: there was none.
+  std::optional<Time> last_check() const;
+
  private:
   // The address; and the names of the balancer and the server, or the request if there are none.
   using Key = std::pair<std::string, std::string>;
@@ -78,6 +83,7 @@ class Load_Balancers {
   const Time least_time_;
   mutable Mutex mutex_;
   std::map<Key, Entry> entries_ GUARDED_BY(mutex_);
+  std::optional<Time> last_check_ GUARDED_BY(mutex_);
 };
 
 }  // namespace primgr

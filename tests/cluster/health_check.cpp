@@ -85,6 +85,30 @@ TEST_CASE("a repmgr that finds no pg_ctl degrades a cluster in which a standby h
   CHECK(count(nodes.screen(), "pg_ctl") == 0);
 }
 
+TEST_CASE("--status says that no load balancer checks the nodes, as far as they have seen that") {
+  Unmanaged_Nodes nodes;
+  for (Json& document : nodes.documents)
+    document["uncheckedSeconds"] = document["uptimeSeconds"] = 40;
+  nodes.at(2)["uncheckedSeconds"] = 25;
+  CHECK(nodes.screen().starts_with("HEALTHY"));
+  CHECK(count(nodes.screen(), "In the last 25.0 s, no load balancer has checked any node.") == 1);
+
+  SUBCASE("one has just begun, and is not listed yet") {
+    nodes.at(3)["uncheckedSeconds"] = 0.2;
+  }
+  SUBCASE("one checks seldom") {
+    nodes.at(2)["loadBalancers"] = {{{"intervalSeconds", 30}, {"ageSeconds", 25}}};
+  }
+  SUBCASE("the daemons have just restarted") {
+    for (Json& document : nodes.documents)
+      document["uncheckedSeconds"] = document["uptimeSeconds"] = 1;
+  }
+  SUBCASE("a daemon is of an older version") {
+    nodes.at(1).erase("uncheckedSeconds");
+  }
+  CHECK(count(nodes.screen(), "no load balancer") == 0);
+}
+
 TEST_CASE("an unsafe check interval is the first step") {
   Unmanaged_Nodes nodes;
   nodes.set_user_timeout(0);

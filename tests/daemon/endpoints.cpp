@@ -549,6 +549,21 @@ TEST_CASE("/node tells for how long a node that does not know its last lease giv
   CHECK(wait_of(restarted).is_null());
 }
 
+TEST_CASE("/node tells of the first check of a load balancer, and of none by a person or a peer") {
+  World world;
+  const Served served(world);
+  const auto was_checked = [&] {
+    Json node = Json::parse(served.ask("GET", "/node").body);
+    CHECK(node["loadBalancers"].empty());
+    return node["uncheckedSeconds"] != node["uptimeSeconds"];
+  };
+  served.ask("GET", "/state", "User-Agent: curl/7.88.1\r\n");
+  served.ask("GET", "/state?node=n2");
+  CHECK_FALSE(was_checked());
+  served.ask("OPTIONS", "/state");
+  CHECK(was_checked());
+}
+
 TEST_CASE("/node and /metrics read repmgr.conf every three seconds at most") {
   const State_Folder folder;
   const std::string path = folder.path("repmgr.conf");

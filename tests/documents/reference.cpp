@@ -392,6 +392,7 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
   Site_Failover& failover = with_alternative.sites.at(0).failover;
   failover.loss = failover.veto = failover.caveat = "n2 lacks WAL";
   failover.loss_bytes = 1;
+  with_alternative.no_balancer = "No check has come.";
   with_alternative.steps =
       make_steps(or_else({{Repair::start, told, "Start it."}}, "If it does not start",
                          {{Repair::clone, told, primary, "Clone it."}}));
