@@ -46,6 +46,7 @@ struct Advice {
   bool with_yes = false;                     // the command has --yes
   bool is_overdue = false;                   // it was a wait, whose deadline has passed
   std::vector<std::string> lost;             // the arguments of Repair::declare_lost
+  std::string timeouts_in;                   // as in Step
   std::shared_ptr<const Node_Status> owned;  // `on`, if that node is not registered
 };
 

@@ -128,7 +128,9 @@ Advices find_repairs_for(const Cluster_View& view, const Node_Status& node) {
   const auto add = [&](const Advices& advices) {
     for (const Advice& advice : advices) {
       const bool is_here = names_equal(advice.on->row.name, node.row.name);
-      if (is_here && find_repair(advice.repair)) repairs.push_back(advice);
+      // The repair alone would not add the timeouts.
+      if (is_here && find_repair(advice.repair) && advice.timeouts_in.empty())
+        repairs.push_back(advice);
     }
   };
   add(most_urgent(view));

@@ -7,6 +7,7 @@
 #include "cluster/advice/situations.hpp"
 #include "cluster/advice/steps.hpp"
 #include "cluster/advice/succession.hpp"
+#include "cluster/advice/time_limits.hpp"
 #include "cluster/failover/following.hpp"
 
 namespace primgr {
@@ -24,9 +25,10 @@ struct Prerequisite {
 };
 
 constexpr std::string_view add_time_limits =
-    "Add `keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=3000` to conninfo in "
-    "repmgr.conf there, and run `repmgr primary register --force` or `repmgr standby register "
-    "--force`, on a cascading standby with --upstream-node-id. Then restart repmgrd on every node.";
+    "On each node, the primary first, add `keepalives_idle=1 keepalives_interval=1 "
+    "tcp_user_timeout=3000` to conninfo in repmgr.conf, and run `primgr --repair restart-repmgrd` "
+    "and `primgr --repair register` as root.";
+static_assert(add_time_limits.find(conninfo_timeouts) != std::string_view::npos);
 
 // Its repmgrd watches the upstream, so it is in no election. The daemon reads that every 2 s.
 bool has_stale_notice(const Node_Status& node) {
@@ -224,8 +226,9 @@ Advices situations::missing_prerequisite(const Cluster_View& view) {
     // What needs a restart of PostgreSQL is listed as a problem, but is never the next step.
     if (found.empty() || prerequisite.repair == Repair::by_hand) continue;
     if (is_left_to_operator(prerequisite, found)) {
-      return {Advice(Repair::by_hand, *found.front(), "{value}")
-                  .with_value(describe_with_remedy(prerequisite, found))};
+      const std::string why = describe_with_remedy(prerequisite, found);
+      if (prerequisite.by_hand == add_time_limits) return advise_time_limits(view, why);
+      return {Advice(Repair::by_hand, *found.front(), "{value}").with_value(why)};
     }
     Advices advices = repeat_on_each(prerequisite.repair, found, prerequisite.problem);
     if (prerequisite.repair == Repair::unpause_repmgrd) return {advices.front()};  // for all nodes

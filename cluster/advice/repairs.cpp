@@ -24,6 +24,11 @@ bool accepts_count(Targets targets, std::size_t count) {
   return false;
 }
 
+bool is_plain_conf_path(std::string_view path) {
+  return path.ends_with(".conf") && is_word(path, "_-./") &&
+         path.find("..") == std::string_view::npos;
+}
+
 }  // namespace
 
 const Repair_Definition* find_repair(Repair repair) {
@@ -41,8 +46,11 @@ bool is_plain_name(std::string_view name) {
 }
 
 bool is_system_config(std::string_view path) {
-  return path.starts_with("/etc/primgr") && path.ends_with(".conf") && is_word(path, "_-./") &&
-         path.find("..") == std::string_view::npos;
+  return path.starts_with("/etc/primgr") && is_plain_conf_path(path);
+}
+
+bool is_system_repmgr_conf(std::string_view path) {
+  return path.starts_with("/etc/repmgr") && is_plain_conf_path(path);
 }
 
 Address parse_server_address(const std::string& text) {
@@ -71,6 +79,16 @@ std::string build_command(const Repair_Definition& repair, const std::vector<std
   // To a shell, the brackets of an IPv6 address are a pattern.
   if (!address.empty()) command += address.starts_with('[') ? " '" + address + "'" : " " + address;
   return config.empty() ? command : command + " --config " + config;
+}
+
+std::string build_timeouts_command(const std::string& repmgr_conf, const std::string& config) {
+  const std::string restart = build_command(*find_repair(Repair::restart_repmgrd), {}, "", config);
+  if (restart.empty() || !is_system_repmgr_conf(repmgr_conf)) return {};
+  const std::string edit = "sed -i \"/keepalives/b; /^conninfo/s/'/'" +
+                           std::string(conninfo_timeouts) + " /\" " + repmgr_conf;
+  // A repmgrd without a unit has to be restarted by hand, which must not prevent the registration.
+  return edit + " && " + restart + "; " +
+         build_command(*find_repair(Repair::register_node), {}, "", config);
 }
 
 }  // namespace primgr

@@ -1,7 +1,7 @@
 // The fixed list of what an operator can be advised to do, and the command line of each entry.
 //
 // A command is always built from this list by the program that shows it. Other hosts contribute
-// only node names, an address and the path of a configuration file, each in a strict pattern.
+// only node names, an address and the paths of configuration files, each in a strict pattern.
 
 #pragma once
 
@@ -182,6 +182,9 @@ bool is_plain_name(std::string_view name);
 // a file in a directory of such a name.
 bool is_system_config(std::string_view path);
 
+// The same for repmgr.conf: /etc/repmgr*.conf, or a file in a directory of such a name.
+bool is_system_repmgr_conf(std::string_view path);
+
 // The HOST[:PORT] that may follow the node of a repair that takes_address(): one plain host name or
 // IP address. Throws Input_Error for any other text.
 Address parse_server_address(const std::string& text);
@@ -192,5 +195,12 @@ bool is_server_address(const std::string& text);
 // patterns.
 std::string build_command(const Repair_Definition& repair, const std::vector<std::string>& targets,
                           const std::string& address, const std::string& config);
+
+inline constexpr std::string_view conninfo_timeouts =
+    "keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=3000";
+
+// The command line that adds these to a plain conninfo (Conf_Notes::has_plain_conninfo), restarts
+// repmgrd and registers the node. It can be repeated. Empty if a path does not fit its pattern.
+std::string build_timeouts_command(const std::string& repmgr_conf, const std::string& config);
 
 }  // namespace primgr

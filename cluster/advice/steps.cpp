@@ -7,18 +7,25 @@ namespace primgr {
 
 namespace {
 
+// Empty if a part of the step does not fit its pattern.
+std::string build_step_command(const Repair_Definition& repair, const Step& step) {
+  if (step.timeouts_in.empty())
+    return build_command(repair, step.targets, step.address, step.config);
+  if (repair.repair != Repair::register_node) return {};
+  return build_timeouts_command(step.timeouts_in, step.config);
+}
+
 // Fills in the command. Without a safe one, leaves only the sentences and returns false.
 bool add_command(Step& step) {
   const Repair_Definition* repair = find_repair(step.repair);
   const bool has_prompt = is_plain_name(step.node) && is_word(step.user, "_-");
-  step.command =
-      repair && has_prompt ? build_command(*repair, step.targets, step.address, step.config) : "";
+  step.command = repair && has_prompt ? build_step_command(*repair, step) : "";
   if (!step.command.empty()) {
     if (step.yes && repair->is_planned_on_host()) step.command += " --yes";
     return true;
   }
   step.yes = false;
-  step.node = step.user = step.repair = step.address = step.config = "";
+  step.node = step.user = step.repair = step.address = step.config = step.timeouts_in = "";
   step.targets.clear();
   return false;
 }
@@ -78,6 +85,7 @@ Step make_step(const Advice& advice) {
     if (!address) add_sentence("Add the HOST:PORT of PostgreSQL on {other} after its name.");
   }
   step.yes = advice.with_yes;
+  step.timeouts_in = advice.timeouts_in;
   if (is_system_config(node.config_file)) {
     step.config = node.config_file;
   } else if (!node.config_file.empty()) {

@@ -23,6 +23,8 @@ struct Step {
   std::string address;               // HOST[:PORT] of the target's server; empty: none
   bool yes = false;                  // the command has --yes
   std::string config;                // the argument of --config; empty: none
+  // The repmgr.conf to which the command first adds conninfo_timeouts; empty: none.
+  std::string timeouts_in;
 
   std::string why;
   std::string risk;         // what can be lost; empty: nothing

@@ -4,6 +4,7 @@
 
 #include "cluster/advice/diagnosis.hpp"
 #include "cluster/advice/steps.hpp"
+#include "cluster/advice/time_limits.hpp"
 
 namespace primgr {
 
@@ -97,6 +98,8 @@ Verdict judge_repair(const Cluster_View& view, const Node_Status& self, Repair r
   for (const Advice& advice : find_repairs_for(view, self)) {
     if (advice.repair == repair && (!other || advice.other == other)) return {advice, {}};
   }
+  if (!other && is_due_for_time_limits(view, self, repair))
+    return {Advice(repair, self, "Put the timeouts in the conninfo of {node} into effect."), {}};
   if (other && makes_standby(repair) && has_unfinished_attachment(view, self, *other)) {
     return {Advice(Repair::follow, self, *other,
                    "{node} is streaming from {other} already. Do what remains."),

@@ -196,6 +196,7 @@ void fields(Fields& f, Conf_Notes& conf) {
   f("findsRewind", conf.finds_rewind)("lacksPgCtl", conf.lacks_pg_ctl);
   f("hiddenFromCommands", conf.is_hidden_from_commands);
   f("fallbackAroundScript", conf.has_fallback_around_script);
+  f("plainConninfo", conf.has_plain_conninfo);
   f("lacksFollowFallback", conf.lacks_follow_fallback)("changedSeconds", conf.changed);
   f("refused", conf.refused)("noData", conf.no_data)("noSpace", conf.no_space);
   f("stalePidFile", conf.stale_pid_file)("maxLossBytes", conf.max_loss);

@@ -37,6 +37,8 @@ struct Conf_Notes {
   bool is_hidden_from_commands = false;  // only repmgr.nodes has its path, which no command trusts
   bool lacks_follow_fallback = false;    // for that reason, or follow_command runs only repmgr
   bool has_fallback_around_script = false;
+  // build_timeouts_command() is right for this file, whose path is not from repmgr.nodes.
+  bool has_plain_conninfo = false;
 };
 
 // The last `primgr --repair` on its host, if that has failed recently.

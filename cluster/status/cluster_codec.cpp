@@ -14,7 +14,8 @@ void fields(Fields& f, Step& step) {
   f("node", step.node)("user", step.user)("command", step.command)("why", step.why);
   f("risk", step.risk)("when", step.when)("repair", step.repair);
   f.known("targets", has_targets, step.targets).known("yes", has_command, step.yes);
-  f("address", step.address)("config", step.config)("overdue", step.is_overdue);
+  f("address", step.address)("config", step.config)("timeoutsIn", step.timeouts_in);
+  f("overdue", step.is_overdue);
   if (!f.writes()) rebuild_command(step);
 }
 

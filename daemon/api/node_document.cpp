@@ -12,6 +12,7 @@
 #include "base/file.hpp"
 #include "base/text.hpp"
 #include "cluster/advice/guesses.hpp"
+#include "cluster/advice/repairs.hpp"
 #include "cluster/reports/fields.hpp"
 #include "config/installation.hpp"
 #include "config/repmgr_conf.hpp"
@@ -67,6 +68,23 @@ Conf_Notes read_notes(const std::string& path, const Repmgr_Conf& conf) {
   return notes;
 }
 
+// Whether this file itself sets conninfo, to keywords and values in quotes, with exactly our
+// timeouts or with none. sed would replace a link with a file.
+bool has_plain_conninfo(const std::string& path, const Repmgr_Conf& conf) {
+  const auto source = conf.files.find("conninfo");
+  if (source == conf.files.end() || source->second != path || std::filesystem::is_symlink(path))
+    return false;
+  std::string line;  // the last one counts
+  for (const std::string& each : split(read_file(path), '\n')) {
+    if (trimmed(each).starts_with("conninfo")) line = each;
+  }
+  const auto has = [&](std::string_view text) { return line.find(text) != std::string::npos; };
+  const bool is_quoted = line.starts_with("conninfo") && has("'" + conf.conninfo + "'");
+  const bool is_uri = conf.conninfo.starts_with("postgres");
+  return is_quoted && !is_uri &&
+         (has(conninfo_timeouts) || (!has("keepalives") && !has("tcp_user_timeout")));
+}
+
 // Whether a command without repmgr_conf finds this file, a link to it, or a copy.
 bool is_in_usual_place(const std::string& path, const Repmgr_Conf& conf) {
   return std::ranges::any_of(find_repmgr_confs(), [&](const std::string& place) {
@@ -89,6 +107,7 @@ Conf_Notes look_up_conf(Look_Ups<Conf_Notes>& known, const std::string& path, Ti
       const Repmgr_Conf conf = read_repmgr_conf(file);
       notes = read_notes(file, conf);
       notes.is_hidden_from_commands = !is_in_usual_place(file, conf);
+      notes.has_plain_conninfo = has_plain_conninfo(file, conf);
     } catch (const std::exception&) {
       // This user may not read it, or there is no memory. The unit's sandbox hides /home.
       notes.is_hidden_from_commands = file.starts_with("/home/") && find_repmgr_confs().empty();
@@ -107,6 +126,7 @@ std::string conf_path(const Report& report, const Process& process) {
 Conf_Notes find_conf_notes(const Report& report, const Process& process, Time now) try {
   Conf_Notes notes = look_up_conf(process.repmgr_confs, conf_path(report, process), now);
   if (!process.config.repmgr_conf.empty()) notes.is_hidden_from_commands = false;
+  if (process.config.repmgr_conf.empty()) notes.has_plain_conninfo = false;
   if (notes.is_hidden_from_commands) notes.lacks_follow_fallback = true;
   if (!notes.user.empty() || notes.is_hidden_from_commands) return notes;
   const std::string& name = report.self ? report.self->name : report.name;

@@ -2,7 +2,10 @@
 
 #include <doctest/doctest.h>
 
+#include "base/file.hpp"
 #include "cli/status.hpp"
+#include "cluster/advice/time_limits.hpp"
+#include "cluster/guards/guards.hpp"
 #include "cluster/status/assessment.hpp"
 #include "tests/nodes.hpp"
 #include "tests/support.hpp"
@@ -47,6 +50,14 @@ struct Unmanaged_Nodes : Nodes {
   }
 };
 
+struct Nodes_Without_Timeouts : Unmanaged_Nodes {
+  Nodes_Without_Timeouts() {
+    set_user_timeout(0);
+    for (Json& document : documents)
+      document["repmgr"].update({{"conf", "/etc/repmgr/15/repmgr.conf"}, {"plainConninfo", true}});
+  }
+};
+
 }  // namespace
 
 TEST_CASE("a cluster without --setup is healthy without what only repairs need") {
@@ -71,8 +82,79 @@ TEST_CASE("without --setup, a missing timeout is one step with the line to add")
   CHECK(count(screen, "--setup") == 0);
   CHECK(count(screen, "tcp_user_timeout=3000") == 1);
   REQUIRE(nodes.steps().size() == 1);
-  CHECK(count(nodes.next(), "on n1, n2 and n3. Add `") == 1);
+  CHECK(count(nodes.next(), "on n1, n2 and n3. On each node, the primary first, add `") == 1);
   CHECK(count(nodes.next(), "tcp_user_timeout=3000") == 1);
+}
+
+TEST_CASE("the timeouts get a command for each node, in the order in which they read the rows") {
+  Nodes_Without_Timeouts nodes;
+  const auto command = [](const std::string& node) {
+    return "root@" + node +
+           " sed -i \"/keepalives/b; /^conninfo/s/'/'keepalives_idle=1 keepalives_interval=1 "
+           "tcp_user_timeout=3000 /\" /etc/repmgr/15/repmgr.conf && primgr --repair "
+           "restart-repmgrd; primgr --repair register";
+  };
+  CHECK(nodes.steps() == std::vector{command("n1"), command("n2"), command("n3")});
+  CHECK(count(nodes.screen(), "15 minutes") == 1);
+  CHECK(count(nodes.screen(), "other nodes") == 0);
+
+  SUBCASE("a witness does not wait for its copy of the rows") {
+    for (Json& document : nodes.documents) document["nodes"][2]["type"] = "witness";
+    CHECK(nodes.steps() == std::vector{command("n1"), command("n3"), command("n2")});
+  }
+  SUBCASE("a cascading standby comes after its upstream") {
+    for (Json& document : nodes.documents) document["nodes"][1]["upstream"] = 3;
+    const std::vector<Node_Status> told = nodes.told();
+    CHECK(advise_time_limits(Cluster_View(told), "").back().on == &told[1]);
+  }
+  SUBCASE("a standby that has them must read those of the primary") {
+    for (Json& document : nodes.documents) document["nodes"][1]["tcpUserTimeout"] = 3;
+    CHECK(nodes.steps() == std::vector{command("n1"), command("n3"),
+                                       std::string("Restart repmgrd on the other nodes.")});
+  }
+  SUBCASE("a second cluster") {
+    nodes.at(1)["repair"]["config"] = "/etc/primgr/second.conf";
+    CHECK(count(nodes.next(), " --config /etc/primgr/second.conf") == 2);
+  }
+  SUBCASE("the web page has the same edit") {
+    const std::string edit = command("").substr(6, command("").find(" /etc") - 6);
+    CHECK(count(read_file("web/page.html"), edit) == 1);
+  }
+}
+
+TEST_CASE("no command edits a repmgr.conf whose path or conninfo is unusual") {
+  Nodes_Without_Timeouts nodes;
+  Json& repmgr = nodes.at(2)["repmgr"];
+  for (const char* path : {"/etc/shadow", "/etc/repmgr/../ld.so.conf", "/etc/repmgr;reboot .conf",
+                           "/var/lib/pgsql/repmgr.conf"}) {
+    repmgr["conf"] = path;
+    CHECK_MESSAGE(count(nodes.screen(), "root@") == 0, path);
+    const Json step = {
+        {"node", "n1"}, {"user", "root"}, {"repair", "register"}, {"timeoutsIn", path}};
+    CHECK(read_cluster_status({{"steps", {step}}}).steps.at(0).command == "");
+  }
+  repmgr.update({{"conf", "/etc/repmgr.conf"}, {"plainConninfo", false}});
+  CHECK(count(nodes.screen(), "root@") == 0);
+}
+
+TEST_CASE("the repairs that follow the edit are approved until the row has the timeouts") {
+  Nodes_Without_Timeouts nodes;
+  const auto is_approved = [&](Repair repair) {
+    const std::vector<Node_Status> told = nodes.told();
+    const Cluster_View view(told);
+    CHECK_FALSE(find_offer(view, told[0]));  // without the edit, it would change nothing
+    return judge_repair(view, told[1], repair, "").approved.has_value();
+  };
+  CHECK(is_approved(Repair::restart_repmgrd));
+  CHECK(is_approved(Repair::register_node));
+  CHECK_FALSE(is_approved(Repair::promote));
+  SUBCASE("the row has them") {
+    nodes.set_user_timeout(3);
+  }
+  SUBCASE("the node is a second writer") {
+    nodes.writes(2, "Unknown", 0);
+  }
+  CHECK_FALSE(is_approved(Repair::register_node));
 }
 
 TEST_CASE("a repmgr that finds no pg_ctl degrades a cluster in which a standby has to follow") {

@@ -564,6 +564,36 @@ TEST_CASE("/node tells of the first check of a load balancer, and of none by a p
   CHECK(was_checked());
 }
 
+TEST_CASE("/node calls conninfo plain only if the command for the timeouts can edit it") {
+  const State_Folder folder;
+  const auto is_plain = [&](const std::string& line, const std::string& file = "repmgr.conf") {
+    std::ofstream(folder.path("repmgr.conf")) << "node_name=n1\n" << line << "\n";
+    World world;
+    Config config;
+    config.repmgr_conf = folder.path(file);
+    const Served served(world, config);
+    Json repmgr;
+    REQUIRE(eventually(10, [&] {
+      repmgr = Json::parse(served.ask("GET", "/node").body)["repmgr"];
+      return repmgr.contains("user");
+    }));
+    return repmgr["plainConninfo"] == true;
+  };
+  CHECK(is_plain("conninfo='host=n1 user=repmgr'"));
+  CHECK(is_plain("conninfo = 'host=n1'  # the node's own"));
+  CHECK(
+      is_plain("conninfo='keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=3000 host=n1'"));
+  CHECK_FALSE(is_plain("conninfo='postgresql://n1/repmgr?user=repmgr'"));
+  CHECK_FALSE(is_plain("conninfo='host=n1 tcp_user_timeout=0'"));
+  CHECK_FALSE(is_plain("conninfo='host=n1'  # no keepalives"));
+  CHECK_FALSE(is_plain("  conninfo='host=n1'"));
+
+  std::ofstream(folder.path("own.conf")) << "conninfo='host=n1'\n";
+  CHECK_FALSE(is_plain("conninfo='host=n1'\ninclude 'own.conf'"));
+  std::filesystem::create_symlink(folder.path("repmgr.conf"), folder.path("link.conf"));
+  CHECK_FALSE(is_plain("conninfo='host=n1'", "link.conf"));
+}
+
 TEST_CASE("/node and /metrics read repmgr.conf every three seconds at most") {
   const State_Folder folder;
   const std::string path = folder.path("repmgr.conf");

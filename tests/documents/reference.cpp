@@ -399,6 +399,10 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
   reference.check("/cluster", Json::parse(print_cluster_status(with_alternative)));
   with_alternative.steps = make_steps({{Repair::clone, told, primary, "Clone it."}});
   reference.check("/cluster", Json::parse(print_cluster_status(with_alternative)));
+  Advice add_timeouts(Repair::register_node, told, "Add the timeouts.");
+  add_timeouts.timeouts_in = "/etc/repmgr.conf";
+  with_alternative.steps = make_steps(or_else({add_timeouts}, "Then", {add_timeouts}));
+  reference.check("/cluster", Json::parse(print_cluster_status(with_alternative)));
   Voter_Lists lost = held_lists();
   lost.voted = {0, 4, 0, 1};
   World voter{World::named("n2"), {[] { return Grant{}; }, nullptr}, {}, lost};

@@ -10,6 +10,7 @@
 #include "tests/lab/browser.hpp"
 #include "tests/lab/lab.hpp"
 #include "tests/served.hpp"
+#include "tests/settled_nodes.hpp"
 
 using namespace primgr;
 
@@ -274,6 +275,26 @@ void check_order_and_warning(Browser& page) {
 }
 
 }  // namespace
+
+TEST_CASE("the page says that no load balancer checks, and has the commands for the timeouts") {
+  if (!browser_possible("a new installation on the page")) return;
+  Settled_Nodes nodes;
+  for (Json& document : nodes.documents) {
+    document.update(
+        {{"healthCheckOnly", true}, {"uncheckedSeconds", 30}, {"problems", Json::array()}});
+    document["repmgr"].update({{"conf", "/etc/repmgr.conf"}, {"plainConninfo", true}});
+    for (Json& row : document["nodes"]) row["tcpUserTimeout"] = 0;
+  }
+  const Cluster_Status status = nodes.status();
+  World world;
+  const Served served(world);
+  Browser page;
+  page.open("http://127.0.0.1:" + std::to_string(served.port) + "/");
+  page.run("const real = show; show = () => real(" + print_cluster_status(status) + "); return 0");
+  page.shows("#no-balancer", "no load balancer");
+  page.shows("#steps .command code", status.steps.at(0).command);
+  CHECK(status.steps.at(0).command.starts_with("sed "));
+}
 
 TEST_CASE("the page with two primaries, and with hostile answers of peers") {
   if (!browser_possible("hostile peers on the page")) return;
