@@ -134,13 +134,15 @@ fetch_sections() {
 }
 
 # Edits haproxy.cfg as README.md says: removes old_write, and inserts primgr's sections before the first defaults, unless they are there.
+# The section for writes keeps the address and port of old_write.
 replace_write_section() {
-  local file
+  local file old
   file=/proc/$(first_pid lb)/root/etc/haproxy/haproxy.cfg
   ! grep -q '^listen postgres_write' "$file" || return 0
+  old=$(awk '/^[a-z]/ { is_old = ($0 == "listen old_write") } is_old && $1 == "bind" { print $2; exit }' "$file")
   {
     sed '/^defaults/,$d' "$file"
-    cat "$DIR/sections.cfg"
+    sed "s|bind \*:5000\$|bind ${old:-*:5000}|" "$DIR/sections.cfg"
     sed -n '/^defaults/,$p' "$file" | awk '/^[a-z]/ { is_old = ($0 == "listen old_write") } !is_old'
   } >"$DIR/edited.cfg"
   cat "$DIR/edited.cfg" >"$file"

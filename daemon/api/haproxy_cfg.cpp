@@ -197,8 +197,7 @@ int write_port_for(int peer_port) {
 
 // The names and ports that let the sections of several clusters share a file. The name of a
 // variable begins with that of its section. Only a further cluster of a host, which needs a file of
-// its own, gets other ports: README's guard against the operator's old section knows the usual
-// ones.
+// its own, gets other ports: the manual names the usual ones.
 Replacements names_and_ports(int peer_port, const std::string& config_file) {
   const bool is_default = peer_port == Peer_Addresses().port;
   const std::string suffix = is_default ? "" : "_" + std::to_string(peer_port);

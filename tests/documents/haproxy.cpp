@@ -386,13 +386,16 @@ TEST_CASE("the short sections of clusters with different ports share no name and
       CHECK_MESSAGE(taken.insert(name).second, name);
     all += sections;
   }
-  CHECK(count(all, "\nlisten postgres_write\n    bind *:5000\n") == 1);
-  CHECK(count(all, "\nlisten postgres_write_6999\n    bind *:7000\n") == 1);
-  CHECK(count(all, "\nlisten postgres_read_6999\n    bind *:7001\n") == 1);
+  CHECK(count(all, "\nlisten postgres_write\n") == 1);
+  CHECK(count(all, "\n    bind *:5000\n") == 1);
+  CHECK(count(all, "\nlisten postgres_write_6999\n") == 1);
+  CHECK(count(all, "\n    bind *:7000\n") == 1);
+  CHECK(count(all, "\nlisten postgres_read_6999\n") == 1);
+  CHECK(count(all, "\n    bind *:7001\n") == 1);
   CHECK(is_taken(in_own_file(all)));
 }
 
-TEST_CASE("the short sections of a host's first cluster bind the ports that README guards") {
+TEST_CASE("the short sections of a host's first cluster bind the ports that README names") {
   Config config = on_n1();
   config.file = "/etc/primgr.conf";
   config.listen.port = config.peers.port = 8008;

@@ -54,4 +54,4 @@ lab/lab on lb root 'mkdir /etc/haproxy/conf.d && printf "listen old\n    bind :5
 # A node that is down does not end a play that leaves it out.
 lab/lab on n3 root 'systemctl stop ssh && { pkill -x "sshd|sshd-session" || true; }'
 if refusal=$(play --limit n2,lb -e primgr_check=false 2>&1); then exit 1; fi
-[[ $refusal == *conf.d/old.cfg* ]]
+[[ $refusal == *'are bound in /etc/haproxy/conf.d/old.cfg'* ]]

@@ -1,28 +1,32 @@
 #!/bin/bash
-# health_check.sh debian|redhat [witness] [own-role] [first-month]: installs only the health check on a lab of its own, by the commands of
-# README.md and the manual, and follows what --status and --check-cluster print. HAProxy already has a write section, web
+# health_check.sh debian|redhat [witness] [own-role] [own-port] [first-month]: installs only the health check on a lab of its own, by the
+# commands of README.md and the manual, and follows what --status and --check-cluster print. HAProxy already has a write section, web
 # servers and a conf.d. The cluster then goes through a failover, a reboot of all hosts, an upgrade, and --setup. As root, in a built
 # checkout.
 #   witness      the third node is a witness
 #   own-role     before --setup, primgr gets its role by hand
+#   own-port     the older section routes writes on port 5433 of one address, and the operator keeps both
 #   first-month  on the hosts of `lab up --custom`. After the installation come a crash in an open transaction, the rejoin, a switchover
 #                back and a reboot of each role instead, and no acknowledged commit may be lost
 # play: debian
 # play: redhat witness
 # play: debian witness own-role
 # play: redhat witness first-month
+# play: redhat own-port first-month
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/../manual/player.sh"
 
 readonly kind=$1 variant=" ${*:2} "
 
 is() { [[ $variant == *" $1 "* ]]; }
+if is own-port; then readonly write_port=5433; else readonly write_port=5000; fi
+
 mentions_setup_once() { [[ $(grep -o -e --setup <<<"$1" | wc -l) == 1 ]] || fail "--setup is mentioned once in: $1"; }
 has_all_votes() { says n3 'primgr --status' '| 3 of 3 |'; }
 
 # Through HAProxy. Prints the name of the node that has committed.
 write() {
-  on lb root "psql -XAtq -h lb -p 5000 -U app -d postgres -c 'CREATE TABLE IF NOT EXISTS written ()' -c 'INSERT INTO written DEFAULT VALUES' \
+  on lb root "psql -XAtq -h lb -p $write_port -U app -d postgres -c 'CREATE TABLE IF NOT EXISTS written ()' -c 'INSERT INTO written DEFAULT VALUES' \
     -c \"SELECT 'n' || split_part(host(inet_server_addr()), '.', 4)\" -v ON_ERROR_STOP=1"
 }
 writes_go_to() { [[ $(write 2>/dev/null) == "$1" ]]; }
@@ -47,6 +51,7 @@ bring_up() {
   # Debian's and PGDG's packages do not put pg_ctl into the PATH, but this machine may have it there.
   for node in "${nodes[@]}"; do on "$node" root 'rm -f /usr/local/bin/pg_ctl'; done
   lab/lab run-own-services conf.d
+  ! is own-port || must lb root "sed -i 's/bind \*:5000/bind lb:$write_port/' /etc/haproxy/haproxy.cfg && systemctl restart haproxy"
 }
 
 web_answers() { says lb "curl -s -o /dev/null -w '%{http_code}' http://lb:8090$1" "$2"; }
@@ -57,15 +62,15 @@ check_web() {
 }
 
 # The manual's command.
-count_listeners() { on lb root "$(commands_of doc/loadbalancer.md 'Two sections on one port' | cut -d '#' -f 2-)" | wc -l; }
+count_listeners() { on lb root "$(commands_of doc/loadbalancer.md 'Two sections on one port' | cut -d '#' -f 2- | sed "s/5000/$write_port/")" | wc -l; }
 
-# refuses_second_listener FILE BIND: README's commands name a section that was left in that file, and do not restart HAProxy.
+# refuses_second_listener FILE BIND: README's commands report a section that was left in that file, and do not restart HAProxy.
 refuses_second_listener() {
   local file=/etc/haproxy/$1 before output
   before=$(on lb root 'systemctl show -P MainPID haproxy')
   on lb root "printf '%s\n' 'listen forgotten' '    bind $2' >>$file"
   ! output=$(lab/lab install-health-check 2>&1) || fail "README's commands refuse a second listener in $1"
-  [[ $output == *"$1:    bind $2"* ]] || fail "README's commands name the listener in $1: $output"
+  [[ $output == *"two binds on port $write_port"* ]] || fail "README's commands say why they stop: $output"
   [[ $(on lb root 'systemctl show -P MainPID haproxy') == "$before" ]] || fail 'HAProxy is not restarted'
   on lb root "sed -i '/^listen forgotten/,\$d' $file"
 }
@@ -78,14 +83,15 @@ has_reloaded() {
 install_health_check() {
   local before
   before=$(fingerprint)
-  await 'the older section routes writes' says lb "psql -XAt -h lb -p 5000 -U app -d postgres -c 'SELECT 6 * 7'" 42
+  await 'the older section routes writes' says lb "psql -XAt -h lb -p $write_port -U app -d postgres -c 'SELECT 6 * 7'" 42
   check_web
-  refuses_second_listener haproxy.cfg '*:5000'
-  refuses_second_listener conf.d/forgotten.cfg '127.0.0.1:5432,:5000 # both'
+  refuses_second_listener haproxy.cfg "*:$write_port"
+  refuses_second_listener conf.d/forgotten.cfg ":$write_port,127.0.0.1:5432 # both"
+  await '--status says that nothing uses primgr' says n2 'primgr --status' 'no load balancer has checked'
   # Neither a backup nor a comment is a listener.
-  on lb root "cd /etc/haproxy && cp haproxy.cfg haproxy.cfg.bak && echo '#   bind *:5000' >>haproxy.cfg"
+  on lb root "cd /etc/haproxy && cp haproxy.cfg haproxy.cfg.bak && echo '#   bind *:$write_port' >>haproxy.cfg"
   lab/lab install-health-check >/dev/null
-  [[ $(count_listeners) == 1 ]] || fail 'one section listens on port 5000'
+  [[ $(count_listeners) == 1 ]] || fail "one section listens on port $write_port"
   check_web
   await 'all nodes vote' has_all_votes
   expect_timing
@@ -94,6 +100,7 @@ install_health_check() {
   await 'repmgrd has read the fallback' has_reloaded n2
   ! says lb 'haproxy -c -f /etc/haproxy/haproxy.cfg' WARNING || fail 'HAProxy has no warning'
   await 'HAProxy sends writes to n1' writes_go_to n1
+  ! says n2 'primgr --status' 'no load balancer has checked' || fail '--status knows of HAProxy at once'
 }
 
 # README's line for scripts lets a job run on the primary alone.
@@ -127,18 +134,16 @@ add_bindir() {
 }
 
 add_time_limits() {
-  local screen limits node role
+  local screen before prompt command node
   await 'the missing timeout is the next step' says n1 'primgr --status | grep ^Next' tcp_user_timeout
   screen=$(on n1 root 'primgr --status')
   [[ $screen != *--setup* ]] || fail "--status does not recommend --setup: $screen"
-  limits=$(grep ^Next <<<"$screen" | cut -d '`' -f 2)
-  for node in "${nodes[@]}"; do
-    [[ $node != n3 ]] || ! is witness || continue
-    if [[ $node == n1 ]]; then role=primary; else role=standby; fi
-    on "$node" root "sed -i \"/^conninfo/s/'$/ $limits'/\" $conf"
-    on "$node" postgres "$pgbin/repmgr -f $conf -q $role register --force --wait-sync=30" 2>/dev/null
-  done
-  for node in "${nodes[@]}"; do restart_repmgrd "$node"; done
+  before=$(starts_of_repmgrd)
+  while read -r prompt command; do
+    node=${prompt#root@}
+    must "${node%#}" root "$command"
+  done < <(grep '^    root@' <<<"$screen")
+  await 'repmgrd has started again on every node' has_started_after "$((before + ${#nodes[@]} - 1))"
   await 'the cluster is HEALTHY' says n1 'primgr --status' HEALTHY
   says n1 'primgr --status' 'not rehearsed' || fail 'the failover is said not to be rehearsed'
 }
@@ -196,7 +201,7 @@ reboot_all() {
 # A client that connects for each write, and counts in /run/writes those that succeed and those that fail.
 start_writer() {
   on lb root "systemd-run -q --unit writer --property RuntimeMaxSec=600 sh -c 'while :; do
-    psql -Xq -h lb -p 5000 -U app -d postgres -c \"INSERT INTO written DEFAULT VALUES\" && echo ok; sleep 0.05; done >/run/writes 2>&1'"
+    psql -Xq -h lb -p $write_port -U app -d postgres -c \"INSERT INTO written DEFAULT VALUES\" && echo ok; sleep 0.05; done >/run/writes 2>&1'"
 }
 
 stop_writer() {
@@ -265,13 +270,13 @@ set_up() {
 }
 
 # leave_open STATEMENT: in a transaction of a client.
-leave_open() { on lb root "setsid psql -X -h lb -p 5000 -U app postgres -c ${1@Q}'; SELECT pg_sleep(300)' &>/dev/null &"; }
+leave_open() { on lb root "setsid psql -X -h lb -p $write_port -U app postgres -c ${1@Q}'; SELECT pg_sleep(300)' &>/dev/null &"; }
 
 holds() { [[ $(sql "$primary" "SELECT $1") == t ]]; }
 
 # The WAL of the standbys then nearly always ends within a record. Any commit would complete it, so the client has to wait for a lock.
 crash_in_bulk_load() {
-  lab/lab write 'CREATE TABLE bulk (line text)'
+  sql n1 'SET ROLE app; CREATE TABLE bulk (line text)'
   leave_open 'LOCK commits IN SHARE MODE'
   await 'the client waits' holds "granted FROM pg_locks WHERE relation = 'commits'::regclass AND mode = 'ShareLock'"
   await 'the standbys have its commits' has_replicated "$(sql n1 'SELECT pg_current_wal_flush_lsn()')"
@@ -331,7 +336,7 @@ reboot_follower() {
 
 live_first_month() {
   level=health-check primary=n1
-  start_client
+  start_client "host=lb port=$write_port"
   step 'a crash in an open transaction, and the return of the old primary'
   fail_over crash_in_bulk_load
   live_through 'the rejoin' rejoin_as_printed

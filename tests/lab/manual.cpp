@@ -36,7 +36,7 @@ TEST_CASE("the installation of haproxy.cfg backs up the old file and installs no
              ">/etc/haproxy/conf.d/old.cfg");
   const Ran refused = hosts.run("lb", "root", install.text);
   CHECK(refused.status != 0);
-  CHECK(count(refused.output, "conf.d/old.cfg") == 1);
+  CHECK(count(refused.output, "primgr needs this port: conf.d/old.cfg") == 1);
   CHECK(is_own("haproxy.cfg"));
   hosts.must("lb", "root", "rm /etc/haproxy/conf.d/old.cfg");
 
@@ -52,7 +52,8 @@ TEST_CASE("the installation of haproxy.cfg backs up the old file and installs no
 // make check-health-check runs the other variants of the script.
 TEST_CASE("README's health check lives through a first month, and loses no commit") {
   if (!hosts_possible("README's health check")) return;
-  const Ran ran = shell(lab_variables() + " tests/lab/health_check.sh debian first-month 2>&1");
+  const Ran ran =
+      shell(lab_variables() + " tests/lab/health_check.sh debian own-port first-month 2>&1");
   CHECK_MESSAGE(ran.status == 0, ran.output);
 }
 

@@ -32,7 +32,7 @@
   when: primgr_selinux.rc == 0 and primgr_selinux.stdout.endswith('off')
 
 # Red Hat's unit also reads conf.d. HAProxy's own validation does not notice two sections on one port.
-- name: Make sure that no file in conf.d binds port 5000 or 5001
+- name: Find the files that bind port 5000 or 5001
   ansible.builtin.find:
     paths: "{{ primgr_haproxy_file | dirname }}"
     recurse: true
@@ -40,7 +40,16 @@
     patterns: "*.cfg"
     contains: '\s*bind\s[^#]*:500[01]\b'
   register: primgr_listeners
-  failed_when: primgr_listeners.files | selectattr('path', 'search', '/conf\.d/') | list | length > 0
+
+- name: Make sure that none of them is in conf.d
+  ansible.builtin.assert:
+    that: primgr_rivals | length == 0
+    fail_msg: >-
+      primgr needs the ports 5000 and 5001, but they are bound in {{ primgr_rivals | join(', ') }}. Remove that section, or it
+      can still send clients to an old primary.
+    quiet: true
+  vars:
+    primgr_rivals: "{{ primgr_listeners.files | map(attribute='path') | select('search', '/conf[.]d/') | list }}"
 
 # After a reload, a process that runs another file would keep its sessions without health checks.
 - name: Find out whether the present haproxy.cfg closes the write sessions at a reload
