@@ -14,6 +14,7 @@ namespace {
 
 // A server archives its new timeline as soon as it is promoted, with or without a quorum. Without a
 // restore_command, the next promotion does not see that history file, and takes the same number.
+// A standby that has followed this node needs the file for its own rejoin, to find the fork.
 // REQUIRES: the fork is known.
 void note_abandoned_timeline(const Repair_Context& context, Plan& plan) {
   const int own = context.evidence.self.timeline;
@@ -21,6 +22,7 @@ void note_abandoned_timeline(const Repair_Context& context, Plan& plan) {
   if (own <= primarys || read_archive_command(context.host).empty()) return;
   plan.note("The archive may have the abandoned timeline " + std::to_string(own) +
             ", which a restore follows by default, and which can stop the next primary's archiver. "
+            "First rejoin any other node on that timeline. "
             "Before the next promotion, but never after it, move " +
             describe_archive_cleanup(history_file_name(primarys + 1), primarys) +
             " that has them. Until then, restore with recovery_target_timeline = " +

@@ -735,7 +735,9 @@ TEST_CASE("a repair that abandons a timeline names the files that must leave the
   scene.settings["archive_command"] = "save %p";
   scene.servers["n1"].timeline = 3;
   scene.servers["n1"].ancestors = {{1, 0x5000}, {2, 0x6000}};
+  // A standby that has followed this node cannot be rewound without its history file.
   std::string expected =
+      "First rejoin any other node on that timeline. "
       "Before the next promotion, but never after it, move 00000003.history, any later history "
       "file, the WAL of these timelines, and 00000002*.partial out of the archive.";
   SUBCASE("it branches off the primary's timeline") {}
