@@ -54,6 +54,17 @@ void complete_rewind(const std::filesystem::path& data, const Rewind_Data& rewin
   }
 }
 
+// Before version 16, pg_rewind takes the timeline of the last checkpoint for that of the server. So
+// it succeeds without a change on a standby that has replayed a newer timeline, but no checkpoint
+// of it.
+bool has_skipped_rewind(const Host& host, const Rewind_Data& rewind) {
+  const Postgres& postgres = host.postgres;
+  if (!rewind.fork || host.file(postgres.owner, postgres.data_directory + "/backup_label").exists)
+    return false;
+  const std::optional<Control_Data> control = read_control_data(host);
+  return control && control->replayed > rewind.fork->position;
+}
+
 // The oldest segment leaves first. So after an interruption, the server either has all WAL since
 // its checkpoint or does not start, and a repeated repair moves the rest.
 void move_kept_wal(const std::filesystem::path& wal, const Move_Kept_Wal& move) {
@@ -118,8 +129,10 @@ void perform(const Host& host, const Rewind_Data& rewind) {
     files.set_stage(Rewind_Stage::rewinding);
     return Strings{std::to_string(files.fingerprint())};
   });
-  const Program_Result result = run_while_working(host.postgres.owner, rewind.run.arguments,
-                                                  rewind.run.environment, longest_stall);
+  Program_Result result = run_while_working(host.postgres.owner, rewind.run.arguments,
+                                            rewind.run.environment, longest_stall);
+  if (result.succeeded() && has_skipped_rewind(host, rewind))
+    result.error = "it has changed nothing, although this server has replayed diverged WAL";
   do_with_stopped_server(host, [&](const Rewind_Files& files) {
     if (result.succeeded()) complete_rewind(data, rewind, files);
     if (result.succeeded() || std::to_string(files.fingerprint()) == before.at(0)) {
