@@ -1,6 +1,5 @@
 #include "cli/installation_probes.hpp"
 
-#include <algorithm>
 #include <filesystem>
 #include <future>
 #include <nlohmann/json.hpp>
@@ -141,7 +140,7 @@ std::optional<Timing> ask_own_timing(const ops::Host& host) {
 
 std::string describe_traffic_at_stake(const ops::Host& host) {
   const ops::Strings consequence = read_own_status(host, [](const Node_Status& status) {
-    if (std::ranges::none_of(status.balancers, &Load_Balancer::is_recent)) return ops::Strings();
+    if (!status.is_checked()) return ops::Strings();
     return ops::Strings{
         status.is_primary()
             ? "all writes through it stop, because this is the primary"
