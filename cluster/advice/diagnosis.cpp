@@ -8,6 +8,7 @@
 #include "cluster/advice/routing.hpp"
 #include "cluster/advice/situations.hpp"
 #include "cluster/advice/succession.hpp"
+#include "cluster/advice/time_limits.hpp"
 #include "cluster/advice/waits.hpp"
 
 namespace primgr {
@@ -138,6 +139,13 @@ Advices find_repairs_for(const Cluster_View& view, const Node_Status& node) {
   if (find_failed_guess(node) != Guess::none) return repairs;
   add(situations::reattach(view, node));
   for (const Situation situation : by_urgency) add(situation(view));
+  // As a due repair, it ends only when the daemon reports the new row, which the command of the
+  // next node needs. Its condition keeps it from being offered.
+  if (is_due_for_time_limits(view, node, Repair::register_node) &&
+      !find_upstream_without_time_limits(view, node)) {
+    repairs.emplace_back(Repair::register_node, node, apply_time_limits);
+    repairs.back().when = "If repmgr.conf has them";
+  }
   return repairs;
 }
 

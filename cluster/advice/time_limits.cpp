@@ -29,6 +29,19 @@ bool can_be_edited(const Node_Status* node) {
   return node->conf.has_plain_conninfo && is_system_repmgr_conf(node->conf_path);
 }
 
+bool is_in_its_role(const Cluster_View& view, const Node_Status& node) {
+  return &node == view.primary || (node.is_standby() && node.lag.streaming) ||
+         (node.is_witness() && node.is_up());
+}
+
+// The node that its repmgrd watches; null: none.
+const Node_Status* find_watched_node(const Cluster_View& view, const Node_Status& node) {
+  if (&node == view.primary) return nullptr;
+  const auto upstream = std::ranges::find_if(
+      view.all, [&](const Node_Status& other) { return other.row.id == node.row.upstream; });
+  return upstream == view.all.end() ? view.primary : &*upstream;
+}
+
 }  // namespace
 
 Advices advise_time_limits(const Cluster_View& view, const std::string& why) {
@@ -51,9 +64,16 @@ Advices advise_time_limits(const Cluster_View& view, const std::string& why) {
 
 bool is_due_for_time_limits(const Cluster_View& view, const Node_Status& node, Repair repair) {
   if (repair != Repair::restart_repmgrd && repair != Repair::register_node) return false;
-  const bool is_in_its_role = &node == view.primary || (node.is_standby() && node.lag.streaming) ||
-                              (node.is_witness() && node.is_up());
-  return view.primary && is_in_its_role && lacks_time_limits(node);
+  if (!view.primary || view.lacks_wal == view.primary) return false;
+  const Node_Status* upstream = find_watched_node(view, node);
+  return lacks_time_limits(node) && is_in_its_role(view, node) &&
+         (!upstream || is_in_its_role(view, *upstream));
+}
+
+const Node_Status* find_upstream_without_time_limits(const Cluster_View& view,
+                                                     const Node_Status& node) {
+  const Node_Status* upstream = find_watched_node(view, node);
+  return upstream && lacks_time_limits(*upstream) ? upstream : nullptr;
 }
 
 }  // namespace primgr

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "cluster/advice/advice.hpp"
 #include "cluster/advice/cluster_view.hpp"
@@ -15,7 +16,16 @@ namespace primgr {
 // not edit some node's repmgr.conf, there is only that text.
 Advices advise_time_limits(const Cluster_View& view, const std::string& why);
 
+// The reason of the repairs in such a command.
+inline constexpr std::string_view apply_time_limits =
+    "Put the timeouts in the conninfo of {node} into effect.";
+
 // Whether that repair is a part of such a command for this node.
 bool is_due_for_time_limits(const Cluster_View& view, const Node_Status& node, Repair repair);
+
+// The upstream whose command must come first; null: none. If the node registered now, its advice
+// would end while its repmgrd keeps the old conninfo of that upstream.
+const Node_Status* find_upstream_without_time_limits(const Cluster_View& view,
+                                                     const Node_Status& node);
 
 }  // namespace primgr

@@ -63,6 +63,7 @@ bool has_unfinished_attachment(const Cluster_View& view, const Node_Status& self
                                const Node_Status& target) {
   if (&target != view.primary || !self.lag.streaming || !is_attached(self, target)) return false;
   return std::ranges::any_of(find_repairs_for(view, self), [](const Advice& due) {
+    if (due.why == apply_time_limits) return false;
     return due.repair == Repair::follow || due.repair == Repair::register_node ||
            due.repair == Repair::restart_repmgrd;
   });
@@ -98,8 +99,13 @@ Verdict judge_repair(const Cluster_View& view, const Node_Status& self, Repair r
   for (const Advice& advice : find_repairs_for(view, self)) {
     if (advice.repair == repair && (!other || advice.other == other)) return {advice, {}};
   }
-  if (!other && is_due_for_time_limits(view, self, repair))
-    return {Advice(repair, self, "Put the timeouts in the conninfo of {node} into effect."), {}};
+  if (!other && is_due_for_time_limits(view, self, repair)) {
+    if (repair == Repair::restart_repmgrd) return {Advice(repair, self, apply_time_limits), {}};
+    if (const Node_Status* upstream = find_upstream_without_time_limits(view, self)) {
+      return refuse(upstream->row.name + " needs the timeouts first, because repmgrd on " +
+                    self.row.name + " reads them only when it starts. " + describe_next_step(view));
+    }
+  }
   if (other && makes_standby(repair) && has_unfinished_attachment(view, self, *other)) {
     return {Advice(Repair::follow, self, *other,
                    "{node} is streaming from {other} already. Do what remains."),

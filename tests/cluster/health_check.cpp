@@ -4,6 +4,7 @@
 
 #include "base/file.hpp"
 #include "cli/status.hpp"
+#include "cluster/advice/diagnosis.hpp"
 #include "cluster/advice/time_limits.hpp"
 #include "cluster/guards/guards.hpp"
 #include "cluster/status/assessment.hpp"
@@ -146,13 +147,29 @@ TEST_CASE("the repairs that follow the edit are approved until the row has the t
     return judge_repair(view, told[1], repair, "").approved.has_value();
   };
   CHECK(is_approved(Repair::restart_repmgrd));
+  // The advice for n2 has to stay until its repmgrd can read the timeouts of n1.
+  CHECK_FALSE(is_approved(Repair::register_node));
+  for (Json& document : nodes.documents) document["nodes"][0]["tcpUserTimeout"] = 3;
   CHECK(is_approved(Repair::register_node));
   CHECK_FALSE(is_approved(Repair::promote));
+  SUBCASE("the registration is due, so that it waits for the daemon, and is no reason to follow") {
+    const std::vector<Node_Status> told = nodes.told();
+    CHECK(find_repairs_for(Cluster_View(told), told[1]).size() == 1);
+    CHECK_FALSE(judge_repair(Cluster_View(told), told[1], Repair::follow, "n1").approved);
+    nodes.set_user_timeout(3);
+  }
   SUBCASE("the row has them") {
     nodes.set_user_timeout(3);
   }
   SUBCASE("the node is a second writer") {
     nodes.writes(2, "Unknown", 0);
+  }
+  SUBCASE("its upstream is a second writer") {
+    nodes.writes(3, "Unknown", 0);
+    for (Json& document : nodes.documents) {
+      document["nodes"][1]["upstream"] = 3;
+      document["nodes"][2]["tcpUserTimeout"] = 3;
+    }
   }
   CHECK_FALSE(is_approved(Repair::register_node));
 }
