@@ -87,6 +87,7 @@ install_health_check() {
   check_web
   refuses_second_listener haproxy.cfg "*:$write_port"
   refuses_second_listener conf.d/forgotten.cfg ":$write_port,127.0.0.1:5432 # both"
+  refuses_second_listener haproxy.cfg "*:$write_port-$((write_port + 2))"
   await '--status says that nothing uses primgr' says n2 'primgr --status' 'no load balancer has checked'
   # Neither a backup nor a comment is a listener.
   on lb root "cd /etc/haproxy && cp haproxy.cfg haproxy.cfg.bak && echo '#   bind *:$write_port' >>haproxy.cfg"
