@@ -32,6 +32,11 @@ Advice advise_in_words(const Node_Status& node, std::string text) {
   return Advice(Repair::by_hand, node, "{value}").with_value(std::move(text));
 }
 
+// A daemon cannot tell a file that the sandbox of its unit hides from a missing one.
+constexpr const char* if_hidden_in_home =
+    " If the file is in /home, or a link leads there, first set `ProtectHome=read-only` in a "
+    "drop-in of primgr's unit.";
+
 // A daemon that has ever logged in has found the right server, so then a stopped server is a fact.
 bool may_have_wrong_repmgr_conf(const Node_Status& node) {
   const Guesses& guesses = node.guesses;
@@ -211,11 +216,26 @@ Advice name_repmgr_conf(const Node_Status& node) {
   }
   text += " Set repmgr_conf in " + config_file_of(node) +
           " there to the file that repmgrd uses, and restart primgr.";
+  if (guesses.lacks_repmgr_conf) text += if_hidden_in_home;
   std::vector<std::string> candidates = guesses.other_repmgr_confs;
   std::erase_if(candidates, std::not_fn(is_plain_path));
   if (!candidates.empty()) {
     text +=
         " A candidate may be an old file, or a copy of another node's: " + joined(candidates) + ".";
+  }
+  return advise_in_words(node, std::move(text));
+}
+
+Advice name_unreadable_conf(const Node_Status& node) {
+  std::string text = "primgr on " + node.row.name + " cannot tell whether repmgrd would fail over.";
+  const bool is_unread = !node.conf.automatic.has_value();
+  if (is_unread && node.conf_path.starts_with("/home/")) {
+    text +=
+        " repmgr.conf is in /home. Set `ProtectHome=read-only` in a drop-in of primgr's unit, and "
+        "restart primgr. Its user must be able to read the file.";
+  } else {
+    text += " Let its user read repmgr.conf, and check that shared_preload_libraries has repmgr.";
+    if (is_unread) text += if_hidden_in_home;
   }
   return advise_in_words(node, std::move(text));
 }

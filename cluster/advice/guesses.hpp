@@ -29,6 +29,9 @@ std::string describe_hidden_confs(const std::vector<Node_Status>& nodes);
 // Says that the node has no repmgr.conf, or perhaps the wrong one, and lists the candidates.
 Advice name_repmgr_conf(const Node_Status& node);
 
+// For a daemon that cannot read the repmgr.conf of a node with only the health check.
+Advice name_unreadable_conf(const Node_Status& node);
+
 // The configuration file of the node's daemon, as a step may name it to root.
 std::string config_file_of(const Node_Status& node);
 

@@ -111,11 +111,7 @@ Advice advise_without_situation(const Assessment& assessment) {
     if (view.promotion.known || (standby->conf.automatic && standby->notes.repmgrd_runs)) continue;
     if (standby->guesses.lacks_repmgr_conf && !standby->conf.automatic)
       return name_repmgr_conf(*standby);
-    if (standby->lacks_setup) {
-      return {Repair::by_hand, *standby,
-              "primgr on {node} cannot tell whether repmgrd would fail over. Let its user read "
-              "repmgr.conf, and check that shared_preload_libraries has repmgr."};
-    }
+    if (standby->lacks_setup) return name_unreadable_conf(*standby);
     if (standby->conf.automatic)
       return {Repair::set_up, *standby,
               "primgr on {node} cannot tell whether repmgrd is running. Set the node up again."};

@@ -4,6 +4,7 @@
 
 #include <doctest/doctest.h>
 
+#include "cluster/status/assessment.hpp"
 #include "tests/nodes.hpp"
 #include "tests/support.hpp"
 
@@ -54,6 +55,20 @@ TEST_CASE("without a repmgr.conf, a server that primgr has never reached is not 
 
   guesses["hasConnected"] = true;
   CHECK(count(nodes.next(), "--repair start") == 1);
+}
+
+TEST_CASE("the step for a repmgr.conf that the daemon cannot read names ProtectHome") {
+  std::vector<Cluster_Node> members;
+  for (Node_Status node : Nodes().told()) {
+    node.lacks_setup = true;
+    node.conf = {};
+    members.push_back({node, "{}", true});
+  }
+  const auto first_step = [&] { return assess_cluster("n1", members, {}).steps.at(0).why; };
+  CHECK(count(first_step(), "or a link leads there, first set `ProtectHome=read-only`") == 1);
+  members.at(1).conf_path = "/home/postgres/repmgr.conf";
+  CHECK(count(first_step(), "is in /home. Set `ProtectHome=read-only`") == 1);
+  CHECK(count(first_step(), "Let its user read") == 0);
 }
 
 TEST_CASE("a node that has guessed its name is told to set repmgr_conf") {
