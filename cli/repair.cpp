@@ -13,6 +13,7 @@
 #include "cli/repair_report.hpp"
 #include "cluster/advice/diagnosis.hpp"
 #include "cluster/advice/steps.hpp"
+#include "cluster/advice/time_limits.hpp"
 #include "cluster/guards/guards.hpp"
 #include "daemon/state/failed_repair.hpp"
 #include "ops/host/actions/lock.hpp"
@@ -95,6 +96,11 @@ class Repair_Command : Reporter {
     const Verdict verdict =
         judge_repair(*now_->view, *now_->self, *invocation_.named, options_.repair_target);
     if (!verdict.approved) return refuse(verdict.refusal);
+    if (verdict.approved->why == apply_time_limits &&
+        lacks_time_limits(conninfo_host(now_->host.repmgr.conf.conninfo))) {
+      return refuse("conninfo in " + now_->host.repmgr.conf_path + " lacks `" +
+                    std::string(conninfo_timeouts) + "`. Add that first.");
+    }
     return carry_out(*verdict.approved);
   }
 

@@ -6,16 +6,12 @@ namespace primgr {
 
 namespace {
 
-bool lacks_time_limits(const Node_Status& node) {
-  return node.row.user_timeout == 0 || (node.row.user_timeout > 0 && node.row.keepalives_idle == 0);
-}
-
 // repmgrd reads the row of its upstream only when it starts, so the upstream comes first. A witness
 // precedes the standbys, because its own row alone does not bring the advice back.
 Node_Pointers find_nodes_without_time_limits(const Cluster_View& view) {
   Node_Pointers nodes;
   for (const Node_Status& node : view.all) {
-    if (lacks_time_limits(node)) nodes.push_back(&node);
+    if (lacks_time_limits(node.row)) nodes.push_back(&node);
   }
   std::ranges::stable_sort(nodes, {}, [&](const Node_Status* node) {
     if (node == view.primary) return 0;
@@ -44,6 +40,10 @@ const Node_Status* find_watched_node(const Cluster_View& view, const Node_Status
 
 }  // namespace
 
+bool lacks_time_limits(const Node& conninfo) {
+  return conninfo.user_timeout == 0 || (conninfo.user_timeout > 0 && conninfo.keepalives_idle == 0);
+}
+
 Advices advise_time_limits(const Cluster_View& view, const std::string& why) {
   const Node_Pointers nodes = find_nodes_without_time_limits(view);
   Advices advices = {Advice(Repair::by_hand, *nodes.front(), "{value}").with_value(why)};
@@ -66,14 +66,14 @@ bool is_due_for_time_limits(const Cluster_View& view, const Node_Status& node, R
   if (repair != Repair::restart_repmgrd && repair != Repair::register_node) return false;
   if (!view.primary || view.lacks_wal == view.primary) return false;
   const Node_Status* upstream = find_watched_node(view, node);
-  return lacks_time_limits(node) && is_in_its_role(view, node) &&
+  return lacks_time_limits(node.row) && is_in_its_role(view, node) &&
          (!upstream || is_in_its_role(view, *upstream));
 }
 
 const Node_Status* find_upstream_without_time_limits(const Cluster_View& view,
                                                      const Node_Status& node) {
   const Node_Status* upstream = find_watched_node(view, node);
-  return upstream && lacks_time_limits(*upstream) ? upstream : nullptr;
+  return upstream && lacks_time_limits(upstream->row) ? upstream : nullptr;
 }
 
 }  // namespace primgr

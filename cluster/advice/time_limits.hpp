@@ -12,6 +12,9 @@
 
 namespace primgr {
 
+// For a row of repmgr.nodes, or the result of conninfo_host().
+bool lacks_time_limits(const Node& conninfo);
+
 // One command for each node that lacks them. `why`: the text of the first step. If a command could
 // not edit some node's repmgr.conf, there is only that text.
 Advices advise_time_limits(const Cluster_View& view, const std::string& why);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.hpp"
+#include "cluster/advice/time_limits.hpp"
 #include "config/timing.hpp"
 #include "ops/host/system/shell_words.hpp"
 #include "ops/setup/timing_choice.hpp"
@@ -44,8 +45,7 @@ Strings find_missing_settings(const Inputs& inputs) {
       conf.paths_of("pg_ctl"),
       [&](const std::string& path) { return host.file(host.postgres.owner, path).exists; });
   if (conf.follows_with_pg_ctl() && !finds_pg_ctl) missing.emplace_back("pg_bindir");
-  const Node limits = conninfo_host(host.row()->conninfo);
-  if (limits.user_timeout == 0 || limits.keepalives_idle == 0)
+  if (lacks_time_limits(conninfo_host(host.row()->conninfo)))
     missing.emplace_back("timeouts in conninfo");
   return missing;
 }

@@ -77,6 +77,7 @@ END
   await 'all nodes vote' says n1 'primgr --status' '| 3 of 3 |'
   installs n1 --json '"changed":false'
   refuses n1 root '--timing tolerant' 'Change the timing'
+  says n1 'primgr --repair register' "nothing was changed: conninfo in $conf lacks" || fail 'the timeouts are registered only after the edit'
 }
 
 upgrade_primary() {
