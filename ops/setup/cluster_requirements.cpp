@@ -44,8 +44,9 @@ void report_unshared_password(const Inputs& inputs, const Node_Probe& probe, Pla
   const Task task{
       .description = (streams ? "primgr's fallback in follow_command" : "The WAL receiver") +
                      (" could not log in to " + probe.node.name) +
-                     ", because it does not get the password of follow_command. Put that into ~" +
-                     inputs.host.postgres.owner.name + "/.pgpass here.",
+                     ". It does not get the password of follow_command, so put that into ~" +
+                     inputs.host.postgres.owner.name +
+                     "/.pgpass here, and check pg_hba.conf there.",
       .output = probe.receiver_error};
   if (streams) return plan.note(task.with_output().description);
   plan.add(task);
@@ -61,7 +62,7 @@ void compare_node_logins(const Inputs& inputs, Plan& plan) {
           inputs,
           "This node could not follow " + probe.node.name + ", because repmgr cannot log in there",
           probe.replication_error));
-    } else if (!probe.receiver_error.empty()) {
+    } else if (!probe.receiver_error.empty() && probe.accepts_connections) {
       report_unshared_password(inputs, probe, plan);
     }
   }

@@ -252,7 +252,9 @@ void ping_failed_nodes(const Host& host, Probes& probes) {
   std::vector<Node_Probe*> failed;
   std::vector<Login> logins;
   for (Node_Probe& probe : probes.nodes) {
-    if (probe.login_error.empty() && probe.replication_error.empty()) continue;
+    if (probe.login_error.empty() && probe.replication_error.empty() &&
+        probe.receiver_error.empty())
+      continue;
     failed.push_back(&probe);
     logins.push_back(repmgr_login(host, probe.node));
   }

@@ -159,6 +159,8 @@ TEST_CASE("a password that only repmgr gets is a problem, unless repmgr passes i
   example.probes.saves_follow_password = true;
   CHECK(example.print_row("node-logins").tasks.empty());
   CHECK(count(example.print_row("node-logins").remarks, "fallback") == 1);
+  example.probes.nodes.back().accepts_connections = false;
+  CHECK(example.print_row("node-logins").all().empty());
 }
 
 TEST_CASE("the unit of several clusters is replaced only if it has no arguments of its own") {

@@ -132,7 +132,7 @@ void perform(const Host& host, const Rewind_Data& rewind) {
   Program_Result result = run_while_working(host.postgres.owner, rewind.run.arguments,
                                             rewind.run.environment, longest_stall);
   if (result.succeeded() && has_skipped_rewind(host, rewind))
-    result.error = "it has changed nothing, although this server has replayed diverged WAL";
+    result.error = "it has changed nothing, although this server has replayed WAL past the fork";
   do_with_stopped_server(host, [&](const Rewind_Files& files) {
     if (result.succeeded()) complete_rewind(data, rewind, files);
     if (result.succeeded() || std::to_string(files.fingerprint()) == before.at(0)) {
