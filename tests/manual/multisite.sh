@@ -32,10 +32,12 @@ make_past() {
 has_received() { [[ $(sql w1 "SELECT pg_last_wal_receive_lsn() >= '$1'") == t ]]; }
 is_refused() { ! lab/lab write 'SELECT 1'; }
 
-# The failback comes so soon that repmgrd in west still waits for an election, or exits. --status must print the repair of both.
+# The failback comes so soon that repmgrd in west still waits for an election, or exits, and the witness can miss it.
+# --status must print the repair of each.
 is_healthy_after_failback() {
   local advice
   if ! is_managed && advice=$(advice_for 'w[12]') && [[ $advice == *' restart-repmgrd' ]]; then (follow <<<"$advice") || true; fi
+  if ! is_managed && advice=$(advice_for e3) && [[ $advice == *' register e1' ]]; then (follow <<<"$advice") || true; fi
   is_healthy_or_follow_advice
 }
 
