@@ -16,7 +16,7 @@
 //   its own list of these, so he displaces nothing of a real load balancer or of the node's
 //   history.
 // - With a single check, he keeps --status from saying for some seconds that no load balancer
-// checks.
+//   checks.
 //
 // What a client says that waits no longer is old, and does not count (Request::abandoned): HAProxy
 // gives a check up after its timeout, and this process may have been stopped meanwhile.
