@@ -57,6 +57,12 @@ class Repmgrd_Watch {
     if (!event.empty()) std::cerr << printable(event) << '\n';
   }
 
+  // `done` is empty if no command was run. Returns how long to sleep.
+  static Time report_command(const std::string& done) {
+    report(done);
+    return done.empty() ? repmgrd_watch_interval : pause_after_command;
+  }
+
   // A primary has no use for notices, and becomes a standby only by a restart. A smart shutdown
   // waits for every session.
   bool needs_watching(const ops::Host& host, int postmaster) const {
@@ -100,12 +106,10 @@ class Repmgrd_Watch {
         }
         break;
       case Assistance::follow:
-        if (const std::string done = ops::follow_without_repmgrd(with_environment(host), own);
-            !done.empty()) {
-          report(done);
-          return pause_after_command;
-        }
-        break;
+        return report_command(ops::follow_without_repmgrd(with_environment(host), own));
+      case Assistance::register_witness:
+        return report_command(
+            ops::register_witness(with_environment(host), own, state.notice.value_or(0)));
       case Assistance::none:
         environment_.reset();
         break;

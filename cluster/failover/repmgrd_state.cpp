@@ -4,12 +4,26 @@
 
 namespace primgr {
 
+namespace {
+
+// A notice that is older than the last sight of the upstream belongs to an earlier election.
+bool ignores_new_primary(const Repmgrd_State& state, Time notice_age) {
+  constexpr Time longest_reading = 3s;  // a repmgrd that waits for a notice looks once a second
+  const bool names_new_primary = state.notice > 0 && state.notice != state.primary_id;
+  return state.runs && names_new_primary && notice_age >= longest_reading &&
+         notice_age <= state.time_without_upstream();
+}
+
+}  // namespace
+
 Assistance find_assistance(const Repmgrd_State& state, const Repmgrd_Times& times,
                            Time notice_age) {
   if (state.writes()) return Assistance::none;
   if (state.notice && state.sees_upstream(times) && *state.unseen + 1s <= notice_age)
     return Assistance::withdraw_notice;
-  if (state.is_witness || state.is_cascading || state.is_paused) return Assistance::none;
+  if (state.is_cascading || state.is_paused) return Assistance::none;
+  if (state.is_witness)
+    return ignores_new_primary(state, notice_age) ? Assistance::register_witness : Assistance::none;
   if (!state.runs) {
     // follow_command itself may just have restarted the server.
     const bool is_detached = !state.has_wal_receiver && state.uptime >= 3s;

@@ -23,6 +23,7 @@ constexpr int rerun_notice = -2;
 struct Repmgrd_State {
   std::string name = {};
   std::string primary = {};  // according to its repmgr.nodes
+  int primary_id = 0;
   bool in_recovery = false, is_witness = false;
   bool is_cascading = false;  // its registered upstream is a standby
   bool is_candidate = false;  // an election of the other nodes would consider it
@@ -57,6 +58,11 @@ enum class Assistance {
   // repmgrd cannot start while its upstream is down, so it would never run follow_command. Nor does
   // it get a notice if its server has restarted during the election, and so no longer knows of it.
   follow,
+  // A witness's repmgrd reads no notice after a veto, or if the primary has failed during one of
+  // its queries. It then looks for the winner among its siblings, but before repmgr 5.4.1 it may
+  // take those from before the last switchover. The witness is registered with the node that the
+  // notice names, so it gives no vote that repmgrd would not give.
+  register_witness,
 };
 
 // `notice_age`: for how long the present notice is known to have been there.

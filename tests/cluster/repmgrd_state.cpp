@@ -90,6 +90,34 @@ TEST_CASE("a standby without repmgrd follows only if it has lost the primary and
   }
 }
 
+TEST_CASE("a witness is registered again only if its repmgrd ignores the notice of a new primary") {
+  Repmgrd_State state{.primary_id = 1, .is_witness = true, .runs = true, .notice = 2, .unseen = 9s};
+  Time notice_age = 3s;
+  CHECK(find_assistance(state, validated_times(), notice_age) == Assistance::register_witness);
+  SUBCASE("repmgrd may be about to read the notice") {
+    notice_age = 2s;
+  }
+  SUBCASE("repmgrd has seen its upstream since the notice arrived") {
+    notice_age = 10s;
+  }
+  SUBCASE("the witness names that node already") {
+    state.primary_id = 2;
+  }
+  SUBCASE("the election is repeated") {
+    state.notice = rerun_notice;
+  }
+  SUBCASE("there is no notice") {
+    state.notice.reset();
+  }
+  SUBCASE("repmgrd is stopped") {
+    state.runs = false;
+  }
+  SUBCASE("repmgrd is paused") {
+    state.is_paused = true;
+  }
+  CHECK(find_assistance(state, validated_times(), notice_age) == Assistance::none);
+}
+
 TEST_CASE("--status prints the command for a stale notice, and for a repmgrd that waits for one") {
   Nodes nodes;
   Json& repmgr = nodes.at(3)["repmgr"];

@@ -281,6 +281,11 @@ TEST_CASE("a witness follows the failover after a switchover" * doctest::test_su
   play_own_scene("witness-has-old-notice", Level::managed, "--ssh");
 }
 
+TEST_CASE("a witness follows a failover whose notice its repmgrd does not read" *
+          doctest::test_suite("lab-long")) {
+  play_own_scene("witness-ignores-notice", Level::managed, "--ssh");
+}
+
 TEST_CASE("a standby that notices the crash late follows past its partial record" *
           doctest::test_suite("lab-long")) {
   play_own_scene("standby-elects-late", Level::managed);

@@ -24,10 +24,10 @@ SELECT n.node_name, p.node_name, pg_is_in_recovery(), n.type = 'witness',
   nullif(repmgr.get_new_primary(), -1), nullif(repmgr.get_upstream_last_seen(), -1),
   extract(epoch FROM now() - greatest(pg_postmaster_start_time(),
     (SELECT max(backend_start) FROM pg_stat_activity WHERE backend_type = 'checkpointer')))::int,
-  pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()
+  pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn(), p.node_id
 FROM repmgr.nodes AS n LEFT JOIN repmgr.nodes AS p ON p.type = 'primary' AND p.active
 WHERE n.node_id = $1)";
-constexpr std::size_t repmgrd_state_columns = 14;
+constexpr std::size_t repmgrd_state_columns = 15;
 
 std::optional<Repmgrd_State> parse_repmgrd_state(const Rows& rows) {
   if (rows.empty() || rows[0].size() != repmgrd_state_columns) return std::nullopt;
@@ -35,6 +35,7 @@ std::optional<Repmgrd_State> parse_repmgrd_state(const Rows& rows) {
   const std::optional<int> unseen = whole_number(row[10]);
   return Repmgrd_State{.name = row[0],
                        .primary = row[1],
+                       .primary_id = whole_number(row[14]).value_or(0),
                        .in_recovery = row[2] == "t",
                        .is_witness = row[3] == "t",
                        .is_cascading = row[4] == "t",

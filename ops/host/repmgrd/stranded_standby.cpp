@@ -5,6 +5,7 @@
 
 #include "base/text.hpp"
 #include "ops/host/actions/lock.hpp"
+#include "ops/host/inspection/logins.hpp"
 #include "ops/host/repmgrd/repmgrd_memory.hpp"
 #include "ops/host/system/plan_error.hpp"
 
@@ -76,6 +77,20 @@ std::string follow_without_repmgrd(const Host& host, const Login& own) {
       run_program(host.postgres.owner, {"sh", "-c", command}, command_environment(host), 10min);
   return "Ran follow_command for the new primary " + primary->name + " in place of repmgrd." +
          describe_result(result);
+}
+
+std::string register_witness(const Host& host, const Login& own, int notice) {
+  if (is_being_repaired(host)) return {};
+  const std::optional<Registered_Node> primary = find_promoted_standby(host, own);
+  if (!primary || primary->id != notice) return {};
+  const Login login = login_by(host, primary->conninfo);
+  const Strings command =
+      inspect_host(host.agent.config.file, true)
+          .repmgr_command({"-d", conninfo_argument(login), "witness", "register", "--force"});
+  const Program_Result result =
+      run_program(host.postgres.owner, command, environment_of(login), 1min);
+  return "Registered this witness with the new primary " + primary->name +
+         ", because repmgrd does not follow it." + describe_result(result);
 }
 
 std::string start_after_timeline_switch(const Host& host) {

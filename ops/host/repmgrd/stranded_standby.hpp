@@ -1,4 +1,4 @@
-// Standbys that a failover leaves behind, because no repmgrd runs follow_command for them.
+// Standbys and witnesses that a failover leaves behind, because no repmgrd makes them follow.
 //
 // Call these as the server's owner. They need only inspect_configuration() and repmgrd's
 // environment, and leave a host alone on which a repair is running. Each returns what it has done,
@@ -16,6 +16,10 @@ namespace primgr::ops {
 // promoted, and is the only server that accepts writes. A repmgrd that an operator has stopped gets
 // no such help.
 std::string follow_without_repmgrd(const Host& host, const Login& own);
+
+// The same for a witness, which follows by being registered again. Does nothing unless the notice
+// names that promoted standby.
+std::string register_witness(const Host& host, const Login& own, int notice);
 
 // A cascading standby learns of a new timeline from its upstream alone. If it has a partial record
 // of the old one, PostgreSQL may panic (ops/host/actions/partial_record.hpp), and a new start gets
