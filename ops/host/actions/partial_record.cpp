@@ -121,7 +121,7 @@ void await_registration(const Host& host, const Login& primary, int node_id) {
       {std::to_string(node_id)}};
   // That node's promote_check_interval is not known here, and probably the same.
   const Time patience = read_times(host.repmgr.conf.settings).promote_sleep * 1s + 10s;
-  holds_within(patience, [&] { return !run_query(is_registered).empty(); });
+  holds_within(patience, [&] { return !host.try_query(is_registered).rows.empty(); });
 }
 
 void await_replay(const Login& standby, Lsn fork) {

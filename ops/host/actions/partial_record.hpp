@@ -32,7 +32,7 @@ std::optional<Login> suspect_restored_partial_record(const Host& host, int node_
 
 // repmgrd follows a sibling as soon as that has left recovery, but `repmgr standby promote`
 // registers it as the primary only at its next check, and the repair needs that row. Returns when
-// the row is there, or overdue. Throws std::runtime_error.
+// the row is there, or overdue.
 void await_registration(const Host& host, const Login& primary, int node_id);
 
 // Returns when replay has reached the fork, or has run out of WAL before it.
