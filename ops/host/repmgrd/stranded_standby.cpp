@@ -1,6 +1,7 @@
 #include "ops/host/repmgrd/stranded_standby.hpp"
 
 #include <algorithm>
+#include <csignal>
 #include <filesystem>
 
 #include "base/text.hpp"
@@ -84,13 +85,20 @@ std::string register_witness(const Host& host, const Login& own, int notice) {
   const std::optional<Registered_Node> primary = find_promoted_standby(host, own);
   if (!primary || primary->id != notice) return {};
   const Login login = login_by(host, primary->conninfo);
+  // The command would also bring back a witness that the operator has unregistered.
+  const Query is_listed{login,
+                        "SELECT 1 FROM repmgr.nodes WHERE node_id = $1 AND type = 'witness'",
+                        {std::to_string(host.repmgr.conf.node_id)}};
+  if (host.try_query(is_listed).rows.empty()) return {};
+  const Host whole = inspect_host(host.agent.config.file, true);
+  // After SIGTERM, repmgrd exits with 0, and systemd does not start it again.
+  if (whole.repmgrd.pid == 0 || kill(whole.repmgrd.pid, SIGKILL) != 0) return {};
   const Strings command =
-      inspect_host(host.agent.config.file, true)
-          .repmgr_command({"-d", conninfo_argument(login), "witness", "register", "--force"});
+      whole.repmgr_command({"-d", conninfo_argument(login), "witness", "register", "--force"});
   const Program_Result result =
       run_program(host.postgres.owner, command, environment_of(login), 1min);
-  return "Registered this witness with the new primary " + primary->name +
-         ", because repmgrd does not follow it." + describe_result(result);
+  return "Killed repmgrd, which did not follow the new primary " + primary->name +
+         ", and registered this witness there." + describe_result(result);
 }
 
 std::string start_after_timeline_switch(const Host& host) {

@@ -18,7 +18,8 @@ namespace primgr::ops {
 std::string follow_without_repmgrd(const Host& host, const Login& own);
 
 // The same for a witness, which follows by being registered again. Does nothing unless the notice
-// names that promoted standby.
+// names that promoted standby. repmgrd would wait for the old primary for ever, and copy no more
+// rows, so it is killed. Its unit starts it again; otherwise --status reports that it is down.
 std::string register_witness(const Host& host, const Login& own, int notice);
 
 // A cascading standby learns of a new timeline from its upstream alone. If it has a partial record
