@@ -60,8 +60,9 @@ enum class Assistance {
   follow,
   // A witness's repmgrd reads no notice after a veto, or if the primary has failed during one of
   // its queries. It then looks for the winner among its siblings, but before repmgr 5.4.1 it may
-  // take those from before the last switchover. The witness is registered with the node that the
-  // notice names, so it gives no vote that repmgrd would not give.
+  // take those from before the last switchover. One with far more reconnection attempts than the
+  // winner's looks the same from outside. The witness is registered with the node that the notice
+  // names, so it gives no vote that repmgrd would not give.
   register_witness,
 };
 
