@@ -48,10 +48,7 @@ int run_look(const Options& options) {
 int run_prepare_follow(const Options& options) {
   const ops::Host host = inspect_for_repmgrd(options);
   try {
-    if (const auto primary = ops::suspect_restored_partial_record(host, options.followed_node)) {
-      ops::await_registration(host, *primary, options.followed_node);
-      follow_for_repmgrd(options);
-    }
+    if (ops::may_restore_partial_record(host, options.followed_node)) follow_for_repmgrd(options);
   } catch (const std::runtime_error& error) {
     throw std::runtime_error("--prepare-follow: " + ops::without_passwords(error.what()));
   }

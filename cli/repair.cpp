@@ -129,7 +129,7 @@ class Repair_Command : Reporter {
 
   // repmgrd has decided to follow, so the daemons' reports play no part.
   int run_for_repmgrd() {
-    const Evidence& evidence = gathered_.emplace(ops::gather_evidence_after_replay(now_->host));
+    const Evidence& evidence = gathered_.emplace(ops::gather_evidence_after_promotion(now_->host));
     if (const std::string doubt = find_doubt_for_repmgrd(evidence); !doubt.empty())
       return refuse(doubt + ".");
     const std::string& name = find_only_writer(evidence)->node.name;

@@ -1,6 +1,7 @@
 #include "ops/repair/gather.hpp"
 
 #include "base/text.hpp"
+#include "config/repmgrd_times.hpp"
 #include "node/database/database.hpp"
 #include "ops/host/actions/abandoned_timeline.hpp"
 #include "ops/host/actions/partial_record.hpp"
@@ -233,6 +234,24 @@ void read_own_server(const Host& host, Server_Evidence& self) {
   }
 }
 
+bool is_registered_as_primary(const Server_Evidence& server) {
+  const Node* primary = named_primary(server.rows);
+  return primary && names_equal(primary->name, server.node.name);
+}
+
+// repmgrd follows a sibling as soon as that has left recovery, but `repmgr standby promote`
+// registers it as the primary only at its next check, and a follow needs that row.
+Evidence gather_evidence_after_registration(const Host& host) {
+  Evidence evidence = gather_evidence(host);
+  const Server_Evidence* writer = find_only_writer(evidence);
+  if (!writer || is_registered_as_primary(*writer)) return evidence;
+  // That node's promote_check_interval is not known here, and probably the same.
+  const Time patience = read_times(host.repmgr.conf.settings).promote_sleep * 1s + 10s;
+  holds_within(patience,
+               [&] { return is_registered_as_primary(ask_servers(host, {writer->node}).front()); });
+  return gather_evidence(host);
+}
+
 }  // namespace
 
 Evidence gather_evidence(const Host& host, const Node& typed) {
@@ -261,8 +280,8 @@ Evidence gather_evidence(const Host& host, const Node& typed) {
   return evidence;
 }
 
-Evidence gather_evidence_after_replay(const Host& host) {
-  Evidence evidence = gather_evidence(host);
+Evidence gather_evidence_after_promotion(const Host& host) {
+  Evidence evidence = gather_evidence_after_registration(host);
   const Server_Evidence* writer = find_only_writer(evidence);
   const Server_Evidence& self = evidence.self;
   if (writer && self.role == Server_Evidence::Role::standby && !self.is_held_back &&

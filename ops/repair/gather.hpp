@@ -17,8 +17,9 @@ namespace primgr::ops {
 // this host knows no node at all. The port 0 stands for that of this node's conninfo.
 Evidence gather_evidence(const Host& host, const Node& typed = {});
 
-// The same, once this standby has replayed what it has or finds in the archive, up to the promotion
-// of the only server that accepts writes.
-Evidence gather_evidence_after_replay(const Host& host);
+// The same, once repmgr has registered the promotion of the only server that accepts writes, and
+// this standby has replayed what it has or finds in the archive up to there. Both waits are
+// limited.
+Evidence gather_evidence_after_promotion(const Host& host);
 
 }  // namespace primgr::ops

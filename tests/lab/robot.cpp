@@ -264,7 +264,12 @@ TEST_CASE("a failover works although the archive ends in the middle of a WAL rec
 
 TEST_CASE("a standby that follows before the promotion is registered skips its partial record" *
           doctest::test_suite("lab-long")) {
-  play_own_scene("standby-follows-early", Level::health_check);
+  play_own_scene("standby-follows-early-from-archive", Level::health_check);
+}
+
+TEST_CASE("a script that follows before the promotion is registered gets past a partial record" *
+          doctest::test_suite("lab-long")) {
+  play_own_scene("standby-follows-early-by-script", Level::health_check);
 }
 
 TEST_CASE("a failover works although the last WAL reaches the archive late" *

@@ -10,7 +10,6 @@
 #include <utility>
 
 #include "base/file.hpp"
-#include "config/repmgrd_times.hpp"
 #include "ops/host/actions/perform.hpp"
 #include "ops/host/inspection/logins.hpp"
 #include "ops/host/server_files/data_files.hpp"
@@ -104,24 +103,12 @@ std::optional<Skip_Partial_Record> plan_partial_record(const Host& host, const L
   return Skip_Partial_Record{primary, fork.position, end, size};
 }
 
-std::optional<Login> suspect_restored_partial_record(const Host& host, int node_id) {
+bool may_restore_partial_record(const Host& host, int node_id) {
   const Rows rows = run_query({login_by(host, host.repmgr.conf.conninfo),
                                "SELECT conninfo FROM repmgr.nodes WHERE node_id = $1 AND "
                                "current_setting('restore_command') <> ''",
                                {std::to_string(node_id)}});
-  if (rows.empty()) return std::nullopt;
-  const Login primary = login_by(host, rows.front().at(0));
-  return has_fork_in_complete_segment(primary) ? std::optional(primary) : std::nullopt;
-}
-
-void await_registration(const Host& host, const Login& primary, int node_id) {
-  const Query is_registered{
-      primary,
-      "SELECT 1 FROM repmgr.nodes WHERE node_id = $1 AND type = 'primary' AND active",
-      {std::to_string(node_id)}};
-  // That node's promote_check_interval is not known here, and probably the same.
-  const Time patience = read_times(host.repmgr.conf.settings).promote_sleep * 1s + 10s;
-  holds_within(patience, [&] { return !host.try_query(is_registered).rows.empty(); });
+  return !rows.empty() && has_fork_in_complete_segment(login_by(host, rows.front().at(0)));
 }
 
 void await_replay(const Login& standby, Lsn fork) {

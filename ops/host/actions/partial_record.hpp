@@ -25,15 +25,10 @@ namespace primgr::ops {
 std::optional<Skip_Partial_Record> plan_partial_record(const Host& host, const Login& primary,
                                                        Timeline_End fork, Lsn received);
 
-// The login to that node, if this standby may get such a record from the archive when it follows
-// that node. That WAL does not count as received, so `repmgr standby follow` would report success.
-// Needs only inspect_configuration(). Throws std::runtime_error.
-std::optional<Login> suspect_restored_partial_record(const Host& host, int node_id);
-
-// repmgrd follows a sibling as soon as that has left recovery, but `repmgr standby promote`
-// registers it as the primary only at its next check, and the repair needs that row. Returns when
-// the row is there, or overdue.
-void await_registration(const Host& host, const Login& primary, int node_id);
+// Whether this standby may get such a record from the archive, when it is to follow that node. That
+// WAL does not count as received, so `repmgr standby follow` would report success. Needs only
+// inspect_configuration(). Throws std::runtime_error.
+bool may_restore_partial_record(const Host& host, int node_id);
 
 // Returns when replay has reached the fork, or has run out of WAL before it.
 void await_replay(const Login& standby, Lsn fork);
