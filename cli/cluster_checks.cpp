@@ -243,7 +243,8 @@ Findings check_reports(const Cluster_Status& before, const Cluster_Status& after
   return findings;
 }
 
-// A switchover can span both samples. A restart cannot, so it excuses only what is new.
+// What was a problem before the cluster began to settle is not excused, unless a switchover spans
+// both samples.
 void excuse_passing_problems(const Findings& earlier, const Cluster_Status& after,
                              Findings& findings) {
   const bool is_switchover = std::ranges::any_of(after.nodes(), [](const Cluster_Node* node) {
@@ -260,8 +261,14 @@ void excuse_passing_problems(const Findings& earlier, const Cluster_Status& afte
 Findings check_answers(const Cluster_Status& before, const Cluster_Status& after,
                        std::optional<bool> is_automatic) {
   Findings findings = check_reports(before, after, is_automatic);
-  if (after.verdict && after.verdict->is_settling)
-    excuse_passing_problems(check_reports(before, before, is_automatic), after, findings);
+  const auto is_settling = [](const Cluster_Status& cluster) {
+    return cluster.verdict && cluster.verdict->is_settling;
+  };
+  if (is_settling(after)) {
+    excuse_passing_problems(
+        is_settling(before) ? Findings() : check_reports(before, before, is_automatic), after,
+        findings);
+  }
   std::ranges::move(check_clocks(before, after), std::back_inserter(findings));
   return findings;
 }

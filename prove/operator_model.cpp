@@ -414,8 +414,9 @@ std::vector<Node_Status> tell(const Cluster& cluster, const Known& known) {
       told.replication.position = *told.position - (host.has_backlog && known.backlogs ? 0x100 : 0);
       told.notes.has_restore_command = cluster.archive && known.archives;
       told.replay_idle = 0s;
-      told.notes.upstream_seen = cluster.is_up(host.named) ? 0 : in_seconds(outage);
     }
+    if (standby || host.witness)
+      told.notes.upstream_seen = cluster.is_up(host.named) ? 0 : in_seconds(outage);
     told.replication.paused = standby && host.paused;
     told.lag.streaming = cluster.streams(i);
     told.streamed = told.lag.streaming ? 0s : 1000s;
@@ -445,7 +446,7 @@ std::vector<Node_Status> tell(const Cluster& cluster, const Known& known) {
     }
     told.votes = count_votes(told.voters);
   }
-  use_newest_rows(nodes, {});
+  combine_reports(nodes, {});
   return nodes;
 }
 

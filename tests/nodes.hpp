@@ -47,6 +47,7 @@ struct Nodes {
                            {"repmgr",
                             {{"running", true},
                              {"paused", false},
+                             {"primarySeenSeconds", 0},
                              {"automatic", true},
                              {"reconnectAttempts", 2},
                              {"reconnectInterval", 1}}},
@@ -119,7 +120,7 @@ struct Nodes {
       if (document.is_null()) members.back().error = errors.at(i);
       members.back().is_claimant = claimed.contains(i);
     }
-    use_newest_rows(members, {});
+    combine_reports(members, {});
     return members;
   }
   // What --status offers first, and then.

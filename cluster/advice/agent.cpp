@@ -14,7 +14,7 @@ namespace {
 // streaming for a minute after the sender's host is gone.
 bool is_missed_recently(const Cluster_View& view, const Node_Status& node) {
   return std::ranges::any_of(view.all, [&](const Node_Status& other) {
-    const double seen = other.repmgrd_runs() == true ? other.notes.upstream_seen.value_or(0) : 0;
+    const double seen = other.repmgrd_may_act() ? other.notes.upstream_seen.value_or(0) : 0;
     const Time stale = other.lag.stale.value_or(Time::zero());
     const bool misses = (seen > 10 && seen < 90) || (stale > 2s && stale < 90s);
     return misses && names_as_primary(other, node);

@@ -54,7 +54,7 @@ bool Cluster_View::is_delayed_on_purpose(const Node_Status& node) const {
 Node_Pointers Cluster_View::standbys_that_would_replace(const Node_Status& node) const {
   Node_Pointers found;
   std::ranges::copy_if(standbys, std::back_inserter(found), [&](const Node_Status* standby) {
-    return names_as_primary(*standby, node) && standby->repmgrd_runs() == true &&
+    return names_as_primary(*standby, node) && standby->repmgrd_may_act() &&
            standby->notes.repmgrd_paused == false && standby->conf.automatic == true;
   });
   return found;

@@ -59,6 +59,7 @@ constexpr Situation by_urgency[] = {
     situations::archive_has_gap,          // no backup can be restored to the present
     situations::slot_retains_wal,         // the disk will fill up
     situations::one_route_fails,          // clients have another load balancer
+    situations::repmgrd_is_waking,        // it resolves by itself
     situations::read_only_database,       // it may be intended
     situations::unexpected_standby,       // it may be intended
 };

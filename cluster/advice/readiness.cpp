@@ -30,12 +30,6 @@ constexpr std::string_view add_time_limits =
     "and `primgr --repair register` as root.";
 static_assert(add_time_limits.find(conninfo_timeouts) != std::string_view::npos);
 
-// Its repmgrd watches the upstream, so it is in no election. The daemon reads that every 2 s.
-bool has_stale_notice(const Node_Status& node) {
-  return node.notes.repmgrd_has_notice && !node.writes() &&
-         node.notes.upstream_seen.value_or(1e9) < node.conf.times.monitor + 4;
-}
-
 // After a long restart of a primary, its repmgrd occasionally reconnects without registering. In
 // the server, that looks like a repmgrd that has stopped during the restart.
 bool may_run_unregistered(const Node_Status& node) {
@@ -69,24 +63,29 @@ constexpr Prerequisite prerequisites[] = {
      "PostgreSQL would not follow a new primary, because recovery_target_timeline is not latest on "
      "{node}.",
      false},
-    {[](const Node_Status& n) { return n.repmgrd_runs() == false && !may_run_unregistered(n); },
+    {[](const Node_Status& n) { return n.repmgrd_is_stopped() && !may_run_unregistered(n); },
      Repair::restart_repmgrd, "repmgrd is not running on {node}."},
     {may_run_unregistered, Repair::restart_repmgrd,
      "repmgrd has not registered with PostgreSQL on {node}, so repmgr takes it for stopped."},
-    {[](const Node_Status& n) { return n.repmgrd_hangs(); }, Repair::restart_repmgrd,
-     "repmgrd no longer watches the primary, because it waits for the result of an election or "
-     "hangs on {node}."},
-    {has_stale_notice, Repair::restart_repmgrd,
+    {[](const Node_Status& n) { return n.repmgrd() == Repmgrd_Readiness::hangs; },
+     Repair::restart_repmgrd,
+     "repmgrd does not watch the primary, because it cannot connect, waits for the result of an "
+     "election or hangs on {node}."},
+    {[](const Node_Status& n) { return n.repmgrd() == Repmgrd_Readiness::missed_promotion; },
+     Repair::restart_repmgrd,
+     "repmgrd would hold no election, because it has not noticed the promotion of its upstream on "
+     "{node}."},
+    {[](const Node_Status& n) { return n.has_stale_notice(); }, Repair::restart_repmgrd,
      "repmgrd could miss the next failover, because an earlier election has left a notice on "
      "{node}."},
     {[](const Node_Status& n) {
-       return !n.rehearsal && n.is_standby() && n.notes.started && !n.notes.repmgrd_runs;
+       return !n.rehearsal && !n.writes() && n.notes.started && !n.notes.repmgrd_runs;
      },
      Repair::set_up, "repmgrd cannot run, because shared_preload_libraries lacks repmgr on {node}.",
      true, "Add repmgr to that setting, and restart PostgreSQL."},
     {[](const Node_Status& n) { return n.notes.repmgrd_paused == true; }, Repair::unpause_repmgrd,
      "repmgrd is paused on {node}."},
-    {[](const Node_Status& n) { return n.repmgrd_is_outdated() && n.repmgrd_runs() == true; },
+    {[](const Node_Status& n) { return n.repmgrd_is_outdated() && n.notes.repmgrd_runs == true; },
      Repair::restart_repmgrd, "repmgr.conf was changed after repmgrd had read it on {node}."},
     {[](const Node_Status& n) {
        return n.conf.visibility == true && !n.conf.times.fits_consensus();
@@ -162,7 +161,7 @@ Node_Pointers find_nodes_lacking(const Prerequisite& prerequisite,
     const bool is_for_setup = prerequisite.repair == Repair::set_up && prerequisite.by_hand.empty();
     if (is_for_setup && node.lacks_setup) continue;
     const bool blames_repmgrd =
-        prerequisite.repair == Repair::restart_repmgrd && node.repmgrd_runs() == true;
+        prerequisite.repair == Repair::restart_repmgrd && node.repmgrd_may_act();
     if (blames_repmgrd && is_election_vetoed(nodes)) continue;
     if (prerequisite.is_missing(node)) found.push_back(&node);
   }
@@ -222,7 +221,7 @@ Advices situations::missing_prerequisite(const Cluster_View& view) {
   }
   for (const Prerequisite& prerequisite : prerequisites) {
     if (!applies(prerequisite, view.all, true)) continue;
-    const Node_Pointers found = find_nodes_lacking(prerequisite, view.all, true);
+    Node_Pointers found = find_nodes_lacking(prerequisite, view.all, true);
     // What needs a restart of PostgreSQL is listed as a problem, but is never the next step.
     if (found.empty() || prerequisite.repair == Repair::by_hand) continue;
     if (is_left_to_operator(prerequisite, found)) {
@@ -230,6 +229,9 @@ Advices situations::missing_prerequisite(const Cluster_View& view) {
       if (prerequisite.by_hand == add_time_limits) return advise_time_limits(view, why);
       return {Advice(Repair::by_hand, *found.front(), "{value}").with_value(why)};
     }
+    // The new session of another repmgrd would hide that the primary's has old settings.
+    if (prerequisite.repair == Repair::restart_repmgrd)
+      std::ranges::stable_partition(found, &Node_Status::is_primary);
     Advices advices = repeat_on_each(prerequisite.repair, found, prerequisite.problem);
     if (prerequisite.repair == Repair::unpause_repmgrd) return {advices.front()};  // for all nodes
     return advices;
@@ -249,6 +251,11 @@ Advices situations::missing_prerequisite(const Cluster_View& view) {
              "when the primary fails."}};
   }
   return {};
+}
+
+Advices situations::repmgrd_is_waking(const Cluster_View& view) {
+  const std::optional<Advice> wait = view.primary ? await_waking_repmgrd(view.all) : std::nullopt;
+  return wait ? Advices{*wait} : Advices();
 }
 
 std::vector<std::string> describe_lacks(const std::vector<Node_Status>& nodes, bool has_primary) {

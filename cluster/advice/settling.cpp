@@ -15,7 +15,7 @@ bool is_within(const std::optional<double>& seconds_ago, Time limit) {
 
 // Only the service that --setup installs withdraws a notice.
 bool keeps_notice(const Node_Status& node) {
-  return node.lacks_setup && node.notes.repmgrd_has_notice && !node.writes();
+  return node.lacks_setup && node.has_stale_notice();
 }
 
 bool may_become_needless(Repair repair, const std::vector<Node_Status>& nodes,
@@ -33,6 +33,15 @@ Advice wait_after(const Node_Status& node, std::string_view event, Time limit = 
 }
 
 }  // namespace
+
+std::optional<Advice> await_waking_repmgrd(const std::vector<Node_Status>& nodes) {
+  const auto waking = std::ranges::find(nodes, Repmgrd_Readiness::waking, &Node_Status::repmgrd);
+  if (waking == nodes.end() || std::ranges::none_of(nodes, &Node_Status::promotes_itself))
+    return std::nullopt;
+  return Advice(Repair::wait, *waking,
+                "Wait: repmgrd on {node} has not resumed monitoring since the last restart or "
+                "change of the primary. If it does not wake up, the next step is to restart it.");
+}
 
 std::optional<Advice> await_settling(const std::vector<Node_Status>& nodes, Repair repair) {
   const bool is_complete = std::ranges::all_of(nodes, &Node_Status::is_up) &&
@@ -61,7 +70,7 @@ std::optional<Advice> await_settling(const std::vector<Node_Status>& nodes, Repa
           .with_value(describe_duration(time_to_settle));
     }
   }
-  return std::nullopt;
+  return repair == Repair::wait ? await_waking_repmgrd(nodes) : std::nullopt;
 }
 
 }  // namespace primgr

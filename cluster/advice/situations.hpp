@@ -117,6 +117,7 @@ std::string common_consensus(const Cluster_View& view);
 
 Advices commits_would_wait(const Cluster_View& view);
 Advices missing_prerequisite(const Cluster_View& view);
+Advices repmgrd_is_waking(const Cluster_View& view);
 
 // ---- loss_promise.cpp: --max-loss
 

@@ -11,8 +11,14 @@ namespace primgr::situations {
 
 namespace {
 
+constexpr std::string_view if_damaged = "If its data files or WAL are damaged";
+
 Advice follow(const Node_Status& standby, const Node_Status& primary) {
   return {Repair::follow, standby, primary, "Make {node} stream from {other}."};
+}
+
+Advice advise_clone(const Node_Status& node, const Node_Status& primary) {
+  return {Repair::clone, node, primary, "Clone {node} from {other}."};
 }
 
 Advice clear_apply_delay(const Node_Status& standby) {
@@ -89,7 +95,7 @@ Advices replace_recycled_wal(const Cluster_View& view, const Node_Status& standb
       standby.notes.has_restore_command ? await_archive : await_replay(standby, writer);
   return or_else(or_else({wait}, if_it_stands_still, rejoin),
                  rejoin.empty() ? if_it_stands_still : if_no_rejoin,
-                 {{Repair::clone, standby, writer, "Clone {node} from {other}."}});
+                 {advise_clone(standby, writer)});
 }
 
 // The standby receives no WAL from the writer, or does not name it as the primary.
@@ -146,7 +152,10 @@ Advices attach_standby(const Cluster_View& view, const Node_Status& standby,
     return {{Repair::wait, standby, writer, "Wait: {node} has not replayed the promotion yet."}};
   }
   if (standby.lag.streaming && names_as_primary(standby, writer)) return {};
-  return restore_streaming(view, standby, writer);
+  const Advices advices = restore_streaming(view, standby, writer);
+  const bool has_failed = advices.front().repair == Repair::follow && standby.failed_repair &&
+                          standby.failed_repair->name == find_repair(Repair::follow)->name;
+  return has_failed ? or_else(advices, if_damaged, {advise_clone(standby, writer)}) : advices;
 }
 
 // Brings a stopped server back as a standby.
@@ -172,8 +181,7 @@ Advices bring_back(const Cluster_View& view, const Node_Status& node, const Node
   }
   Advices start = {{Repair::start, node, writer, "Start PostgreSQL on {node}."}};
   if (!node.failed_repair) return start;
-  return or_else(start, "If its data files or WAL are damaged",
-                 {{Repair::clone, node, writer, "Clone {node} from {other}."}});
+  return or_else(start, if_damaged, {advise_clone(node, writer)});
 }
 
 Advices attach_witness(const Node_Status& witness, const Node_Status& writer) {
@@ -290,7 +298,7 @@ Advices await_voter(const Node_Status& voter, const Node_Status& writer) {
   const bool can_follow = voter.is_witness() ||
                           (voter.is_standby() && voter.promotes_itself() && !is_held_back(voter) &&
                            !has_wal_past_promotion(voter, writer) && !is_refused);
-  const bool has_repmgrd = voter.repmgrd_runs() == true && voter.notes.repmgrd_paused != true;
+  const bool has_repmgrd = voter.repmgrd_may_act() && voter.notes.repmgrd_paused != true;
   constexpr Time longest_follow = 20s;
   if (!can_follow || !has_repmgrd || writer.time_in_state >= longest_follow) return {};
   return {{Repair::wait, voter, writer, "Wait: repmgrd on {node} is about to follow {other}."}};
@@ -323,8 +331,7 @@ Advices await_start(const Cluster_View& view, const Node_Status& writer) {
   if (!view.starting) return {};
   return or_else({wait_for_recovery({Repair::wait, *view.starting, writer,
                                      "Wait: PostgreSQL on {node} is starting."})},
-                 "If its log says that WAL is missing",
-                 {{Repair::clone, *view.starting, writer, "Clone {node} from {other}."}});
+                 "If its log says that WAL is missing", {advise_clone(*view.starting, writer)});
 }
 
 Advices reattach(const Cluster_View& view, const Node_Status& node) {

@@ -14,7 +14,7 @@ namespace {
 // An operator who promotes it instead also makes the others follow.
 bool is_promoted_by_repmgrd(const Node_Status& winner) {
   return winner.is_standby() && winner.promotes_itself() && is_electable(winner) &&
-         winner.repmgrd_runs() == true && winner.notes.repmgrd_paused != true;
+         winner.repmgrd_may_act() && winner.notes.repmgrd_paused != true;
 }
 
 // Whether it is up to the voter's repmgrd to follow. A cascading standby keeps its upstream.
@@ -52,8 +52,8 @@ std::optional<Follow_Obstacle> find_own_obstacle(const std::vector<Node_Status>&
       return because(low_limit, "it has a lower " + setting + " than " + winner.row.name);
   }
   if (!follows_by_repmgrd(voter, winner)) return std::nullopt;
-  if (voter.repmgrd_runs() == false) return because(repmgrd, "its repmgrd is not running");
-  if (has_hung_repmgrd(nodes, voter)) return because(repmgrd, "its repmgrd hangs");
+  if (const std::string_view fault = find_repmgrd_fault(nodes, voter); !fault.empty())
+    return because(repmgrd, "its repmgrd " + std::string(fault));
   // The repmgrd of a witness follows in spite of these two.
   if (voter.is_witness()) return std::nullopt;
   if (voter.notes.repmgrd_paused == true) return because(repmgrd, "its repmgrd is paused");

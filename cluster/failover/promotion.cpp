@@ -90,7 +90,7 @@ Repmgrd_Times deciding_times(const std::vector<Node_Status>& nodes,
   times.standbys = 0;
   // A standby stops its attempts when the winner notifies it, but finishes its election first.
   for (const Node_Status* member : attached) {
-    if (!member->is_standby() || member->repmgrd_runs() == false) continue;
+    if (!member->is_standby() || member->repmgrd_is_stopped()) continue;
     const Repmgrd_Times& other = member->conf.times;
     ++times.standbys;
     times.failover_delay = std::max(times.failover_delay, other.failover_delay);
@@ -129,7 +129,7 @@ Repmgrd_Times deciding_times(const std::vector<Node_Status>& nodes,
 std::optional<std::size_t> spare_child_nodes(const std::vector<Node_Status>& nodes,
                                              const Node& primary) {
   const Node_Status* const status = find_status(nodes, primary.name);
-  if (!status || !status->conf.child_nodes || status->repmgrd_runs() == false) return std::nullopt;
+  if (!status || !status->conf.child_nodes || status->repmgrd_is_stopped()) return std::nullopt;
   const Child_Node_Limits& limits = *status->conf.child_nodes;
   int registered = 0, connected = 0;
   for (const Node_Status& node : nodes) {
@@ -169,28 +169,20 @@ bool has_failed(const std::vector<Node_Status>& nodes, const Node& primary) {
   return !status || (!status->writes() && !status->is_primary());
 }
 
-// repmgrd exits if it starts without a primary, and systemd may start it again and again. So after
-// a failure, neither the grace of a start counts, nor a repmgrd that has never seen the primary.
-bool will_hold_election(const Node_Status& standby, bool has_primary_failed) {
-  if (!has_primary_failed) return standby.repmgrd_runs() == true;
-  return standby.notes.repmgrd_runs == true && standby.notes.upstream_seen;
-}
-
 Electorate find_electorate(const std::vector<Node_Status>& nodes, const Node& primary) {
-  const bool has_primary_failed = has_failed(nodes, primary);
   Electorate found;
   for (const Node_Status& member : nodes) {
     if (member.row.upstream != primary.id || names_equal(member.row.name, primary.name)) continue;
     if (member.row.active) ++found.attached;
     if (member.row.active && member.is_up()) found.visible.push_back(&member);
     if (!member.is_up() || !member.is_standby()) continue;
-    found.is_known = found.is_known || (member.repmgrd_runs() && member.conf.automatic);
+    found.is_known = found.is_known || (member.notes.repmgrd_runs && member.conf.automatic);
     found.is_automatic = found.is_automatic || member.conf.automatic == true;
     if (!member.row.active) {
       found.inactive.push_back(member.row.name);
       continue;
     }
-    if (!will_hold_election(member, has_primary_failed)) found.stopped.push_back(member.row.name);
+    if (member.notes.repmgrd_runs != true) found.stopped.push_back(member.row.name);
     if (member.row.priority > 0) found.candidates.push_back(&member);
     if (member.row.priority <= 0) found.excluded.push_back(member.row.name);
   }
@@ -222,7 +214,10 @@ std::optional<Promotion_Obstacle> find_election_obstacle(const std::vector<Node_
   const auto obstacle = [&](Kind kind) { return Promotion_Obstacle{kind, chosen.row.name}; };
   if (chosen.conf.automatic == false) return obstacle(Kind::winner_is_manual);
   if (electorate.lacks_repmgrd(chosen)) return obstacle(Kind::winner_lacks_repmgrd);
-  if (has_hung_repmgrd(nodes, chosen)) return obstacle(Kind::winner_hangs);
+  if (const std::string_view fault = find_repmgrd_fault(nodes, chosen); !fault.empty()) {
+    return Promotion_Obstacle{
+        .kind = Kind::winner_is_not_ready, .subject = chosen.row.name, .fault = fault};
+  }
   if (chosen.notes.repmgrd_paused == true) return obstacle(Kind::winner_is_paused);
   const auto is_near = [&](const Node_Status* node) { return node->row.site == primary.site; };
   if (std::ranges::none_of(electorate.visible, is_near))
@@ -232,7 +227,10 @@ std::optional<Promotion_Obstacle> find_election_obstacle(const std::vector<Node_
                               .visible = electorate.visible.size(),
                               .attached = electorate.attached};
   }
-  if (have_elections_ended(nodes, primary, chosen)) return obstacle(Kind::winner_holds_no_election);
+  // repmgrd holds no election either for a primary that has come back as a standby.
+  const Node_Status* const status = find_status(nodes, primary.name);
+  if ((status && status->is_standby()) || have_elections_ended(nodes, primary, chosen))
+    return obstacle(Kind::winner_holds_no_election);
   return std::nullopt;
 }
 

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "cluster/reports/node_status.hpp"
@@ -19,7 +20,7 @@ struct Promotion_Obstacle {
     inactive,     // `nodes`, in repmgr.nodes
     winner_is_manual,
     winner_lacks_repmgrd,
-    winner_hangs,
+    winner_is_not_ready,  // its repmgrd has that `fault`
     winner_is_paused,
     winner_holds_no_election,
     empty_location,  // `subject` is the primary's
@@ -32,6 +33,7 @@ struct Promotion_Obstacle {
   std::string subject = {};  // the winner of the election, unless noted above
   std::vector<std::string> nodes = {};
   std::size_t visible = 0, attached = 0;
+  std::string_view fault = {};
 };
 
 // What repmgrd would do if the Primary failed: as repmgr 5 elects a node (do_election() there).

@@ -47,8 +47,23 @@ bool is_election_vetoed(const std::vector<Node_Status>& nodes) {
          find_vetoed_standby(nodes, Veto_Cause::loss);
 }
 
-bool has_hung_repmgrd(const std::vector<Node_Status>& nodes, const Node_Status& node) {
-  return node.repmgrd_hangs() && !is_election_vetoed(nodes);
+std::string_view find_repmgrd_fault(const std::vector<Node_Status>& nodes,
+                                    const Node_Status& node) {
+  switch (node.repmgrd()) {
+    case Repmgrd_Readiness::unknown:
+      return "is not known to run";
+    case Repmgrd_Readiness::stopped:
+      return "is not running";
+    case Repmgrd_Readiness::waking:
+      return "does not watch the primary yet";
+    case Repmgrd_Readiness::hangs:
+      return is_election_vetoed(nodes) ? "" : "hangs";
+    case Repmgrd_Readiness::missed_promotion:
+      return "takes the primary for a standby";
+    case Repmgrd_Readiness::ready:
+      break;
+  }
+  return {};
 }
 
 }  // namespace primgr

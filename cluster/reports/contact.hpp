@@ -3,6 +3,7 @@
 
 #pragma once
 
+#include <string_view>
 #include <vector>
 
 #include "cluster/reports/node_status.hpp"
@@ -26,6 +27,7 @@ const Node_Status* find_vetoed_standby(const std::vector<Node_Status>& nodes, Ve
 
 // Whether a veto stands. Every repmgrd then stays in its election, which is no fault of repmgrd.
 bool is_election_vetoed(const std::vector<Node_Status>& nodes);
-bool has_hung_repmgrd(const std::vector<Node_Status>& nodes, const Node_Status& node);
+// Why the node's repmgrd would take no part in a failover, such as "hangs". Empty: it would.
+std::string_view find_repmgrd_fault(const std::vector<Node_Status>& nodes, const Node_Status& node);
 
 }  // namespace primgr

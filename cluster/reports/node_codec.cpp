@@ -229,6 +229,7 @@ void fields(Fields& f, Node_Status& status) {
     r("primarySeenSeconds", notes.upstream_seen)("connectedSeconds", notes.repmgrd_connected);
     r("registered", notes.repmgrd_registered)("hasNotice", notes.repmgrd_has_notice);
     r("seenSeconds", status.repmgrd_seen)("veto", status.veto);
+    r("missedPromotion", status.repmgrd_missed_promotion);
     if (!r.writes() || !status.conf.user.empty()) fields(r, status.conf);
   });
   f("nodes", status.nodes)("claimants", status.claimants)("primary", status.primary);

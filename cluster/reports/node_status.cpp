@@ -6,19 +6,63 @@
 
 namespace primgr {
 
-std::optional<bool> Node_Status::repmgrd_runs() const {
-  const double patience = conf.times.monitor + conf.times.interval + 5;
-  const bool has_just_started = notes.started.value_or(1e9) < patience;
-  return notes.repmgrd_runs == false && has_just_started ? true : notes.repmgrd_runs;
+namespace {
+
+// Whether nothing keeps the node's repmgrd from seeing the primary. Otherwise it is rightly busy
+// with a failover.
+bool is_primary_in_sight(const Node_Status& node) {
+  // A WAL receiver notices a lost host only after wal_receiver_timeout.
+  const bool is_silent = (node.primary_position && node.primary_position->age > 10s) ||
+                         std::ranges::count(node.unanswered, node.primary, &Missing_Vote::name) > 0;
+  return !is_silent && (node.is_witness() ? node.primary_ages.has_value() : node.lag.streaming);
 }
 
-bool Node_Status::repmgrd_hangs() const {
-  const double longest = conf.times.monitor + in_seconds(conf.times.shortest_fault()) + 15;
-  // A WAL receiver notices a lost host only after wal_receiver_timeout.
-  const bool is_primary_silent = (primary_position && in_seconds(primary_position->age) > 10) ||
-                                 std::ranges::count(unanswered, primary, &Missing_Vote::name) > 0;
-  return lag.streaming && !is_primary_silent && notes.repmgrd_runs == true &&
-         notes.upstream_seen.value_or(0) > longest;
+// For how many seconds a repmgrd that works may not see its upstream: it sleeps between its
+// attempts to reconnect. If a restart of the primary has outlasted them, a witness also waits for a
+// notice, and would follow a new primary meanwhile.
+double longest_absence(const Node_Status& node) {
+  const Repmgrd_Times& times = node.conf.times;
+  const bool may_await_notice = node.is_witness() && node.primary_ages &&
+                                node.primary_ages->started.value_or(1e9) < node.notes.upstream_seen;
+  return times.monitor + in_seconds(times.shortest_fault()) + 15 +
+         (may_await_notice ? times.notification_timeout : 0);
+}
+
+// repmgrd does not check the role of the server that answers its probe. If the former primary was
+// down for less than monitor_interval_secs, one more probe sees that server. The age of a sight is
+// rounded down to seconds.
+bool has_seen_present_primary(const Node_Status& node, double seen) {
+  const std::optional<double> took_over = node.primary_ages.value_or(Primary_Ages()).took_over;
+  return !took_over || seen + 1 + node.conf.times.monitor <= *took_over;
+}
+
+}  // namespace
+
+// repmgrd keeps its process ID and its last sight of the upstream in the server's shared memory, so
+// a start of the server erases both. It writes them again only when it wakes up.
+Repmgrd_Readiness Node_Status::repmgrd() const {
+  using enum Repmgrd_Readiness;
+  if (!notes.repmgrd_runs) return unknown;
+  if (!*notes.repmgrd_runs) {
+    const double longest_sleep = conf.times.monitor + conf.times.interval + 5;
+    return notes.started.value_or(1e9) < longest_sleep ? waking : stopped;
+  }
+  if (!is_standby() && !is_witness()) return ready;
+  if (repmgrd_missed_promotion) return missed_promotion;
+  const std::optional<double>& seen = notes.upstream_seen;
+  if (seen && !is_primary_in_sight(*this)) return ready;
+  const double longest = longest_absence(*this);
+  if (seen && *seen <= longest && has_seen_present_primary(*this, *seen)) return ready;
+  // A repmgrd that has just started has had no time for a probe.
+  const double absence =
+      std::min(in_seconds(time_without_upstream()), notes.repmgrd_connected.value_or(1e9));
+  return absence <= longest ? waking : hangs;
+}
+
+// The daemon reads the last sight every 2 s.
+bool Node_Status::has_stale_notice() const {
+  return notes.repmgrd_has_notice && !writes() && repmgrd_is_ready() &&
+         notes.upstream_seen.value_or(1e9) < conf.times.monitor + 4;
 }
 
 Time Node_Status::time_without_upstream() const {
@@ -26,7 +70,7 @@ Time Node_Status::time_without_upstream() const {
 }
 
 bool Node_Status::is_vetoed_for(Veto_Cause cause) const {
-  if (!veto || veto->cause != cause || !is_standby() || repmgrd_runs() == false) return false;
+  if (!veto || veto->cause != cause || !is_standby() || repmgrd_is_stopped()) return false;
   // In an ordinary failover, --max-loss can veto once while the standbys settle.
   const bool has_lasted = cause != Veto_Cause::loss || veto->lasted >= 5s;
   return has_lasted && veto->ago < time_without_upstream();
@@ -166,12 +210,17 @@ const Node_Status* find_last_primary(const std::vector<Node_Status>& nodes) {
   return successor && !successor->is_up() ? successor : last;
 }
 
-void use_newest_rows(std::vector<Node_Status>& nodes, const std::vector<Node>& own) {
+void combine_reports(std::vector<Node_Status>& nodes, const std::vector<Node>& own) {
   const auto newest = std::ranges::max_element(nodes, {}, [](const Node_Status& node) {
     return std::tuple(!node.nodes.empty(), node.is_primary(),
                       node.replication.timeline.value_or(0));
   });
+  std::optional<Primary_Ages> ages;
+  for (const Node_Status& node : nodes) {
+    if (node.is(State::primary)) ages = {node.took_over(), node.notes.started};
+  }
   for (Node_Status& node : nodes) {
+    node.primary_ages = ages;
     const Node* row = find_node(newest->nodes, node.row.name);
     if (!row) continue;
     const Node before = std::exchange(node.row, *row);

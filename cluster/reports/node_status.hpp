@@ -71,12 +71,28 @@ struct Guesses {
   int peer_port = 0;                            // 0: it is no guess, or is not in doubt
 };
 
+// Whether a node's repmgrd would take part in a failover that began now.
+enum class Repmgrd_Readiness {
+  unknown,
+  stopped,
+  waking,  // it is not known to watch its upstream, but may still begin to
+  hangs,
+  missed_promotion,  // see Report::repmgrd_missed_promotion
+  ready,
+};
+
+// Seconds since the primary took over, and since its server started. None: not known.
+struct Primary_Ages {
+  std::optional<double> took_over, started;
+};
+
 struct Node_Status : Report {
   // What others know of it: its row of repmgr.nodes; why its primgr gave no answer; that it says to
   // be Primary, though it gave none.
   Node row;
   Reason error;
   bool is_claimant = false;
+  std::optional<Primary_Ages> primary_ages;  // none: no node answers as Primary
   // What `primgr --repair` knows of its own host. Its daemon does not answer, so the rest comes
   // from describe_without_daemon(); its server is down, and has not crashed.
   bool lacks_daemon = false, was_stopped_on_purpose = false;
@@ -145,15 +161,20 @@ struct Node_Status : Report {
   bool promotes_itself() const { return conf.automatic == true; }  // with repmgrd
   bool votes_for_cluster() const { return consensus == "cluster"; }
 
-  // repmgrd notes in its server that it runs. It does so each monitor_interval_secs, but not while
-  // it waits for a server.
-  std::optional<bool> repmgrd_runs() const;
+  // On a standby or a witness, it is ready only once it has been seen to watch its upstream, since
+  // its server started and since the primary took over. Time alone never makes it ready.
+  Repmgrd_Readiness repmgrd() const;
+  bool repmgrd_is_ready() const { return repmgrd() == Repmgrd_Readiness::ready; }
+  bool repmgrd_is_stopped() const { return repmgrd() == Repmgrd_Readiness::stopped; }
+  // It may promote or follow, although nothing can be promised on that.
+  bool repmgrd_may_act() const { return notes.repmgrd_runs && !repmgrd_is_stopped(); }
   // It was stopped cleanly, or never started. The other repmgrd then leave this node out of an
   // election. They do not notice a repmgrd that was killed.
   bool repmgrd_has_left() const {
-    return repmgrd_runs() == false && notes.repmgrd_registered == false;
+    return repmgrd_is_stopped() && notes.repmgrd_registered == false;
   }
-  bool repmgrd_hangs() const;
+  // Its repmgrd watches the upstream, so the notice is that of an earlier election.
+  bool has_stale_notice() const;
   // Since its repmgrd last saw its upstream, or else since its server started.
   Time time_without_upstream() const;
   // Whether it has won an election, and a veto of that cause stands.
@@ -209,9 +230,9 @@ const Node_Status* find_voter_of_successor(const std::vector<Node_Status>& nodes
 // whose successor a voter remembers, if that successor's history can be had. Null: none is known.
 const Node_Status* find_last_primary(const std::vector<Node_Status>& nodes);
 
-// Gives each node its row of repmgr.nodes as the newest database has it. The address, by which
-// commands reach it, is that of `own`, the rows of the node that answers here: another one may not
-// be trusted. Only if it has none yet, it is that of the others.
-void use_newest_rows(std::vector<Node_Status>& nodes, const std::vector<Node>& own);
+// Gives each node `primary_ages`, and its row of repmgr.nodes as the newest database has it. The
+// address, by which commands reach it, is that of `own`, the rows of the node that answers here:
+// another one may not be trusted. Only if it has none yet, it is that of the others.
+void combine_reports(std::vector<Node_Status>& nodes, const std::vector<Node>& own);
 
 }  // namespace primgr

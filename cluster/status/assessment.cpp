@@ -26,7 +26,7 @@ std::vector<Node_Status> nodes_to_diagnose(const std::vector<Cluster_Node>& memb
   std::vector<Node_Status> nodes(members.begin(), members.end());
   for (Node_Status& node : nodes)
     node.is_claimant = !node.answered && claimed.contains(node.row.name);
-  use_newest_rows(nodes, own_rows);
+  combine_reports(nodes, own_rows);
   return nodes;
 }
 

@@ -26,7 +26,7 @@ std::vector<Node_Status> Cluster_Status::diagnosed_nodes() const {
     if (name == from) own_rows = node.nodes;
   }
   if (all.empty()) return all;
-  use_newest_rows(all, own_rows);
+  combine_reports(all, own_rows);
   for (Node_Status& node : all) node.row.host = conninfo_host(node.row.reached_by).host;
   std::ranges::stable_sort(
       all, {}, [](const Node_Status& node) { return std::pair(node.row.id == 0, node.row.id); });

@@ -163,7 +163,7 @@ void find_mistakes(const std::vector<Node_Status>& nodes, Problems& problems) {
 
 std::string describe_obstacle(const Promotion_Obstacle& obstacle) {
   using Kind = Promotion_Obstacle::Kind;
-  const auto& [kind, subject, nodes, visible, attached] = obstacle;
+  const auto& [kind, subject, nodes, visible, attached, fault] = obstacle;
   const std::string winner = subject + ", which is the node that it would promote";
   switch (kind) {
     case Kind::no_repmgrd:
@@ -176,8 +176,8 @@ std::string describe_obstacle(const Promotion_Obstacle& obstacle) {
       return "failover = manual is set on " + subject;
     case Kind::winner_lacks_repmgrd:
       return "repmgrd does not run on " + winner;
-    case Kind::winner_hangs:
-      return "repmgrd hangs on " + winner;
+    case Kind::winner_is_not_ready:
+      return "repmgrd " + std::string(fault) + " on " + winner;
     case Kind::winner_is_paused:
       return "repmgrd is paused on " + winner;
     case Kind::winner_holds_no_election:

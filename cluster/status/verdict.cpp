@@ -141,6 +141,8 @@ std::string find_weakness(const Assessment& assessment) {
     if (!reason.empty()) return reason;
   }
   if (!situations::one_route_fails(view).empty()) return "a load balancer does not send them there";
+  if (const Advices wait = situations::repmgrd_is_waking(view); !wait.empty())
+    return wait.front().fill("repmgrd on {node} is not ready yet");
   const bool has_problems =
       std::ranges::any_of(outlooks, [](const auto& site) { return !site.second.problems.empty(); });
   if (has_problems || !advices.empty()) return "the cluster needs attention";

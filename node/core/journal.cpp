@@ -92,6 +92,23 @@ Last_Vote last_vote_of(const Core& core) {
 
 // ---- the database -------------------------------------------------------------------------------
 
+// repmgrd reads the type of its upstream only when it starts or gets another upstream. If a standby
+// is promoted, the repmgrd of a node that streams from it therefore never holds an election.
+// Neither a reload nor a restart of the server changes that.
+void Journal::note_cascade(const Core& core) {
+  const Node* self = find_node(core.nodes, core.id);
+  const int pid = core.facts.notes.repmgrd_pid;
+  if (!self || pid <= 0) return;
+  const Node* upstream = self->type == "standby" ? find_node(core.nodes, self->upstream) : nullptr;
+  const bool is_cascading = upstream && upstream->type == "standby";
+  if (is_cascading) {
+    relay_id_ = upstream->id;
+    relay_watcher_ = pid;
+  }
+  if (!upstream || upstream->id != relay_id_ || pid != relay_watcher_) relay_id_ = 0;
+  repmgrd_missed_promotion_ = relay_id_ != 0 && !is_cascading;
+}
+
 void Journal::looked(const Core& core, Time now) {
   const Facts& facts = core.facts;
   // Facts come twice for one query of the database if the survey ended later than the pulse.
@@ -105,6 +122,7 @@ void Journal::looked(const Core& core, Time now) {
   if (facts.replication.transactions) transactions_ = facts.replication.transactions;
   if (facts.replication.status == "streaming") streamed_at_ = now;
   if (facts.notes.repmgrd_runs == true) repmgrd_seen_at_ = facts.notes.read_at;
+  note_cascade(core);
   note_wal_progress(facts);
   note_replay_progress(facts);
   const bool is_starting = !facts.reachable && facts.problem.cause() == Cause::starting;
@@ -460,6 +478,7 @@ Report Journal::report(const Core& core, Now at) const {
   if (replay_ && is_up) report.replay_idle = now - replay_->at;
   if (starting_since_) report.time_starting = now - *starting_since_;
   if (repmgrd_seen_at_) report.repmgrd_seen = now - *repmgrd_seen_at_;
+  report.repmgrd_missed_promotion = repmgrd_missed_promotion_;
   if (streamed_at_) report.streamed = now - *streamed_at_;
   report.position = report.replication.position;
   if (report.position && report.in_recovery) {

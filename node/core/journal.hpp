@@ -61,6 +61,7 @@ class Journal {
   // earlier reply may be from before a handover.
   std::vector<std::string> other_primaries(const Core& core, Now now) const;
   Reason why_clients_are_blocked(const Facts& facts) const;
+  void note_cascade(const Core& core);
   void note_wal_progress(const Facts& facts);
   void note_replay_progress(const Facts& facts);
   void note_primary_position(const Core& core, Now now);
@@ -90,8 +91,11 @@ class Journal {
   std::optional<Wal_Sample> wal_awaited_;
   std::optional<Wal_Sample> replay_;  // the start of Report::replay_idle, and the position then
   bool was_promoting_ = false;
-  std::optional<Time> starting_since_;       // the start of Report::time_starting
-  std::optional<Time> repmgrd_seen_at_;      // the start of Report::repmgrd_seen
+  std::optional<Time> starting_since_;   // the start of Report::time_starting
+  std::optional<Time> repmgrd_seen_at_;  // the start of Report::repmgrd_seen
+  // While this node was a cascading standby: its upstream, and the process ID of its repmgrd.
+  int relay_id_ = 0, relay_watcher_ = 0;
+  bool repmgrd_missed_promotion_ = false;
   std::map<int, State_Report> last_states_;  // of each peer that has answered, by node_id
   // What was logged or waits for the log, so that each change is logged once.
   bool superuser_logged_ = false;

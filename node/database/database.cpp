@@ -581,6 +581,8 @@ bool Database::fail(Exchange& exchange, const Reason& problem) {
     down_.gone = exchange.gone;
     down_.problem = problem;
     due_[nodes] = due_[standbys] = due_[system] = due_[notes] = due_[faults] = {};
+    // The next server may answer before its notes are read, and these are not true of it.
+    if (exchange.gone) facts_.notes.upstream_seen = facts_.notes.started = std::nullopt;
     facts_.login_problem.clear();
     facts_.refuses_own_login = false;
   }

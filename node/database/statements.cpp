@@ -128,8 +128,7 @@ constexpr Notes_Column notes_columns[] = {
     {into<&Notes_Row::configured>, "extract(epoch FROM clock_timestamp() - pg_conf_load_time())"},
     {into<&Notes_Row::rewindable>,
      "'on' IN (current_setting('wal_log_hints'), current_setting('data_checksums'))"},
-    {into<&Notes_Row::repmgrd_connected>,
-     "CASE WHEN pg_is_in_recovery() THEN extract(epoch FROM clock_timestamp() - repmgr_login) END"},
+    {into<&Notes_Row::repmgrd_connected>, "extract(epoch FROM clock_timestamp() - repmgr_login)"},
     {into<&Notes_Row::slot>,
      "CASE WHEN pg_is_in_recovery() THEN current_setting('primary_slot_name', true) END"},
     {into<&Notes_Row::slot_names>,
@@ -175,6 +174,7 @@ constexpr Notes_Column notes_columns[] = {
     {into<&Notes_Row::replay_awaits_wal>, "replay_awaits_wal"},
     {into<&Notes_Row::received_at_promotion>,
      "CASE WHEN NOT pg_is_in_recovery() AND target IS NULL THEN pg_last_wal_receive_lsn() END"},
+    {into<&Notes_Row::repmgrd_pid>, "repmgr.get_repmgrd_pid()"},
 };
 
 std::string notes_sql() {

@@ -242,6 +242,7 @@ struct Server_Notes {
   // `latest`.
   std::string fixed_timeline = {};
   bool replay_awaits_wal = false;  // a standby has replayed every complete record that it has
+  int repmgrd_pid = 0;             // not positive: none is registered
   Server_End end = {};             // the only note of a server that is down
 };
 

@@ -172,6 +172,8 @@ struct Report {
   std::optional<Time> time_starting;  // since when its server has been starting without a break
   // How long ago repmgrd was seen to run. None: not since this process started.
   std::optional<Time> repmgrd_seen;
+  // This standby's upstream has been promoted, and its repmgrd still takes that node for a standby.
+  bool repmgrd_missed_promotion = false;
   Replication replication;
   Lag lag;
   // since the start of the database query that the cache rests on

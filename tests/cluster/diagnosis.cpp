@@ -23,9 +23,9 @@ TEST_CASE("no command has an address that another node tells, if this one knows 
   }
   nodes[1].nodes = rows;
   auto told = nodes;
-  use_newest_rows(told, {make_node(1, "n1")});
+  combine_reports(told, {make_node(1, "n1")});
   for (const Node_Status& node : told) CHECK(node.row.reached_by == "");
-  use_newest_rows(nodes, {});
+  combine_reports(nodes, {});
   for (const Node_Status& node : nodes) CHECK(node.row.reached_by == "host=elsewhere");
 }
 

@@ -107,13 +107,14 @@ TEST_CASE("a restart does not excuse a problem that --check-cluster has seen bef
   };
   CHECK(count_problems(healthy) == 0);
   CHECK(count_problems(faulty) > 0);
+  CHECK(count_problems(nodes.status()) == 0);  // a restart can span both samples
 }
 
 TEST_CASE("a standby that has just booted awaits its first rehearsal, and needs no --setup") {
   Settled_Nodes nodes;
   const auto step_after = [&](int seconds) {
     for (const int id : {2, 3}) {
-      nodes.at(id)["repmgr"] = {{"running", true}, {"paused", false}};
+      nodes.at(id)["repmgr"] = {{"running", true}, {"paused", false}, {"primarySeenSeconds", 0}};
       nodes.at(id)["uptimeSeconds"] = nodes.at(id)["startedSeconds"] = seconds;
     }
     return nodes.step().why;

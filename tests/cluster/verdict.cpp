@@ -39,7 +39,7 @@ struct Judged_Nodes : Nodes {
       nodes.back().row.host = nodes.back().row.name;
       nodes.back().is_claimant = claimed.contains(id);
     }
-    use_newest_rows(nodes, {});
+    combine_reports(nodes, {});
     return nodes;
   }
 

@@ -282,7 +282,7 @@ struct Guarded : Site {
       nodes[i].active = true;
       nodes[i].connect_timeout = 2;
       nodes[i].user_timeout = 3;
-      documents[i]["repmgr"] = {{"running", true}, {"automatic", true}};
+      documents[i]["repmgr"] = {{"running", true}, {"automatic", true}, {"primarySeenSeconds", 0}};
       documents[i]["repair"] = Json::object();
       documents[i]["standbys"] = Json::array();
       if (i > 0) documents[i]["replication"] = {{"streaming", true}};
@@ -486,12 +486,13 @@ TEST_CASE("repmgrd is not said to hang or to be off while it waits") {
                                    {"reconnectAttempts", 2},
                                    {"reconnectInterval", 1}}}});
   };
-  CHECK_FALSE(read(20, 20).repmgrd_hangs());
-  CHECK_FALSE(read(15, 2).repmgrd_hangs());
-  CHECK(read(20, 2).repmgrd_hangs());
-  CHECK(read(0, 20, false, 10).repmgrd_runs() == true);  // its server was started just now
-  CHECK(read(0, 20, false).repmgrd_runs() == false);
-  CHECK_FALSE(read(0, 20, nullptr).repmgrd_runs());
+  using enum Repmgrd_Readiness;
+  CHECK(read(20, 20).repmgrd() == ready);
+  CHECK(read(15, 2).repmgrd() == ready);
+  CHECK(read(20, 2).repmgrd() == hangs);
+  CHECK(read(0, 20, false, 10).repmgrd() == waking);  // its server was started just now
+  CHECK(read(0, 20, false).repmgrd() == stopped);
+  CHECK(read(0, 20, nullptr).repmgrd() == unknown);
 
   // Without the primary it waits for it, and could not be started again.
   Guarded site;

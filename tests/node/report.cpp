@@ -22,6 +22,31 @@ TEST_CASE("a vote that keeps coming too late becomes a problem after a few secon
       describe_missing_votes(world.node.get_report()).starts_with("n3 is not voting (timed out)"));
 }
 
+TEST_CASE("the repmgrd of a cascading standby has missed the promotion of its upstream") {
+  World world(World::named("n3"));
+  const auto has_missed = [&](int primary, int upstream, int pid) {
+    std::vector<Node> rows = make_site(3);
+    for (Node& row : rows) row.type = row.id == primary ? "primary" : "standby";
+    rows.back().upstream = upstream;
+    Facts facts = make_facts(rows, true);
+    facts.notes.repmgrd_pid = pid;
+    world.pass(1s);
+    world.look(facts);
+    return world.node.get_report().repmgrd_missed_promotion;
+  };
+  CHECK_FALSE(has_missed(1, 2, 100));
+  SUBCASE("until it is restarted") {
+    CHECK(has_missed(2, 2, 100));
+    CHECK(has_missed(2, 2, -1));  // the server has restarted
+    CHECK(has_missed(2, 2, 100));
+    CHECK_FALSE(has_missed(2, 2, 101));
+  }
+  SUBCASE("unless it has had another upstream since") {
+    CHECK_FALSE(has_missed(1, 1, 100));
+    CHECK_FALSE(has_missed(2, 2, 100));
+  }
+}
+
 TEST_CASE("each problem of a node is listed, and a healthy node has none") {
   using Problems = std::vector<std::string>;
   World world;
