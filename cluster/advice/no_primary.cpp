@@ -161,12 +161,14 @@ Advices start_or_promote(const Cluster_View& view, const Advices& start, const N
                        std::ranges::none_of(view.all, is_promoted_without_quorum);
   const std::optional<Failover_Votes> votes = foresee_quorum(view.all, best);
   const bool would_have_quorum = !votes || votes->enough();
-  if (has_all && would_have_quorum && last.server != Server::stopping &&
-      (last.conf.no_space || last.time_in_state > long_stopped)) {
-    return or_else({Advice(Repair::promote, best, last,
-                           "Promote {node}: {other} is down, and {node} has all WAL that {other} "
-                           "is known to have had.")
-                        .with_warning("{other} must then not be started before it has rejoined.")},
+  // A server that was shut down can be expected to start, which loses nothing. The position that
+  // its daemon has last read is not the end of its WAL, so a promotion always has its warning.
+  const bool may_not_start =
+      last.conf.no_space || (!last.notes.end.was_shut_down && last.time_in_state > long_stopped);
+  if (has_all && would_have_quorum && last.server != Server::stopping && may_not_start) {
+    return or_else({{Repair::promote, best, last,
+                     "Promote {node}: {other} is down, and {node} has the WAL that {other} last "
+                     "reported. {other} must then not be started before it has rejoined."}},
                    "If the primary was stopped on purpose", start);
   }
   std::string_view why = promote_instead;
@@ -174,6 +176,12 @@ Advices start_or_promote(const Cluster_View& view, const Advices& start, const N
     why =
         "Promote {node}: {other} does not answer, and repmgrd will not promote a standby. If the "
         "host of {other} can come back soon, wait for it instead.";
+  }
+  if (last.is_standby()) {
+    why =
+        "Promote {node}: {other}, the last primary, has come back as a standby, so repmgrd holds "
+        "no "
+        "election.";
   }
   if (&last == view.lacks_wal) why = "Promote {node}: it has commits that {other} has lost.";
   Advices promote = {{Repair::promote, best, last, why}};
@@ -191,9 +199,16 @@ Advices start_or_promote(const Cluster_View& view, const Advices& start, const N
         may_run ? if_no_partition : "If its log says that WAL is missing", promote);
   }
   // A standby that has never streamed has just booted, and the primary's host may boot next.
-  if (may_run || !best.streamed) {
+  if (!last.is_standby() && (may_run || !best.streamed)) {
     return or_else({{Repair::by_hand, last,
                      "Start the host of {node}, the last primary, or repair the network to it."}},
+                   if_gone_for_good, promote);
+  }
+  // The last primary may be a standby because it has been replaced.
+  if (const Node_Status* other = last.is_standby() ? find_possible_successor(view) : nullptr) {
+    return or_else({{Repair::by_hand, *other, last,
+                     "Start the host of {node}, or repair the network to it: {other}, the last "
+                     "known primary, is a standby now, and {node} may have replaced it."}},
                    if_gone_for_good, promote);
   }
   if (overdue.empty() || &last == view.lacks_wal || is_proven_lossless(view, best)) return promote;
