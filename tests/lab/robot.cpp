@@ -16,6 +16,7 @@
 #include "prove/operator.hpp"
 #include "tests/lab/robot_campaign.hpp"
 #include "tests/lab/robot_cluster.hpp"
+#include "tests/lab/robot_ending.hpp"
 #include "tests/lab/robot_lifetime.hpp"
 #include "tests/lab/robot_operator.hpp"
 #include "tests/monitoring_rule.hpp"
@@ -92,13 +93,15 @@ Scene_Result play(const Scene& scene, const std::string& options) try {
   Scene_Cluster cluster(scene, options);
   Log_Keeper logs{cluster, scene};
   cluster.apply_fault();
-  std::this_thread::sleep_for(reaction_time);
+  if (!scene.ends_with_crash) std::this_thread::sleep_for(reaction_time);
+  const bool must_be_broken = !scene.is_round_of_campaign && !scene.ends_with_crash;
   const auto is_broken = [&] { return !cluster.find_illness().empty() || has_advice(cluster); };
-  if (!scene.is_round_of_campaign && !eventually(30, is_broken))
+  if (must_be_broken && !eventually(30, is_broken))
     return {title(scene), "not played: the fault has no effect"};
-  if (!scene.is_round_of_campaign && !eventually(20, [&] { return exports_verdict(cluster); }))
+  if (must_be_broken && !eventually(20, [&] { return exports_verdict(cluster); }))
     return {title(scene), "the metrics lack the verdict"};
-  Scene_Result result = judge(scene, follow_advice(cluster, scene));
+  Scene_Result result = judge(scene, scene.ends_with_crash ? crash_when_healthy(cluster, scene)
+                                                           : follow_advice(cluster, scene));
   logs.is_needed = !result.is_as_expected;
   return result;
 } catch (const std::runtime_error& error) {
@@ -329,6 +332,16 @@ TEST_CASE("the veto of --max-loss outlasts a reboot of the witness" *
 TEST_CASE("the printed lines end the outage that different timings have caused" *
           doctest::test_suite("lab-long")) {
   play_own_scene("timing-shorter-in-failover", Level::health_check);
+}
+
+TEST_CASE("a crash at the first HEALTHY after a minor upgrade causes a failover" *
+          doctest::test_suite("lab-long")) {
+  play_own_scene("routine-minor-upgrade", Level::health_check);
+}
+
+TEST_CASE("a crash at the first HEALTHY after a switchover causes a failover" *
+          doctest::test_suite("lab-long")) {
+  play_own_scene("routine-switchover", Level::managed, "--ssh");
 }
 
 TEST_CASE("robot: the scenes of a directory" * doctest::skip(std::getenv("ROBOT") == nullptr)) {

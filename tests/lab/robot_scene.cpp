@@ -7,6 +7,7 @@
 #include <iterator>
 #include <regex>
 #include <sstream>
+#include <utility>
 
 #include "base/error.hpp"
 #include "base/file.hpp"
@@ -34,19 +35,33 @@ std::string checked_regex(const std::string& text) try {
 }
 
 bool is_scene_key(const std::string& key) {
-  static const std::set<std::string> keys = {"up",   "lost",   "rows",  "allow", "alias", "begins",
-                                             "ends", "broken", "fault", "also",  "right", "first",
-                                             "said", "answer", "needs", "lacks", "manual"};
+  static const std::set<std::string> keys = {
+      "up",    "lost",  "rows", "allow",  "alias", "begins", "ends",   "broken", "fault", "also",
+      "right", "first", "said", "answer", "needs", "lacks",  "manual", "ending", "steps"};
   return keys.contains(key);
 }
 
-// The value without its mark of a level. Empty: it is marked for the other level.
-std::string value_at(Level level, const std::string& value) {
-  for (const Level marked : levels) {
-    const std::string mark = "[" + level_name(marked) + "] ";
-    if (value.starts_with(mark)) return marked == level ? value.substr(mark.size()) : "";
+// The value without its marks. Empty: it is marked for the other level or the other layout.
+std::string value_at(Level level, Third_Node layout, std::string value) {
+  const std::pair<std::string, bool> marks[] = {{"[health-check] ", level == Level::health_check},
+                                                {"[managed] ", level == Level::managed},
+                                                {"[servers] ", layout == Third_Node::server},
+                                                {"[witness] ", layout == Third_Node::witness}};
+  for (const auto& [mark, applies] : marks) {
+    if (value.starts_with(mark)) value = applies ? value.substr(mark.size()) : "";
   }
   return value;
+}
+
+// Short intervals would hide the states in which repmgrd sleeps. Two attempts keep a scene short.
+void prepare_crash(Scene& scene, Third_Node layout) {
+  if (layout == Third_Node::witness) {
+    scene.name += "-with-witness";
+    scene.up.insert(0, "--nodes 2 --witness --names n1,n2,n3 ");
+  }
+  scene.up.insert(0,
+                  "--repmgr-set reconnect_attempts=2 --repmgr-set reconnect_interval=10 "
+                  "--repmgr-set monitor_interval_secs=2 ");
 }
 
 // `key`: empty for the description.
@@ -57,6 +72,11 @@ void add_value(Scene& scene, const std::string& key, const std::string& value) {
   if (key == "begins") scene.begins = checked_regex(value);
   if (key == "ends") scene.ends = checked_regex(value);
   if (key == "manual") scene.manual = checked_regex(value);
+  if (key == "steps") scene.steps = checked_regex(value);
+  if (key == "ending") {
+    if (value != "crash") throw Input_Error("the only ending is \"crash\"");
+    scene.ends_with_crash = true;
+  }
   if (key == "fault") scene.fault.push_back(value);
   if (key == "lost" || key == "broken") {
     std::set<std::string>& nodes = key == "lost" ? scene.lost : scene.broken;
@@ -102,7 +122,8 @@ std::optional<Level> parse_level(const std::string& name) {
   throw Input_Error("the level is health-check or managed, and not \"" + name + "\"");
 }
 
-std::optional<Scene> parse_scene(const std::string& path, const std::string& text, Level level) {
+std::optional<Scene> parse_scene(const std::string& path, const std::string& text, Level level,
+                                 Third_Node layout) {
   static const std::regex key_and_colon("^([a-z]+):");
   Scene scene;
   scene.name = std::filesystem::path(path).filename();
@@ -118,7 +139,7 @@ std::optional<Scene> parse_scene(const std::string& path, const std::string& tex
         if (!is_scene_key(key)) throw Input_Error("unknown key \"" + key + "\"");
         line.erase(0, key.size() + 1);
       }
-      const std::string value = value_at(level, std::string(primgr::trimmed(line)));
+      const std::string value = value_at(level, layout, std::string(primgr::trimmed(line)));
       if (value.empty() || value.starts_with('#')) continue;
       add_value(scene, key, value);
       given_keys.insert(key);
@@ -129,7 +150,9 @@ std::optional<Scene> parse_scene(const std::string& path, const std::string& tex
   if (given_keys.contains("needs") && given_keys.contains("lacks"))
     throw Input_Error(path + ": needs and lacks leave no level to play");
   if (given_keys.contains(level == Level::managed ? "lacks" : "needs")) return std::nullopt;
+  if (layout == Third_Node::witness && !scene.ends_with_crash) return std::nullopt;
   if (scene.fault.empty()) throw Input_Error(path + ": there is no fault");
+  if (scene.ends_with_crash) prepare_crash(scene, layout);
   return scene;
 }
 
@@ -150,8 +173,10 @@ std::vector<Scene> read_scenes(const std::string& directory, const std::string& 
   for (const std::string& path : paths) {
     for (const Level level : levels) {
       if (only_level && level != only_level) continue;
-      if (const auto scene = parse_scene(path, primgr::read_file(path), level))
-        scenes.push_back(*scene);
+      for (const Third_Node layout : {Third_Node::server, Third_Node::witness}) {
+        if (const auto scene = parse_scene(path, primgr::read_file(path), level, layout))
+          scenes.push_back(*scene);
+      }
     }
   }
   if (scenes.empty()) {
@@ -217,6 +242,17 @@ fault:
   const Scene health_check = parse_scene("x", text, Level::health_check).value();
   CHECK(health_check.ends.empty());
   CHECK(health_check.fault == std::vector<std::string>{"stop n2", "kill n1"});
+}
+
+TEST_CASE("only a scene that ends with a crash is also played with a witness") {
+  const std::string text = "A scene.\nfault:\n  [managed] [witness] stop n3\n  stop n2\n";
+  CHECK_FALSE(parse_scene("x", text, Level::managed, Third_Node::witness));
+  const auto parse = [&](Third_Node layout) {
+    return parse_scene("x", text + "ending: crash", Level::managed, layout).value();
+  };
+  CHECK(parse(Third_Node::server).fault == std::vector<std::string>{"stop n2"});
+  CHECK(parse(Third_Node::witness).fault == std::vector<std::string>{"stop n3", "stop n2"});
+  CHECK(parse(Third_Node::witness).name == "x-with-witness");
 }
 
 TEST_CASE("a mistake in a scene is reported with its file and line") {

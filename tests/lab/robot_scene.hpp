@@ -15,10 +15,15 @@
 //                    takes the place of --check-cluster; the nodes must still serve their clients
 //   broken: NODES    with `ends`: nodes that need not serve any
 //   manual: REGEX    advice without a command that may occur. The robot then follows the manual
+//   ending: crash    `fault` is routine work, and robot_ending.hpp has the rest. The scene is
+//   played
+//                    with repmgr's default intervals, on three servers and with n3 as a witness
+//   steps: REGEX     with `ending`: the commands that --status may ask for
 //   fault:           what breaks the cluster, one indented line for each action
 //   also:            commands that must succeed in the end, one indented line for each
 //
 // A value or an action that begins with `[health-check]` or `[managed]` applies only at that level.
+// `[servers]` and `[witness]` do the same for the two layouts of `ending`, and may follow a level.
 //
 // The keys `right`, `first`, `said` and `answer` are notes for the reader, and are ignored. So are
 // lines that begin with #. An action is one of these:
@@ -70,6 +75,9 @@ std::optional<Typed_Command> parse_typed_command(const std::string& line);
 // How primgr is installed: as in README.md, or with --setup.
 enum class Level { health_check, managed };
 
+// The two layouts of a scene that ends with a crash.
+enum class Third_Node { server, witness };
+
 std::string level_name(Level level);
 // None: the name is empty. Throws Input_Error if it is unknown.
 std::optional<Level> parse_level(const std::string& name);
@@ -87,6 +95,8 @@ struct Scene {
   std::string ends;
   std::set<std::string> broken;
   std::string manual;
+  bool ends_with_crash = false;
+  std::string steps;
   std::vector<std::string> fault;
   std::vector<Typed_Command> also;
   // The fault may include a repair that completes. In the end, Scene_Cluster::audit() must pass.
@@ -95,9 +105,10 @@ struct Scene {
   bool ends_when_healthy = false;
 };
 
-// None: the scene is not played at that level. Throws Input_Error, which names the file and the
-// line.
-std::optional<Scene> parse_scene(const std::string& path, const std::string& text, Level level);
+// None: the scene is not played at that level, or in that layout. Throws Input_Error, which names
+// the file and the line.
+std::optional<Scene> parse_scene(const std::string& path, const std::string& text, Level level,
+                                 Third_Node layout = Third_Node::server);
 
 // The scenes of a directory, in the order of their names. `words`: only those whose name contains
 // one of these words; empty: all. `only_level`: none for each level of a scene. Throws Input_Error,
