@@ -99,6 +99,7 @@ void plan_setup(const Inputs& inputs, Plan& plan) {
     plan.begin(requirement.name);
     requirement.compare(inputs, plan);
   }
+  require_no_lost_variables(inputs.host, plan);
 }
 
 Plan compare_alone(const Requirement& requirement, const Inputs& inputs) {

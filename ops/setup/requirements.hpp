@@ -119,7 +119,8 @@ void require_database(const Host& host);
 bool is_part_of_health_check(const Requirement& requirement);
 
 // Adds what is missing for all requirements, or for those of --install. Throws Input_Error if
-// the service reads another primgr.conf or repmgrd another repmgr.conf, and what the rows throw.
+// the service reads another primgr.conf or repmgrd another repmgr.conf, or if a unit would lose its
+// variables, and what the rows throw.
 void plan_setup(const Inputs& inputs, Plan& plan);
 
 // What is missing for one requirement, so that no other planned change hides it.

@@ -90,10 +90,11 @@ Start_Line find_start_line(const Host& host) {
   return start;
 }
 
-bool has_variables(const Host& host, const std::string& path) {
-  return std::ranges::any_of(
-      list_unit_settings(host.file({}, path).text.value_or("")),
-      [](const Unit_Setting& setting) { return setting.first.starts_with("Environment"); });
+// Whether a login or the access to a key may depend on the setting. No version's units have one.
+bool may_carry_credentials(const Unit_Setting& setting) {
+  const std::string& key = setting.first;
+  return key.find("Environment") != key.npos || key.find("Credential") != key.npos ||
+         key == "SupplementaryGroups";
 }
 
 // Other values may contain a secret.
@@ -127,10 +128,6 @@ bool plan_unit_arguments(const Host& host, bool is_replaced, Plan& plan) {
       has_usual_config(agent) ||
       (arguments ? arguments->config == agent.config_path
                  : agent.unit.command.find(" " + agent.config_path + " ") != std::string::npos);
-  if (is_replaced && !arguments && file != unit_file && has_variables(host, unit_file)) {
-    throw Input_Error("ExecStart in " + file + " may need the Environment settings of " +
-                      unit_file + ", which would be lost. Move them into that drop-in");
-  }
   if (reads_config && (file != unit_file || !is_replaced)) return true;
 
   if (!file.empty() && file != unit_file && file != own_file) {
@@ -153,6 +150,21 @@ bool plan_unit_arguments(const Host& host, bool is_replaced, Plan& plan) {
                          {},
                          Write_File{own_file, arguments_drop_in(agent, arguments->others)},
                          {Follow_Up::reload_systemd, Follow_Up::restart_primgr}});
+}
+
+void require_no_lost_variables(const Host& host, const Plan& plan) {
+  for (const Action& action : plan.actions()) {
+    std::string path = summarize(action.operation).file;
+    if (!path.starts_with("/etc/systemd/system/primgr")) continue;
+    const std::filesystem::path unit = path.substr(0, path.find(".service"));
+    const auto settings = list_unit_settings(host.file({}, path).text.value_or(""));
+    const auto lost = std::ranges::find_if(settings, may_carry_credentials);
+    if (lost == settings.end()) continue;
+    throw Input_Error(path + " has " + lost->first +
+                      "=, which would be lost, so nothing was changed. Move each such line into a "
+                      "drop-in, with `systemctl edit " +
+                      unit.filename().string() + "`");
+  }
 }
 
 void note_lost_unit_settings(const Host& host, Plan& plan) {

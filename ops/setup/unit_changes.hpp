@@ -18,6 +18,10 @@ void require_config_of_service(const Host& host);
 // could be lost.
 bool plan_unit_arguments(const Host& host, bool is_replaced, Plan& plan);
 
+// Throws Input_Error if the plan replaces or removes a file of primgr's units in which the operator
+// has set variables, credentials or groups. Without them, the service might no longer log in.
+void require_no_lost_variables(const Host& host, const Plan& plan);
+
 // Adds a note if the unit file has other settings than this version's, apart from the user and the
 // arguments, which are kept.
 void note_lost_unit_settings(const Host& host, Plan& plan);

@@ -144,12 +144,40 @@ TEST_CASE("a service may read /etc/primgr.conf under the name of a link's target
   CHECK_NOTHROW(example.plan());
 }
 
-TEST_CASE("a unit is not replaced while a drop-in may need its variables") {
-  Edited_Host example;
-  example.edit_unit("UMask", "Environment=\"OPTIONS=--config /srv/a.conf\"");
-  CHECK_NOTHROW(example.plan());
-  example.add_drop_in("override.conf", "/usr/local/bin/primgr $OPTIONS");
-  CHECK_THROWS_WITH_AS(example.plan(), doctest::Contains("Move them"), Input_Error);
+TEST_CASE("a unit is not replaced while it has variables or credentials of the operator's") {
+  for (const std::string line :
+       {"Environment=PGPASSWORD=sesame", "EnvironmentFile = -/etc/sesame", "PassEnvironment=sesame",
+        "UnsetEnvironment=sesame", "LoadCredential=sesame", "SupplementaryGroups=sesame"}) {
+    CAPTURE(line);
+    Edited_Host example;
+    example.edit_unit("UMask", line);
+    const std::string error = "/etc/systemd/system/primgr.service has " +
+                              line.substr(0, line.find_first_of(" =")) +
+                              "=, which would be lost, so nothing was changed. Move each such line "
+                              "into a drop-in, with `systemctl edit primgr`";
+    CHECK_THROWS_WITH_AS(example.plan(), error.c_str(), Input_Error);
+    CHECK_NOTHROW(example.plan({edited_unit}));
+    example.host.installs_health_check = false;
+    CHECK_THROWS_WITH_AS(example.plan(), error.c_str(), Input_Error);
+    example.host.agent.is_packaged = true;
+    example.host.agent.program = "/usr/bin/primgr";
+    CHECK_THROWS_WITH_AS(example.plan(), error.c_str(), Input_Error);
+    example.edit_unit("UMask", "# " + line);
+    CHECK_NOTHROW(example.plan());
+  }
+}
+
+TEST_CASE("--setup loses no variable of its other services") {
+  for (const std::string name : {"primgr-watch", "primgr-rehearsal", "primgr-rejoin"}) {
+    Example_Host example(2);
+    example.inputs.auto_rejoin = true;
+    example.complete_setup();
+    std::optional<std::string>& text =
+        example.files["/etc/systemd/system/" + name + ".service"].text;
+    text = text.value_or("") + "[Service]\nEnvironment=PGPASSFILE=/etc/a\n";
+    const std::string advice = "`systemctl edit " + name + "`";
+    CHECK_THROWS_WITH_AS(example.plan(), doctest::Contains(advice.c_str()), Input_Error);
+  }
 }
 
 TEST_CASE("a password that only repmgr gets is a problem, unless repmgr passes it on") {
@@ -176,9 +204,9 @@ TEST_CASE("the unit of several clusters is replaced only if it has no arguments 
 
 TEST_CASE("the plan names the settings that a replaced unit loses, but no secret") {
   Edited_Host example;
-  example.edit_unit("UMask", "UMask=0077\nNice=-5\nEnvironment=\"PGPASSWORD=open sesame\"");
+  example.edit_unit("UMask", "UMask=0077\nNice=-5\nExecStartPre=/bin/unlock sesame");
   const std::string remarks = example.print_row("unit").remarks;
-  CHECK_MESSAGE(count(remarks, "without Nice=-5 and Environment=...") == 1, remarks);
+  CHECK_MESSAGE(count(remarks, "without Nice=-5 and ExecStartPre=...") == 1, remarks);
   CHECK(count(remarks, "sesame") == 0);
   example.edit_unit("ProtectHome", "");
   CHECK(count(example.print_row("unit").remarks, "has been edited") == 1);
