@@ -63,11 +63,6 @@ std::string print_sections_url(const Inputs& inputs) {
 void add_next_steps(const Inputs& inputs, const Timing& timing, Plan& plan) {
   const Host& host = inputs.host;
   add_other_nodes(inputs, plan);
-  if (host.agent.is_packaged && !host.agent.is_installed) {
-    plan.note("Warning: the service runs " + host.agent.program +
-              " of the package, which differs from this program. To upgrade, install a newer "
-              "package.");
-  }
   if (has_action(plan, "program") && !host.agent.other_units.empty()) {
     plan.note(
         "Run --install with the --config of each other cluster too, or its daemon keeps running "

@@ -34,6 +34,10 @@ void compare_program(const Inputs& inputs, Plan& plan) {
                     {},
                     Install_Program{agent.program, agent.own_program},
                     {Follow_Up::restart_primgr}});
+  } else if (!agent.is_installed) {
+    plan.note("Warning: the service runs " + agent.program +
+              " of the package, which differs from this program. To upgrade, install a newer "
+              "package.");
   }
   // A copy from before the package would come first in the PATH, and repmgr.conf may name it.
   if (agent.program != copied_program && host.file({}, copied_program).exists) {

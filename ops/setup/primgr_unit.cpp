@@ -44,6 +44,10 @@ std::string unit_text(const Agent& agent, const std::string& user) {
   return joined(lines, "\n");
 }
 
+std::string make_install_unit_path(const Agent& agent) {
+  return "/usr/local/lib" + unit_path(agent).substr(std::string_view("/etc").size());
+}
+
 std::string drop_in_directory(const Agent& agent) {
   return "/etc/systemd/system/" + agent.unit.name + ".service.d";
 }

@@ -12,6 +12,9 @@ namespace primgr::ops {
 std::string unit_path(const Agent& agent);
 std::string unit_text(const Agent& agent, const std::string& user = primgr_name);
 
+// Where `make install` puts the unit.
+std::string make_install_unit_path(const Agent& agent);
+
 // The directory for drop-ins of this cluster's unit.
 std::string drop_in_directory(const Agent& agent);
 

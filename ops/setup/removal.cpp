@@ -77,6 +77,9 @@ void remove_service(const Host& host, Plan& plan) {
     remove("the unit for several clusters", "/etc/systemd/system/primgr@.service",
            {Follow_Up::reload_systemd});
     remove("the program", copied_program);
+    if (host.file({}, make_install_unit_path(agent)).exists)
+      plan.add(
+          Task{"Run `make uninstall` in primgr's source tree, which removes the other files."});
   } else if (is_last) {
     if (!host.file({}, copied_program).link.empty())
       remove("the link to the program", copied_program);

@@ -63,6 +63,12 @@ std::string arguments_drop_in_path(const Agent& agent) {
   return drop_in_directory(agent) + "/config.conf";
 }
 
+// The unit file in force, unless it is a package's. Ours overrides that of `make install`.
+std::string find_present_unit(const Host& host) {
+  const std::string own = unit_path(host.agent), other = make_install_unit_path(host.agent);
+  return host.agent.is_packaged || host.file({}, own).exists ? own : other;
+}
+
 // The ExecStart that is in force.
 struct Start_Line {
   std::string file = {};  // empty: it is that of a package, or there is none
@@ -74,7 +80,7 @@ struct Start_Line {
 Start_Line find_start_line(const Host& host) {
   const Agent& agent = host.agent;
   // systemd applies drop-ins in the order of their names.
-  std::map<std::string, std::string> files = {{"", unit_path(agent)},
+  std::map<std::string, std::string> files = {{"", find_present_unit(host)},
                                               {"config.conf", arguments_drop_in_path(agent)}};
   for (const std::string& path : agent.unit.drop_ins)
     files.emplace(std::filesystem::path(path).filename(), path);
@@ -123,7 +129,7 @@ void require_config_of_service(const Host& host) {
 bool plan_unit_arguments(const Host& host, bool is_replaced, Plan& plan) {
   const Agent& agent = host.agent;
   const auto [file, arguments] = find_start_line(host);
-  const std::string own_file = arguments_drop_in_path(agent), unit_file = unit_path(agent);
+  const std::string own_file = arguments_drop_in_path(agent), unit_file = find_present_unit(host);
   const bool reads_config =
       has_usual_config(agent) ||
       (arguments ? arguments->config == agent.config_path
@@ -157,6 +163,7 @@ void require_no_lost_variables(const Host& host, const Plan& plan) {
     std::string path = summarize(action.operation).file;
     if (!path.starts_with("/etc/systemd/system/primgr")) continue;
     const std::filesystem::path unit = path.substr(0, path.find(".service"));
+    if (path == unit_path(host.agent)) path = find_present_unit(host);
     const auto settings = list_unit_settings(host.file({}, path).text.value_or(""));
     const auto lost = std::ranges::find_if(settings, may_carry_credentials);
     if (lost == settings.end()) continue;
@@ -177,7 +184,7 @@ void note_lost_unit_settings(const Host& host, Plan& plan) {
     });
     return settings;
   };
-  const std::string path = unit_path(host.agent);
+  const std::string path = find_present_unit(host);
   const auto present = list_compared(host.file({}, path).text.value_or(""));
   const auto shipped = list_compared(unit_text(host.agent));
   if (present.empty() || present == shipped) return;

@@ -98,6 +98,20 @@ replace_standby() {
   await 'all nodes vote' says n1 'primgr --status' '| 3 of 3 |'
 }
 
+# The user primgr exists, but the server has no such role.
+upgrade_after_make_install() {
+  step 'an upgrade and a removal after make install'
+  installs n2 --remove 'Done on n2'
+  must n2 root "useradd --system primgr && $PWD/tools/install-files install /run/lab/primgr /usr/local /usr/local && systemctl daemon-reload"
+  must n2 root 'echo newer >>primgr'
+  installs n2 '' 'Install this program'
+  must n2 root 'cmp primgr /usr/local/bin/primgr && pgrep -u postgres -x primgr'
+  installs n2 '--remove --dry-run' 'make uninstall'
+  must n2 root "$PWD/tools/install-files uninstall /usr/local && ! systemctl is-active primgr"
+  installs n2 '' 'Done on n2'
+  await 'all nodes vote' says n1 'primgr --status' '| 3 of 3 |'
+}
+
 # The restart would put the file's timing into force, and nobody can tell whether it is that of the cluster.
 lose_timing() {
   step 'an upgrade after the timing was deleted from the file'
@@ -117,4 +131,5 @@ try_refusals
 install_everywhere
 upgrade_primary
 replace_standby
+upgrade_after_make_install
 lose_timing

@@ -180,6 +180,29 @@ TEST_CASE("--setup loses no variable of its other services") {
   }
 }
 
+TEST_CASE("the unit of `make install` is overridden with the care that a replaced unit gets") {
+  Edited_Host example;
+  const auto install_with = [&](const std::string& setting, const std::string& line) {
+    example.edit_unit(setting, line);
+    example.files["/usr/local/lib/systemd/system/primgr.service"] = example.files[edited_unit];
+    example.files.erase(edited_unit);
+  };
+  install_with("UMask", "EnvironmentFile=/etc/a");
+  CHECK_THROWS_WITH(example.plan(), doctest::Contains("/usr/local/lib/systemd/system/primgr"));
+  install_with("ExecStart", "ExecStart=/usr/local/bin/primgr -L debug");
+  CHECK(count(example.print_row("unit").actions, "ExecStart=/usr/local/bin/primgr -L debug") == 1);
+  CHECK(count(example.print_removal().tasks, "make uninstall") == 1);
+}
+
+TEST_CASE("--install and --setup warn that they do not replace the program of a package") {
+  for (const bool installs : {true, false}) {
+    Edited_Host example;
+    example.host.installs_health_check = installs;
+    example.host.agent.is_packaged = true;
+    CHECK(count(example.print_plan().remarks, "install a newer package") == 1);
+  }
+}
+
 TEST_CASE("a password that only repmgr gets is a problem, unless repmgr passes it on") {
   Example_Host example(2);
   example.probes.nodes.back().receiver_error = "no password supplied";

@@ -87,12 +87,16 @@ std::optional<User> find_daemon_user(const Agent& agent) {
   return find_user(primgr_name);
 }
 
-// A package's unit names the user primgr, whether or not the server admits that user.
+// The unit of a package or of `make install` names the user primgr, whether or not the server
+// admits that user.
 bool has_only_package_user(const Host& host) {
   const Agent& agent = host.agent;
   const std::optional<Database_Facts>& database = host.postgres.database;
-  return agent.is_packaged && agent.unit.user == primgr_name && !agent.config.has_conninfo &&
-         database && !database->has_daemon_role;
+  const std::string own_unit = agent.instance.empty() ? "/etc/systemd/system/primgr.service"
+                                                      : "/etc/systemd/system/primgr@.service";
+  const bool is_shipped = agent.is_packaged || access(own_unit.c_str(), F_OK) != 0;
+  return is_shipped && agent.unit.user == primgr_name && !agent.config.has_conninfo && database &&
+         !database->has_daemon_role;
 }
 
 // The state directories of a host's clusters are nested, so their daemons have to share a user.
@@ -185,7 +189,7 @@ void inspect_agent(Host& host) {
   agent.rehearsal_timer = inspect_own_unit("primgr-rehearsal", agent.instance, ".timer");
   agent.has_system_user = find_user(primgr_name).has_value();
   agent.daemon_user = find_daemon_user(agent);
-  for (const std::string directory : {"/usr/lib", "/lib", "/usr/local/lib"}) {
+  for (const std::string directory : {"/usr/lib", "/lib"}) {
     const File_State file = inspect_file({}, directory + "/systemd/system/primgr.service");
     for (const std::string& line : split(file.text.value_or(""), '\n')) {
       if (!line.starts_with("ExecStart=")) continue;
