@@ -11,6 +11,7 @@
 #include "base/text.hpp"
 #include "config/loss_limit.hpp"
 #include "config/repmgr_conf.hpp"
+#include "config/shell_comment.hpp"
 #include "node/database/conninfo.hpp"
 
 namespace primgr {
@@ -297,7 +298,8 @@ std::string without_follow_fallback(std::string command) {
 }
 
 bool has_follow_fallback(const std::string& command) {
-  return command.find(follow_preparation) != command.npos && command.ends_with(follow_fallback);
+  return command.find(follow_preparation) != command.npos && command.ends_with(follow_fallback) &&
+         without_shell_comment(command) == command;
 }
 
 bool is_plain_follow(const std::string& command) {

@@ -4,19 +4,27 @@
 
 #include "base/text.hpp"
 #include "config/repmgrd_times.hpp"
+#include "config/shell_comment.hpp"
 #include "ops/host/system/shell_words.hpp"
 
 namespace primgr::ops {
 
 namespace {
 
-// The text of the files that the command names first. Empty if it runs only repmgr.
+// The text of the scripts that the command names first, without comments. The arguments of repmgr,
+// repmgr.conf and a compiled program are no scripts.
 std::string read_follow_script(const Host& host, const std::string& command) {
   const auto parts = split_commands(without_follow_fallback(command));
   if (is_plain_follow(command) || !parts || parts->empty()) return {};
   std::string text;
   for (const std::string& word : parts->front()) {
-    if (word.starts_with('/')) text += host.file(host.postgres.owner, word).text.value_or("");
+    if (word == "repmgr") break;
+    if (!word.starts_with('/') || word == host.repmgr.conf_path) continue;
+    const std::string file = host.file(host.postgres.owner, word).text.value_or("");
+    if (file.find('\0') == file.npos) {
+      for (const std::string& line : split(file, '\n')) text += without_shell_comment(line) + "\n";
+    }
+    if (word.ends_with("/repmgr")) break;
   }
   return text;
 }
@@ -35,9 +43,7 @@ bool has_fallback_in_script(const Host& host, const std::string& command) {
 
 std::optional<Environment> find_follow_variables(const Host& host) {
   const std::string configured = host.repmgr.conf.value("follow_command");
-  for (const std::string& line : split(read_follow_script(host, configured), '\n')) {
-    if (!trimmed(line).starts_with('#') && assigns_password(line)) return std::nullopt;
-  }
+  if (assigns_password(read_follow_script(host, configured))) return std::nullopt;
   if (!assigns_password(configured)) return Environment();
   const auto parts = split_commands(follow_command_for(without_follow_fallback(configured), 0));
   if (!parts || parts->size() != 1) return std::nullopt;

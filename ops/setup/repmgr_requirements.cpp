@@ -203,7 +203,7 @@ void compare_follow_fallback(const Inputs& inputs, Plan& plan) {
   if (inputs.lacks_setup && !inputs.needs_follow_fallback && !is_around && !is_inside)
     return plan.skip("no automatic failover is known to depend on it");
   require_follow_privileges(inputs, plan);
-  if (is_inside || command == with_follow_fallback(host, command)) return;
+  if (is_inside || (is_around && command == with_follow_fallback(host, command))) return;
   const auto parts = split_commands(without_follow_fallback(command));
   const bool is_single = parts && parts->size() == 1 && command.find('#') == command.npos &&
                          !trimmed(command).ends_with('&');

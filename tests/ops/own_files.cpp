@@ -203,6 +203,25 @@ TEST_CASE("--install and --setup warn that they do not replace the program of a 
   }
 }
 
+TEST_CASE("only a script's commands pass for the fallback of follow_command") {
+  const std::string calls = with_follow_fallback("repmgr standby follow", "/usr/local/bin/primgr");
+  Edited_Host example;
+  const auto is_accepted = [&](const std::string& command, const std::string& file) {
+    example.files["/opt/file"] = {.exists = true, .text = file};
+    example.set_repmgr_key("follow_command", command);
+    return example.print_row("follow-fallback").all().empty();
+  };
+  CHECK(is_accepted("/opt/file %n", "[ $# = 1 ] && echo 'step #1' && " + calls + " # follow\n"));
+  CHECK(is_accepted("/bin/sh -f /opt/file %n", calls));
+  CHECK_FALSE(is_accepted("/opt/file %n", "  #" + calls));
+  CHECK_FALSE(is_accepted("/opt/file %n", "repmgr standby follow;# was: " + calls));
+  CHECK_FALSE(is_accepted("/opt/file --look; true", std::string(1, '\0') + calls));
+  CHECK_FALSE(is_accepted("repmgr standby follow -f /opt/file && logger followed", calls));
+  CHECK_FALSE(is_accepted(with_follow_fallback("/opt/file %n #", "/usr/local/bin/primgr"), ""));
+  example.set_repmgr_key("event_notification_command", calls);
+  CHECK_FALSE(is_accepted("/opt/file /etc/repmgr.conf %n", ""));
+}
+
 TEST_CASE("a password that only repmgr gets is a problem, unless repmgr passes it on") {
   Example_Host example(2);
   example.probes.nodes.back().receiver_error = "no password supplied";
