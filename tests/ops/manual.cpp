@@ -131,4 +131,30 @@ TEST_CASE("doc/automation.md has each field of the JSON, each kind of action, an
   for (const std::string& name : names) CHECK_MESSAGE(count(page, "`" + name + "`") > 0, name);
 }
 
+TEST_CASE("the manual's guards against a second listener hold with and without pipefail") {
+  const std::string stand_ins =
+      "cd() { :; }; curl() { :; }; haproxy() { :; }; mv() { :; }; systemctl() { echo \"$1\"; }; ";
+  const auto run = [&](const std::string& section, const std::string& files,
+                       const std::string& option) {
+    const std::string command =
+        shell("lab/commands " + section + " | grep 'restart haproxy' | cut -d '#' -f 2-").output;
+    return shell("d=$(mktemp -d) && cd \"$d\" && " + files + " && bash " + option + " -c " +
+                 shell_word(stand_ins + command) + " 2>&1; rm -r \"$d\"")
+        .output;
+  };
+  const std::string readme = "README.md 'The health check'",
+                    generated = "doc/loadbalancer.md 'The generated file'",
+                    one = "echo ' bind *:5000' >haproxy.cfg",
+                    unreadable = one + " && mkdir conf.d && ln -s gone conf.d/a.cfg";
+  for (const std::string option : {"+o pipefail", "-euo pipefail"}) {
+    CAPTURE(option);
+    CHECK(run(readme, one, option) == "restart");
+    CHECK(run(generated, one, option) == "restart");
+    CHECK(run(readme, one + " && echo ' bind :5000' >>haproxy.cfg", option) ==
+          "Error: two binds on port 5000");
+    CHECK(run(generated, unreadable + " && cp haproxy.cfg conf.d/b.cfg", option) ==
+          "Error: primgr needs this port: conf.d/b.cfg: bind *:5000");
+  }
+}
+
 TEST_SUITE_END();
