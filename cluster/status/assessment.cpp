@@ -183,16 +183,22 @@ Site_Status assess_site(const Assessment& assessment, const std::string& name,
   return {name, outages.find(), std::move(failover), std::move(members)};
 }
 
-// Empty unless every node has gone without a check for longer than a load balancer pauses. This is
-// no part of the verdict, because scripts, a virtual IP and a staged rollout need no load balancer.
+// Empty unless every database node that answers has gone without a check for longer than a load
+// balancer pauses. This is no part of the verdict, because scripts, a virtual IP and a staged
+// rollout need no load balancer.
 std::string describe_lack_of_balancer(const std::vector<Node_Status>& nodes) {
   Time unchecked = Time::max();
-  for (const Node_Status& node : nodes)
-    unchecked = std::min(unchecked, node.is_checked() ? 0s : node.unchecked.value_or(0s));
-  if (unchecked < usual_check_interval) return {};
-  return "In the last " + describe_duration(unchecked) +
-         ", no load balancer has checked any node. primgr protects only the clients that are "
-         "routed by its answers.";
+  bool do_all_answer = true;
+  for (const Node_Status& node : nodes) {
+    if (node.is_witness()) continue;
+    do_all_answer = do_all_answer && node.answered;
+    if (node.answered)
+      unchecked = std::min(unchecked, node.is_checked() ? 0s : node.unchecked.value_or(0s));
+  }
+  if (unchecked < usual_check_interval || unchecked == Time::max()) return {};
+  return "In the last " + describe_duration(unchecked) + ", no load balancer has checked any node" +
+         (do_all_answer ? "" : " that answers") +
+         ". primgr protects only the clients that are routed by its answers.";
 }
 
 }  // namespace

@@ -208,6 +208,21 @@ TEST_CASE("--status says that no load balancer checks the nodes, as far as they 
   CHECK(count(nodes.screen(), "no load balancer") == 0);
 }
 
+TEST_CASE("the line about no load balancer goes by the database nodes that answer") {
+  Unmanaged_Nodes nodes;
+  for (Json& document : nodes.documents)
+    document["uncheckedSeconds"] = document["uptimeSeconds"] = 40;
+  SUBCASE("a witness has just started") {
+    for (Json& document : nodes.documents) document["nodes"][2]["type"] = "witness";
+    nodes.at(3)["uncheckedSeconds"] = nodes.at(3)["uptimeSeconds"] = 1;
+    CHECK(count(nodes.screen(), "40.0 s, no load balancer has checked any node.") == 1);
+  }
+  SUBCASE("a host is lost") {
+    nodes.at(3) = {{"name", "n3"}, {"nodes", nodes.at(1)["nodes"]}};
+    CHECK(count(nodes.screen(), "no load balancer has checked any node that answers.") == 1);
+  }
+}
+
 TEST_CASE("an unsafe check interval is the first step") {
   Unmanaged_Nodes nodes;
   nodes.set_user_timeout(0);
