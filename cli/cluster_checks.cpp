@@ -168,8 +168,26 @@ std::set<std::string> describe_left_out(const Cluster_Status& cluster) {
   return problems;
 }
 
+// Whether every daemon that answers knows that it has not been checked since its start.
+bool has_seen_no_balancer(const Cluster_Status& cluster) {
+  return cluster.balancers.empty() &&
+         std::ranges::all_of(cluster.nodes(), [](const Cluster_Node* node) {
+           return !node->is_reachable || (node->unchecked && *node->unchecked >= node->uptime);
+         });
+}
+
 void check_balancers(const Cluster_Status& before, const Cluster_Status& cluster,
                      Findings& findings) {
+  const std::string unseen =
+      "no load balancer reports its health checks. HAProxy reports them with `http-check "
+      "send-state`, as in the configuration that each node serves at /haproxy.cfg.";
+  if (has_seen_no_balancer(cluster)) {
+    findings.push_back({.level = Level::problem,
+                        .check = "load-balancers",
+                        .text = unseen + " A virtual IP on the primary needs no load balancer.",
+                        .may_be_intended = true});
+    return;
+  }
   Texts problems;
   bool reports = false;
   for (const Balancer_Section& balancer : cluster.balancers) {
@@ -177,11 +195,7 @@ void check_balancers(const Cluster_Status& before, const Cluster_Status& cluster
     if (balancer.problem.empty()) continue;
     problems.push_back(balancer.name + " (" + balancer.section + "): " + balancer.problem);
   }
-  if (!reports) {
-    problems.emplace_back(
-        "no load balancer reports its health checks. HAProxy reports them with `http-check "
-        "send-state`, as in the configuration that each node serves at /haproxy.cfg.");
-  }
+  if (!reports) problems.push_back(unseen);
   if (const std::string unreported = describe_unreported(cluster.balancers);
       reports && !unreported.empty()) {
     findings.push_back({Level::warning, "load-balancers", unreported});

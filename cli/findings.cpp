@@ -86,7 +86,12 @@ Json findings_json(const Findings& findings) {
   return json;
 }
 
-Plugin_Result plugin_result(const Findings& findings, const Cluster_Status& cluster) {
+Plugin_Result plugin_result(Findings findings, const Cluster_Status& cluster) {
+  // Only the first warning is shown, and a lasting one must not hide the others.
+  std::ranges::stable_sort(findings, {}, &Finding::may_be_intended);
+  for (Finding& finding : findings) {
+    if (finding.may_be_intended) finding.level = std::min(finding.level, Level::warning);
+  }
   const std::vector<const Cluster_Node*> nodes = cluster.nodes();
   const auto reachable = std::ranges::count_if(nodes, &Cluster_Node::is_reachable);
   const Finding* const worst = find_worst(findings);

@@ -25,6 +25,7 @@ struct Finding {
   std::string text;   // what holds, or what is wrong and what to do
   // The changes to make by hand, as indented lines that must not be wrapped.
   std::string changes = {};
+  bool may_be_intended = false;  // and may then last for good, so Nagios gets a warning at most
 };
 using Findings = std::vector<Finding>;
 
@@ -43,7 +44,7 @@ struct Plugin_Result {
   std::string line;
 };
 // `cluster`: the answer to /cluster, for the performance data.
-Plugin_Result plugin_result(const Findings& findings, const Cluster_Status& cluster);
+Plugin_Result plugin_result(Findings findings, const Cluster_Status& cluster);
 // When no check could be made.
 Plugin_Result plugin_failure(const std::string& reason);
 

@@ -169,6 +169,31 @@ TEST_CASE("--check-cluster does not count a load balancer whose checks have stop
   CHECK(findings_after(20).starts_with("problem: no load balancer reports"));
 }
 
+TEST_CASE("Nagios only warns if no load balancer has been seen at all") {
+  Judged_Nodes nodes;
+  for (Json& document : nodes.documents)
+    document["uncheckedSeconds"] = document["uptimeSeconds"] = 900;
+  const auto plugin_line = [&](checks::Findings more = {}) {
+    for (const checks::Finding& finding :
+         checks::check_answers(nodes.status(), nodes.status(), true)) {
+      if (finding.check == "load-balancers") more.insert(more.begin(), finding);
+    }
+    return checks::plugin_result(more, nodes.status()).line;
+  };
+  CHECK(findings("load-balancers", nodes.status(), nodes.status()).starts_with("problem: "));
+  CHECK(plugin_line().starts_with("PRIMGR WARNING - no problems, 1 warning: no load balancer"));
+  CHECK(count(plugin_line(), "virtual IP") == 1);
+  CHECK(count(plugin_line({{checks::Level::warning, "disk", "another warning"}}), "another") == 1);
+
+  SUBCASE("one has stopped") {
+    nodes.at(2)["uncheckedSeconds"] = 600;
+  }
+  SUBCASE("a daemon is too old to tell") {
+    nodes.at(2).erase("uncheckedSeconds");
+  }
+  CHECK(plugin_line().starts_with("PRIMGR CRITICAL"));
+}
+
 TEST_CASE("verdict: what is unknown is not healthy") {
   Judged_Nodes nodes;
   const std::string unknown =
