@@ -114,8 +114,9 @@ void compare_wal_keep_size(const Inputs& inputs, Plan& plan) {
     plan.set_server_setting("Keep enough WAL for pg_rewind and for standbys that follow", name,
                             value, {Follow_Up::reload_postgres});
   } else if (is_missing) {
-    plan.add(Task{.description = "Keep enough WAL for pg_rewind. allow_alter_system is off, so add "
-                                 "this setting yourself, and reload PostgreSQL.",
+    plan.add(Task{.description = "Keep enough WAL for a switchover and for pg_rewind. "
+                                 "allow_alter_system is off, so add this setting yourself, and "
+                                 "reload PostgreSQL.",
                   .file = postgres.config_file,
                   .lines = {print_setting(Syntax::repmgr, name, value)}});
   }
@@ -338,8 +339,8 @@ Requirements postgres_requirements() {
        "kept WAL is still linked to files in pg_wal, which PostgreSQL will overwrite",
        Severity::warning, compare_kept_files},
       {"wal-keep-size", "wal_keep_size is set",
-       "wal_keep_size is not set, so WAL that a standby or pg_rewind needs may be removed at the "
-       "next checkpoint",
+       "wal_keep_size is not set, so a switchover can abort and leave no primary, and WAL that a "
+       "standby or pg_rewind needs may be removed at the next checkpoint",
        Severity::warning, compare_wal_keep_size},
       {"auto-conf", "repmgr can rewrite postgresql.auto.conf",
        "this node could not follow a new primary, and would not start again", Severity::problem,

@@ -222,6 +222,17 @@ TEST_CASE("only a script's commands pass for the fallback of follow_command") {
   CHECK_FALSE(is_accepted("/opt/file /etc/repmgr.conf %n", ""));
 }
 
+TEST_CASE("the warning about wal_keep_size names the switchover") {
+  for (const char* allows_alter_system : {"on", "off"}) {
+    Example_Host example;
+    example.database().settings["allow_alter_system"] = {allows_alter_system};
+    const checks::Findings findings = checks::check_requirements(example.inputs);
+    const auto warning = std::ranges::find(findings, "wal-keep-size", &checks::Finding::check);
+    REQUIRE(warning != findings.end());
+    CHECK(count(warning->text, "switchover") == 1);
+  }
+}
+
 TEST_CASE("a password that only repmgr gets is a problem, unless repmgr passes it on") {
   Example_Host example(2);
   example.probes.nodes.back().receiver_error = "no password supplied";
