@@ -180,6 +180,7 @@ void add_reports_of_daemons(ops::Inputs& inputs, const Cluster_Status& cluster, 
     for (const Load_Balancer& balancer : node->balancers)
       inputs.balancer_addresses.insert(balancer.address);
     if (names_equal(node->row.name, inputs.host.name())) inputs.lacks_setup = node->lacks_setup;
+    if (node->promotes_itself()) inputs.has_automatic_failover = true;
     if (node->role == ops::primgr_name && !node->uses_tcp && !node->lacks_setup)
       inputs.socket_logins.insert(node->row.name);
     if (node->is_up() && node->notes.started.value_or(0) > in_seconds(elapsed))

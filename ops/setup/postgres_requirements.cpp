@@ -306,14 +306,19 @@ void compare_repmgr_library(const Inputs& inputs, Plan& plan) {
              "all nodes, run ALTER EXTENSION repmgr UPDATE on the primary and on each witness, "
              "and restart repmgrd."});
   }
-  if (planned_value(plan, "failover") != "automatic") return plan.skip("failover is not automatic");
+  // Whatever its own `failover` is, a witness learns of a new primary only through its repmgrd.
+  const bool is_needed = planned_value(plan, "failover") == "automatic" ||
+                         (inputs.is_witness() && inputs.has_automatic_failover);
+  if (!is_needed) return plan.skip("failover is not automatic");
   const bool is_reported =
       std::ranges::count(plan.tasks(), "restart-settings", &Task::requirement) > 0;
   const auto next = inputs.probes.next_settings.find("shared_preload_libraries");
   if (!inputs.database().preloads_repmgr()) {
     if (is_reported) return;
+    const std::string by_hand = inputs.lacks_setup ? " Add it, and restart PostgreSQL." : "";
     plan.add(Task{.description = "repmgrd cannot run, because the running server has no repmgr in "
-                                 "shared_preload_libraries.",
+                                 "shared_preload_libraries." +
+                                 by_hand,
                   .commands = {setup_command(inputs)}});
   } else if (next != inputs.probes.next_settings.end() && !lists_repmgr(next->second)) {
     plan.add(

@@ -56,6 +56,7 @@ struct Inputs {
   std::set<std::string> socket_logins = {};  // the nodes that log in as primgr over the Unix socket
   bool lacks_setup = false;                  // this host has only the health check
   bool needs_follow_fallback = false;        // it lacks that, and a failover depends on it
+  bool has_automatic_failover = false;       // on any node
 
   const Database_Facts& database() const { return *host.postgres.database; }
   // The conninfo in a node's row on the primary; if that does not answer, in the local copy.

@@ -4,6 +4,7 @@
 
 #include "base/error.hpp"
 #include "cli/check_cluster.hpp"
+#include "cli/rehearse.hpp"
 #include "config/repmgrd_times.hpp"
 #include "ops/host/inspection/repmgrd_process.hpp"
 #include "ops/setup/follow_command.hpp"
@@ -220,6 +221,20 @@ TEST_CASE("only a script's commands pass for the fallback of follow_command") {
   CHECK_FALSE(is_accepted(with_follow_fallback("/opt/file %n #", "/usr/local/bin/primgr"), ""));
   example.set_repmgr_key("event_notification_command", calls);
   CHECK_FALSE(is_accepted("/opt/file /etc/repmgr.conf %n", ""));
+}
+
+TEST_CASE("a witness needs repmgr's library if another node fails over automatically") {
+  Example_Host example(3);
+  example.make_witness();
+  example.database().settings["shared_preload_libraries"] = {""};
+  const auto print_checks = [&](bool is_automatic) {
+    Cluster_Status cluster;
+    cluster.sites.emplace_back().nodes.emplace_back().conf.automatic = is_automatic;
+    add_reports_of_daemons(example.inputs, cluster, 0s);
+    return checks::print_findings(checks::check_requirements(example.inputs), {});
+  };
+  CHECK(count(print_checks(false), "shared_preload_libraries") == 0);
+  CHECK(count(print_checks(true), "PROBLEM  n3: repmgrd cannot run") == 1);
 }
 
 TEST_CASE("the warning about wal_keep_size names the switchover") {
