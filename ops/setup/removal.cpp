@@ -1,7 +1,9 @@
 // --remove: takes primgr off this host. What repmgr needs stays.
 
 #include <algorithm>
+#include <map>
 
+#include "base/text.hpp"
 #include "config/repmgrd_times.hpp"
 #include "ops/host/inspection/saved_nodes.hpp"
 #include "ops/host/system/shell_words.hpp"
@@ -98,6 +100,39 @@ void note_hook(const Host& host, Plan& plan) {
       "primary now, as \"Remove the fence\" in the manual describes.");
 }
 
+std::string describe_short_timeouts(const Host& host, Time fault) {
+  if (host.row() && host.row()->type == "witness")
+    return "This witness needs the same timeouts as the other nodes.";
+  return "Without primgr's veto, a restart of the primary can now cause a failover" +
+         (fault < 1s ? ", however short it is" : " if it takes " + print_duration(fault)) +
+         ", and clients may go on committing on the old primary.";
+}
+
+// Only the veto has made the timeouts of --outage safe. The values before them are not known.
+void note_short_timeouts(const Host& host, Plan& plan) {
+  const Repmgr_Conf& conf = host.repmgr.conf;
+  const Repmgrd_Times times = read_times(conf.settings), defaults;
+  if (conf.value("failover") != "automatic" || times.shortest_fault() >= defaults.shortest_fault())
+    return;
+  std::map<std::string, Strings> lines;  // by file
+  const auto restore = [&](const std::string& key, int present, int usual) {
+    if (present != usual) lines[conf.files.at(key)].push_back(key + " = " + std::to_string(usual));
+  };
+  restore("reconnect_attempts", times.attempts, defaults.attempts);
+  restore("reconnect_interval", times.interval, defaults.interval);
+  restore("monitor_interval_secs", times.monitor, defaults.monitor);
+  for (const auto& [file, settings] : lines) {
+    Task task{.description = describe_short_timeouts(host, times.shortest_fault()) +
+                             " Set these lines, which restore repmgr's default timeouts, and "
+                             "restart repmgrd.",
+              .file = file,
+              .lines = settings};
+    if (host.repmgrd.unit.exists && !host.repmgrd.is_stray)
+      task.commands = {{"root", quote_command({"systemctl", "restart", host.repmgrd.unit.name})}};
+    plan.add(std::move(task));
+  }
+}
+
 void note_what_is_left(const Host& host, Plan& plan) {
   const Agent& agent = host.agent;
   if (agent.is_packaged && agent.instance.empty()) return;
@@ -180,6 +215,7 @@ void plan_removal(const Host& host, Plan& plan) {
   }
   plan.begin("removal");
   note_hook(host, plan);
+  if (!host.installs_health_check) note_short_timeouts(host, plan);
   note_what_is_left(host, plan);
   if (!host.installs_health_check) note_what_stays(host, plan);
   if (!host.agent.other_units.empty())

@@ -223,6 +223,39 @@ TEST_CASE("only a script's commands pass for the fallback of follow_command") {
   CHECK_FALSE(is_accepted("/opt/file /etc/repmgr.conf %n", ""));
 }
 
+TEST_CASE("the removal warns of timeouts that only the veto made safe, and prints the defaults") {
+  Example_Host example(2);
+  example.complete_setup();
+  CHECK(count(example.print_removal().tasks, "default timeouts") == 0);
+  example.inputs.outage = 2min;
+  example.complete_setup();
+  CHECK(count(example.print_removal().tasks, "default timeouts") == 0);
+  example.inputs.outage = 15s;
+  example.complete_setup();
+  const std::string tasks = example.print_removal().tasks;
+  for (const char* part :
+       {"a restart of the primary can now cause a failover if it takes 2s",
+        "    /etc/repmgr.conf:\n      reconnect_attempts = 6\n      reconnect_interval = 10\n"
+        "      monitor_interval_secs = 2\n    root@n2# systemctl restart repmgrd\n"}) {
+    CHECK_MESSAGE(count(tasks, part) == 1, tasks);
+  }
+
+  SUBCASE("a key is in an included file") {
+    example.host.repmgr.conf.files["reconnect_attempts"] = "/etc/a.conf";
+    CHECK(count(example.print_removal().tasks, "/etc/a.conf:\n      reconnect_attempts = 6\n") ==
+          1);
+  }
+  SUBCASE("a witness promotes nobody") {
+    example.make_witness();
+    CHECK(count(example.print_removal().tasks, "cause a failover") == 0);
+    CHECK(count(example.print_removal().tasks, "reconnect_attempts = 6") == 1);
+  }
+  SUBCASE("failover is manual") {
+    example.set_repmgr_key("failover", "manual");
+    CHECK(count(example.print_removal().tasks, "default timeouts") == 0);
+  }
+}
+
 TEST_CASE("a witness needs repmgr's library if another node fails over automatically") {
   Example_Host example(3);
   example.make_witness();
