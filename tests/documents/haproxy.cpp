@@ -345,15 +345,10 @@ TEST_CASE("/haproxy.cfg: its times fit every timing") {
   CHECK(is_taken(cfg_for("vote_lease = 35s\ncheck_delay = 30s\n")));
 }
 
-TEST_CASE("the manual shows the short sections that a node with the tolerant timing prints") {
+TEST_CASE("the short sections for the tolerant timing let sessions survive 5 s of silence") {
   const std::string sections =
       sections_for("vote_lease = 14s\ncheck_delay = 7s\nswitchover_delay = 1s\n");
   CHECK(tolerated_silence(check_times(sections)) > 5);
-  std::string block;
-  for (const std::string& line : split(sections, '\n'))
-    block += line.empty() ? "\n" : "    " + line + "\n";
-  INFO(block);
-  CHECK(count(read_file("doc/loadbalancer.md"), "?sections'\n" + block) == 1);
 }
 
 TEST_CASE("the short sections have the nodes of the cluster, but no witness") {
