@@ -114,8 +114,9 @@ void compare_wal_keep_size(const Inputs& inputs, Plan& plan) {
     plan.set_server_setting("Keep enough WAL for pg_rewind and for standbys that follow", name,
                             value, {Follow_Up::reload_postgres});
   } else if (is_missing) {
-    plan.add(Task{.description = "Keep enough WAL for pg_rewind. allow_alter_system is off, so add "
-                                 "this setting yourself, and reload PostgreSQL.",
+    plan.add(Task{.description = "Keep enough WAL for a switchover and for pg_rewind. "
+                                 "allow_alter_system is off, so add this setting yourself, and "
+                                 "reload PostgreSQL.",
                   .file = postgres.config_file,
                   .lines = {print_setting(Syntax::repmgr, name, value)}});
   }
@@ -305,14 +306,19 @@ void compare_repmgr_library(const Inputs& inputs, Plan& plan) {
              "all nodes, run ALTER EXTENSION repmgr UPDATE on the primary and on each witness, "
              "and restart repmgrd."});
   }
-  if (planned_value(plan, "failover") != "automatic") return plan.skip("failover is not automatic");
+  // Whatever its own `failover` is, a witness learns of a new primary only through its repmgrd.
+  const bool is_needed = planned_value(plan, "failover") == "automatic" ||
+                         (inputs.is_witness() && inputs.has_automatic_failover);
+  if (!is_needed) return plan.skip("failover is not automatic");
   const bool is_reported =
       std::ranges::count(plan.tasks(), "restart-settings", &Task::requirement) > 0;
   const auto next = inputs.probes.next_settings.find("shared_preload_libraries");
   if (!inputs.database().preloads_repmgr()) {
     if (is_reported) return;
+    const std::string by_hand = inputs.lacks_setup ? " Add it, and restart PostgreSQL." : "";
     plan.add(Task{.description = "repmgrd cannot run, because the running server has no repmgr in "
-                                 "shared_preload_libraries.",
+                                 "shared_preload_libraries." +
+                                 by_hand,
                   .commands = {setup_command(inputs)}});
   } else if (next != inputs.probes.next_settings.end() && !lists_repmgr(next->second)) {
     plan.add(
@@ -338,8 +344,8 @@ Requirements postgres_requirements() {
        "kept WAL is still linked to files in pg_wal, which PostgreSQL will overwrite",
        Severity::warning, compare_kept_files},
       {"wal-keep-size", "wal_keep_size is set",
-       "wal_keep_size is not set, so WAL that a standby or pg_rewind needs may be removed at the "
-       "next checkpoint",
+       "wal_keep_size is not set, so a switchover can abort and leave no primary, and WAL that a "
+       "standby or pg_rewind needs may be removed at the next checkpoint",
        Severity::warning, compare_wal_keep_size},
       {"auto-conf", "repmgr can rewrite postgresql.auto.conf",
        "this node could not follow a new primary, and would not start again", Severity::problem,

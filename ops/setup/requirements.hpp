@@ -56,6 +56,7 @@ struct Inputs {
   std::set<std::string> socket_logins = {};  // the nodes that log in as primgr over the Unix socket
   bool lacks_setup = false;                  // this host has only the health check
   bool needs_follow_fallback = false;        // it lacks that, and a failover depends on it
+  bool has_automatic_failover = false;       // on any node
 
   const Database_Facts& database() const { return *host.postgres.database; }
   // The conninfo in a node's row on the primary; if that does not answer, in the local copy.
@@ -119,7 +120,8 @@ void require_database(const Host& host);
 bool is_part_of_health_check(const Requirement& requirement);
 
 // Adds what is missing for all requirements, or for those of --install. Throws Input_Error if
-// the service reads another primgr.conf or repmgrd another repmgr.conf, and what the rows throw.
+// the service reads another primgr.conf or repmgrd another repmgr.conf, or if a unit would lose its
+// variables, and what the rows throw.
 void plan_setup(const Inputs& inputs, Plan& plan);
 
 // What is missing for one requirement, so that no other planned change hides it.

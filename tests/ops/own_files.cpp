@@ -4,6 +4,7 @@
 
 #include "base/error.hpp"
 #include "cli/check_cluster.hpp"
+#include "cli/rehearse.hpp"
 #include "config/repmgrd_times.hpp"
 #include "ops/host/inspection/repmgrd_process.hpp"
 #include "ops/setup/follow_command.hpp"
@@ -144,12 +145,140 @@ TEST_CASE("a service may read /etc/primgr.conf under the name of a link's target
   CHECK_NOTHROW(example.plan());
 }
 
-TEST_CASE("a unit is not replaced while a drop-in may need its variables") {
+TEST_CASE("a unit is not replaced while it has variables or credentials of the operator's") {
+  for (const std::string line :
+       {"Environment=PGPASSWORD=sesame", "EnvironmentFile = -/etc/sesame", "PassEnvironment=sesame",
+        "UnsetEnvironment=sesame", "LoadCredential=sesame", "SupplementaryGroups=sesame"}) {
+    CAPTURE(line);
+    Edited_Host example;
+    example.edit_unit("UMask", line);
+    const std::string error = "/etc/systemd/system/primgr.service has " +
+                              line.substr(0, line.find_first_of(" =")) +
+                              "=, which would be lost, so nothing was changed. Move each such line "
+                              "into a drop-in, with `systemctl edit primgr`";
+    CHECK_THROWS_WITH_AS(example.plan(), error.c_str(), Input_Error);
+    CHECK_NOTHROW(example.plan({edited_unit}));
+    example.host.installs_health_check = false;
+    CHECK_THROWS_WITH_AS(example.plan(), error.c_str(), Input_Error);
+    example.host.agent.is_packaged = true;
+    example.host.agent.program = "/usr/bin/primgr";
+    CHECK_THROWS_WITH_AS(example.plan(), error.c_str(), Input_Error);
+    example.edit_unit("UMask", "# " + line);
+    CHECK_NOTHROW(example.plan());
+  }
+}
+
+TEST_CASE("--setup loses no variable of its other services") {
+  for (const std::string name : {"primgr-watch", "primgr-rehearsal", "primgr-rejoin"}) {
+    Example_Host example(2);
+    example.inputs.auto_rejoin = true;
+    example.complete_setup();
+    std::optional<std::string>& text =
+        example.files["/etc/systemd/system/" + name + ".service"].text;
+    text = text.value_or("") + "[Service]\nEnvironment=PGPASSFILE=/etc/a\n";
+    const std::string advice = "`systemctl edit " + name + "`";
+    CHECK_THROWS_WITH_AS(example.plan(), doctest::Contains(advice.c_str()), Input_Error);
+  }
+}
+
+TEST_CASE("the unit of `make install` is overridden with the care that a replaced unit gets") {
   Edited_Host example;
-  example.edit_unit("UMask", "Environment=\"OPTIONS=--config /srv/a.conf\"");
-  CHECK_NOTHROW(example.plan());
-  example.add_drop_in("override.conf", "/usr/local/bin/primgr $OPTIONS");
-  CHECK_THROWS_WITH_AS(example.plan(), doctest::Contains("Move them"), Input_Error);
+  const auto install_with = [&](const std::string& setting, const std::string& line) {
+    example.edit_unit(setting, line);
+    example.files["/usr/local/lib/systemd/system/primgr.service"] = example.files[edited_unit];
+    example.files.erase(edited_unit);
+  };
+  install_with("UMask", "EnvironmentFile=/etc/a");
+  CHECK_THROWS_WITH(example.plan(), doctest::Contains("/usr/local/lib/systemd/system/primgr"));
+  install_with("ExecStart", "ExecStart=/usr/local/bin/primgr -L debug");
+  CHECK(count(example.print_row("unit").actions, "ExecStart=/usr/local/bin/primgr -L debug") == 1);
+  CHECK(count(example.print_removal().tasks, "make uninstall") == 1);
+}
+
+TEST_CASE("--install and --setup warn that they do not replace the program of a package") {
+  for (const bool installs : {true, false}) {
+    Edited_Host example;
+    example.host.installs_health_check = installs;
+    example.host.agent.is_packaged = true;
+    CHECK(count(example.print_plan().remarks, "install a newer package") == 1);
+  }
+}
+
+TEST_CASE("only a script's commands pass for the fallback of follow_command") {
+  const std::string calls = with_follow_fallback("repmgr standby follow", "/usr/local/bin/primgr");
+  Edited_Host example;
+  const auto is_accepted = [&](const std::string& command, const std::string& file) {
+    example.files["/opt/file"] = {.exists = true, .text = file};
+    example.set_repmgr_key("follow_command", command);
+    return example.print_row("follow-fallback").all().empty();
+  };
+  CHECK(is_accepted("/opt/file %n", "[ $# = 1 ] && echo 'step #1' && " + calls + " # follow\n"));
+  CHECK(is_accepted("/bin/sh -f /opt/file %n", calls));
+  CHECK_FALSE(is_accepted("/opt/file %n", "  #" + calls));
+  CHECK_FALSE(is_accepted("/opt/file %n", "repmgr standby follow;# was: " + calls));
+  CHECK_FALSE(is_accepted("/opt/file --look; true", std::string(1, '\0') + calls));
+  CHECK_FALSE(is_accepted("repmgr standby follow -f /opt/file && logger followed", calls));
+  CHECK_FALSE(is_accepted(with_follow_fallback("/opt/file %n #", "/usr/local/bin/primgr"), ""));
+  example.set_repmgr_key("event_notification_command", calls);
+  CHECK_FALSE(is_accepted("/opt/file /etc/repmgr.conf %n", ""));
+}
+
+TEST_CASE("the removal warns of timeouts that only the veto made safe, and prints the defaults") {
+  Example_Host example(2);
+  example.complete_setup();
+  CHECK(count(example.print_removal().tasks, "default timeouts") == 0);
+  example.inputs.outage = 2min;
+  example.complete_setup();
+  CHECK(count(example.print_removal().tasks, "default timeouts") == 0);
+  example.inputs.outage = 15s;
+  example.complete_setup();
+  const std::string tasks = example.print_removal().tasks;
+  for (const char* part :
+       {"a restart of the primary can now cause a failover if it takes 2s",
+        "    /etc/repmgr.conf:\n      reconnect_attempts = 6\n      reconnect_interval = 10\n"
+        "      monitor_interval_secs = 2\n    root@n2# systemctl restart repmgrd\n"}) {
+    CHECK_MESSAGE(count(tasks, part) == 1, tasks);
+  }
+
+  SUBCASE("a key is in an included file") {
+    example.host.repmgr.conf.files["reconnect_attempts"] = "/etc/a.conf";
+    CHECK(count(example.print_removal().tasks, "/etc/a.conf:\n      reconnect_attempts = 6\n") ==
+          1);
+  }
+  SUBCASE("a witness promotes nobody") {
+    example.make_witness();
+    CHECK(count(example.print_removal().tasks, "cause a failover") == 0);
+    CHECK(count(example.print_removal().tasks, "reconnect_attempts = 6") == 1);
+  }
+  SUBCASE("failover is manual") {
+    example.set_repmgr_key("failover", "manual");
+    CHECK(count(example.print_removal().tasks, "default timeouts") == 0);
+  }
+}
+
+TEST_CASE("a witness needs repmgr's library if another node fails over automatically") {
+  Example_Host example(3);
+  example.make_witness();
+  example.database().settings["shared_preload_libraries"] = {""};
+  const auto print_checks = [&](bool is_automatic) {
+    Cluster_Status cluster;
+    cluster.sites.emplace_back().nodes.emplace_back().conf.automatic = is_automatic;
+    add_reports_of_daemons(example.inputs, cluster, 0s);
+    return checks::print_findings(checks::check_requirements(example.inputs), {});
+  };
+  CHECK(count(print_checks(false), "shared_preload_libraries") == 0);
+  CHECK(count(print_checks(true), "PROBLEM  n3: repmgrd cannot run") == 1);
+}
+
+TEST_CASE("the warning about wal_keep_size names the switchover") {
+  for (const char* allows_alter_system : {"on", "off"}) {
+    Example_Host example;
+    example.database().settings["allow_alter_system"] = {allows_alter_system};
+    const checks::Findings findings = checks::check_requirements(example.inputs);
+    const auto warning = std::ranges::find(findings, "wal-keep-size", &checks::Finding::check);
+    REQUIRE(warning != findings.end());
+    CHECK(count(warning->text, "switchover") == 1);
+  }
 }
 
 TEST_CASE("a password that only repmgr gets is a problem, unless repmgr passes it on") {
@@ -176,9 +305,9 @@ TEST_CASE("the unit of several clusters is replaced only if it has no arguments 
 
 TEST_CASE("the plan names the settings that a replaced unit loses, but no secret") {
   Edited_Host example;
-  example.edit_unit("UMask", "UMask=0077\nNice=-5\nEnvironment=\"PGPASSWORD=open sesame\"");
+  example.edit_unit("UMask", "UMask=0077\nNice=-5\nExecStartPre=/bin/unlock sesame");
   const std::string remarks = example.print_row("unit").remarks;
-  CHECK_MESSAGE(count(remarks, "without Nice=-5 and Environment=...") == 1, remarks);
+  CHECK_MESSAGE(count(remarks, "without Nice=-5 and ExecStartPre=...") == 1, remarks);
   CHECK(count(remarks, "sesame") == 0);
   example.edit_unit("ProtectHome", "");
   CHECK(count(example.print_row("unit").remarks, "has been edited") == 1);
