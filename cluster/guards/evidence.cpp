@@ -172,12 +172,16 @@ bool holds_protected_wal(const Evidence& evidence, const std::string& other, Lsn
   return is_protected(limit, voters, self.node.name, end, fork->position);
 }
 
+bool names_as_primary(const Server_Evidence& voter, const Server_Evidence& server) {
+  const Node* named = named_primary(voter.rows);
+  return named && names_equal(named->name, server.node.name);
+}
+
 bool is_named_by_majority(const Evidence& evidence, const Server_Evidence& server) {
   const std::vector<std::string> voters = voters_of(evidence, server);
   const auto naming = std::ranges::count_if(voters, [&](const std::string& name) {
     const Server_Evidence* voter = evidence.find(name);
-    const Node* named = voter ? named_primary(voter->rows) : nullptr;
-    return named && names_equal(named->name, server.node.name);
+    return voter && names_as_primary(*voter, server);
   });
   return server.role == Role::writer &&
          static_cast<std::size_t>(naming) >= votes_needed(voters.size());

@@ -105,6 +105,9 @@ std::optional<Timeline_End> find_fork(const Evidence& evidence, const std::strin
 // `other`: with the limit 0, that proves that no such commit was acknowledged; see Commit_Quorum.
 bool holds_protected_wal(const Evidence& evidence, const std::string& other, Lsn limit);
 
+// Whether `server` is the primary in the repmgr.nodes of `voter`, which may be the same server.
+bool names_as_primary(const Server_Evidence& voter, const Server_Evidence& server);
+
 // Whether that server accepts writes, and a majority of its voters name it as the primary.
 bool is_named_by_majority(const Evidence& evidence, const Server_Evidence& server);
 

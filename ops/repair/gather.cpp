@@ -234,21 +234,17 @@ void read_own_server(const Host& host, Server_Evidence& self) {
   }
 }
 
-bool is_registered_as_primary(const Server_Evidence& server) {
-  const Node* primary = named_primary(server.rows);
-  return primary && names_equal(primary->name, server.node.name);
-}
-
 // repmgrd follows a sibling as soon as that has left recovery, but `repmgr standby promote`
 // registers it as the primary only at its next check, and a follow needs that row.
 Evidence gather_evidence_after_registration(const Host& host) {
   Evidence evidence = gather_evidence(host);
   const Server_Evidence* writer = find_only_writer(evidence);
-  if (!writer || is_registered_as_primary(*writer)) return evidence;
+  if (!writer || names_as_primary(*writer, *writer)) return evidence;
   // That node's promote_check_interval is not known here, and probably the same.
   const Time patience = read_times(host.repmgr.conf.settings).promote_sleep * 1s + 10s;
-  holds_within(patience,
-               [&] { return is_registered_as_primary(ask_servers(host, {writer->node}).front()); });
+  holds_within(patience, [&] {
+    return names_as_primary(ask_servers(host, {writer->node}).front(), *writer);
+  });
   return gather_evidence(host);
 }
 
