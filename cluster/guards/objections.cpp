@@ -49,15 +49,6 @@ std::optional<Objection> against_follow(const Advice& advice, const Evidence& ev
                    Repair::rejoin};
 }
 
-// pg_rewind finds the point of divergence in the timeline histories. It reports success, and leaves
-// a corrupt standby, if this server wrote on a timeline that the source has too.
-bool may_have_diverged_unnoticed(const Node_Status& self, const Evidence& evidence,
-                                 const Server_Evidence& source) {
-  if (evidence.control->was_in_recovery) return false;
-  const int timeline = evidence.self.timeline;
-  return timeline == source.timeline || (timeline < source.timeline && !self.was_primary());
-}
-
 std::optional<Objection> against_rejoin(const Cluster_View& view, const Advice& advice,
                                         const Evidence& evidence, const Server_Evidence& source) {
   const std::optional<Control_Data>& control = evidence.control;
@@ -71,7 +62,8 @@ std::optional<Objection> against_rejoin(const Cluster_View& view, const Advice& 
     return Objection{"pg_rewind cannot be used, because " + advice.fill(reason), Repair::clone};
   };
   if (advice.on == view.lacks_wal) return clone_because("{node} has lost WAL.");
-  if (may_have_diverged_unnoticed(*advice.on, evidence, source)) {
+  // pg_rewind changes nothing if the numbers of the timelines are equal.
+  if (!control->was_in_recovery && evidence.self.timeline == source.timeline) {
     return clone_because("{node} accepted writes on a timeline that {other} has too.");
   }
   if (!control->can_be_rewound) return clone_because("wal_log_hints and data checksums are off.");

@@ -24,7 +24,8 @@ struct Objection {
 // - A standby follows only a history that contains all of its WAL. Otherwise it would never
 //   stream, or would drop commits.
 // - A server is rewound only if pg_rewind would notice where it has diverged, and has the WAL since
-//   then. Otherwise the result would be a corrupt standby.
+//   then. Otherwise the result would be a corrupt standby. The planners also compare the WAL before
+//   that point; see common_wal.hpp.
 // - A server that accepts writes registers only while no other node has a quorum, because
 //   repmgr.nodes would then name two primaries.
 std::optional<Objection> find_objection(const Cluster_View& view, const Advice& advice,

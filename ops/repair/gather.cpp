@@ -184,6 +184,16 @@ void add_servers_listed_by(const Host& host, Node typed, Evidence& evidence) {
   add_servers(host, server.rows, evidence);
 }
 
+void read_own_history(const Host& host, Server_Evidence& self) {
+  const File_State history =
+      host.file(host.postgres.owner,
+                host.postgres.data_directory + "/pg_wal/" + history_file_name(self.timeline));
+  self.ancestors.reset();
+  if (history.text || self.timeline == 1) {
+    self.ancestors = parse_timeline_history(history.text.value_or(""));
+  }
+}
+
 // A server in recovery, or one that is stopped, shows the timeline of its WAL only in pg_wal.
 void read_own_files(const Host& host, Server_Evidence& self) {
   const std::optional<Control_Data>& control = host.postgres.data.control;
@@ -196,13 +206,7 @@ void read_own_files(const Host& host, Server_Evidence& self) {
     // A standby that was restarted has not received what it has on its disk.
     self.wal_end = std::max(self.wal_end, wal.back().begin);
   }
-  const File_State history =
-      host.file(host.postgres.owner,
-                host.postgres.data_directory + "/pg_wal/" + history_file_name(self.timeline));
-  self.ancestors.reset();
-  if (history.text || self.timeline == 1) {
-    self.ancestors = parse_timeline_history(history.text.value_or(""));
-  }
+  read_own_history(host, self);
 }
 
 void read_own_server(const Host& host, Server_Evidence& self) {
@@ -228,7 +232,11 @@ void read_own_server(const Host& host, Server_Evidence& self) {
   }
   // A server that is silent may have to be stopped because its disk hangs.
   try {
-    if (self.role != Server_Evidence::Role::writer) read_own_files(host, self);
+    if (self.role != Server_Evidence::Role::writer) {
+      read_own_files(host, self);
+    } else if (!self.ancestors && !self.is_stalled) {
+      read_own_history(host, self);  // repmgr's role may not read files
+    }
   } catch (const std::runtime_error&) {
     if (self.role != Server_Evidence::Role::silent) throw;
   }

@@ -10,6 +10,7 @@
 #include "ops/host/inspection/logins.hpp"
 #include "ops/host/inspection/privileges.hpp"
 #include "ops/host/inspection/server_settings.hpp"
+#include "ops/repair/compare_wal.hpp"
 #include "ops/repair/server_steps.hpp"
 #include "ops/repair/standby_goal.hpp"
 #include "ops/repair/wal_keeping.hpp"
@@ -79,6 +80,17 @@ void check_wal_for_recovery(const Standby_Goal& goal, const Wal_Keeping& own,
                          print_lsn(redo));
 }
 
+void check_common_wal(const Repair_Context& context, const Wal_Comparison& wal,
+                      const Control_Data& control, Plan& plan) {
+  require_for_rewind(
+      allows_rewind(wal, control),
+      wal.is_different()
+          ? describe_other_wal(context)
+          : context.advice.fill(
+                "the WAL before the fork cannot be read on both {node} and {other}"));
+  if (!wal.is_same()) plan.add(describe_uncompared_wal(context));
+}
+
 // pg_rewind reads the upstream's timeline from its control file, which a checkpoint updates.
 void add_checkpoint_if_needed(const Host& host, const Upstream& upstream, Plan& plan) {
   const Rows rows = host.query({upstream.login, "SELECT timeline_id FROM pg_control_checkpoint()"});
@@ -145,10 +157,10 @@ void add_rewind(const Standby_Goal& goal, const Control_Data& control, Plan& pla
   const Data_Facts& data = host.postgres.data;
   const Rewind_Source source = ask_source(host, upstream, plan);
   const Wal_Keeping wal(context);
-  const std::string restore_command =
-      data.has_files_aside ? "" : read_server_setting(host, "restore_command");
+  const std::string restore_command = read_restore_command(host);
   const Rewind_Data rewind{rewind_command(host, upstream, restore_command), restore_command,
-                           wal.fork(), wal.redo()};
+                           wal.fork(), wal.redo(),
+                           !control.was_in_recovery && !wal.comparison().is_same()};
 
   Data_Areas areas = find_data_areas(host, upstream);
   for (Data_Area& area : areas) area.needed = room_for_rewind;
@@ -173,6 +185,7 @@ void add_rewind(const Standby_Goal& goal, const Control_Data& control, Plan& pla
                      "the files of " + upstream.name + " cannot be listed: " + unlisted);
   require_for_rewind(source.has_full_pages, "full_page_writes is off on " + upstream.name);
   if (restore_command.empty()) check_wal_for_recovery(goal, wal, source, plan);
+  check_common_wal(context, wal.comparison(), control, plan);
   require_for_rewind(survey.lack_beside.empty(), survey.lack_beside);
   plan.checks.emplace_back("pg_rewind can be used");
   plan.loss = Loss::last_commits;

@@ -86,6 +86,10 @@ std::string read_archive_command(const Host& host) {
   return is_used ? command : "";
 }
 
+std::string read_restore_command(const Host& host) {
+  return has_own_configuration(host) ? read_server_setting(host, "restore_command") : "";
+}
+
 bool may_run(const Host& host) {
   return host.postgres.pid != 0 || (host.is_root && host.postgres.unit.is_pending);
 }

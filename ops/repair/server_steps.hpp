@@ -19,6 +19,9 @@ void check_configuration(const Host& host, Plan& plan);
 // Empty: archive_mode is off, or a library archives.
 std::string read_archive_command(const Host& host);
 
+// Empty: there is none, or the configuration is not in place.
+std::string read_restore_command(const Host& host);
+
 // Whether the server runs, or systemd may start it before the plan has cancelled that start.
 bool may_run(const Host& host);
 // Adds the actions after which no server runs, and none is kept from starting by a stale lock file.

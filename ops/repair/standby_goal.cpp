@@ -7,6 +7,7 @@
 #include "ops/host/actions/partial_record.hpp"
 #include "ops/host/inspection/logins.hpp"
 #include "ops/host/inspection/server_settings.hpp"
+#include "ops/repair/compare_wal.hpp"
 #include "ops/repair/server_steps.hpp"
 #include "ops/setup/repmgrd_service.hpp"
 
@@ -71,6 +72,21 @@ bool delays_replay(const Repair_Context& context) {
   return context.advice.on->replication.apply_delay > 0s;
 }
 
+// A standby may be a former primary that was only given a standby.signal. A failover can be waiting
+// for this follow, so the archive is not asked.
+void check_replayed_wal(const Standby_Goal& goal, Plan& plan) {
+  const Repair_Context& context = goal.context;
+  const auto fork = find_fork(context.evidence, goal.upstream.name);
+  const Wal_Comparison wal = fork && context.evidence.control
+                                 ? compare_wal(context, context.host.own_wal(), *fork, "")
+                                 : Wal_Comparison();
+  if (wal.is_different()) {
+    fall_back_to(Repair::clone, context.advice.fill("{node} cannot follow {other}, because ") +
+                                    describe_other_wal(context) + ".");
+  }
+  if (!wal.is_same()) plan.add(describe_uncompared_wal(context));
+}
+
 void ensure_data_fit(const Standby_Goal& goal, Plan& plan) {
   const auto& [context, upstream] = goal;
   if (context.advice.repair == Repair::clone) return fit_data_by_clone(goal, plan);
@@ -79,6 +95,7 @@ void ensure_data_fit(const Standby_Goal& goal, Plan& plan) {
   if (context.evidence.find(upstream.name)->ancestors) {
     plan.checks.push_back("the timeline of " + upstream.name + " continues that of " +
                           context.host.name());
+    check_replayed_wal(goal, plan);
   } else {
     plan.add(Unchecked{"the timeline history of " + upstream.name + ", which could not be read"});
   }

@@ -6,6 +6,7 @@
 #include "ops/host/actions/abandoned_timeline.hpp"
 #include "ops/host/actions/diverged_wal.hpp"
 #include "ops/host/inspection/server_settings.hpp"
+#include "ops/repair/compare_wal.hpp"
 #include "ops/repair/server_steps.hpp"
 
 namespace primgr::ops {
@@ -38,6 +39,10 @@ Wal_Keeping::Wal_Keeping(const Repair_Context& context) : context_(context) {
   segments_ = context.host.own_wal();
   fork_ = find_fork(evidence, context.advice.other->row.name);
   if (!fork_) return;
+  comparison_ = compare_wal(context, segments_, *fork_, read_restore_command(context.host));
+  // This node has then left the cluster's history at an unknown position before the fork. A count
+  // from the fork would miss commits, and the archive would get wrong segments.
+  if (comparison_.is_different()) return;
   commits_ = count_diverged_commits(context.host, segments_, *evidence.control, *fork_);
   redo_ = find_common_redo_point(context.host, segments_, *evidence.control, *fork_).value_or(0);
   may_archive_ = may_archive(context.view, context.advice, evidence);
@@ -77,9 +82,22 @@ Keep_Request Wal_Keeping::request(Old_Data old_data) const {
   return request;
 }
 
+void Wal_Keeping::check_loss_limit(Plan& plan) const {
+  const std::string& other = context_.advice.other->row.name;
+  const Loss_Limit limit = context_.host.loss_limit();
+  if (!limit || !holds_protected_wal(context_.evidence, other, *limit)) return;
+  plan.loss = Loss::beyond_limit;
+  plan.warnings.push_back("Clients may have been told that these commits are safe: --max-loss is " +
+                          print_loss_limit(limit) + ", and " + other + " has no quorum.");
+}
+
 void Wal_Keeping::add_loss_record(const std::string& kept_in, bool is_moved, Plan& plan) const {
   const Host& host = context_.host;
-  const std::string& other = context_.advice.other->row.name;
+  if (comparison_.is_different()) {
+    plan.add(Unchecked{"how many commits exist only on " + host.name() + ", because " +
+                       describe_other_wal(context_)});
+    return check_loss_limit(plan);
+  }
   const bool is_running = may_run(host);
   plan.general_risk.clear();
   if (commits_.are_none()) {
@@ -97,13 +115,7 @@ void Wal_Keeping::add_loss_record(const std::string& kept_in, bool is_moved, Pla
     plan.warnings.push_back(
         "This discards what exists only on " + host.name() + ": " + commits_.describe() +
         (is_writer ? ", and what it commits until it is stopped." : ".") + fate);
-    const Loss_Limit limit = host.loss_limit();
-    if (limit && holds_protected_wal(context_.evidence, other, *limit)) {
-      plan.loss = Loss::beyond_limit;
-      plan.warnings.push_back(
-          "Clients may have been told that these commits are safe: --max-loss is " +
-          print_loss_limit(limit) + ", and " + other + " has no quorum.");
-    }
+    check_loss_limit(plan);
   }
   const bool keeps = !is_moved && !kept_in.empty();
   plan.add(Action{

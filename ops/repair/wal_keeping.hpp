@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "cluster/guards/common_wal.hpp"
 #include "ops/repair/planners.hpp"
 
 namespace primgr::ops {
@@ -14,7 +15,7 @@ enum class Old_Data { rewound, moved_aside, deleted };
 
 class Wal_Keeping {
  public:
-  // Reads pg_wal.
+  // Reads pg_wal, and compares it with the WAL of the node that the repair names.
   explicit Wal_Keeping(const Repair_Context& context);
 
   const Wal_Segments& segments() const { return segments_; }
@@ -22,6 +23,8 @@ class Wal_Keeping {
   const std::optional<Timeline_End>& fork() const { return fork_; }
   // As find_common_redo_point(). 0: it is not known.
   Lsn redo() const { return redo_; }
+  // Of the WAL before the fork.
+  const Wal_Comparison& comparison() const { return comparison_; }
 
   // The WAL that needs room. The diverged WAL stays within old data that are moved aside.
   Keep_Request request(Old_Data old_data) const;
@@ -33,6 +36,7 @@ class Wal_Keeping {
                    Plan& plan) const;
 
  private:
+  void check_loss_limit(Plan& plan) const;
   void add_loss_record(const std::string& kept_in, bool is_moved, Plan& plan) const;
   void add_archiving(const std::string& keep, bool is_moved, Plan& plan) const;
   std::string diverged_name() const;
@@ -43,6 +47,7 @@ class Wal_Keeping {
   Wal_Segments segments_;
   std::optional<Timeline_End> fork_;
   Lsn redo_ = 0;
+  Wal_Comparison comparison_;
   Diverged_Commits commits_;
   bool may_archive_ = false;
 };

@@ -42,6 +42,7 @@ struct Repair_Scene {
     };
     host.run = [this](const auto& /*user*/, const ops::Strings& arguments,
                       const auto& /*environment*/, Time /*limit*/) {
+      if (joined(arguments).find("sha256sum") != std::string::npos) return sum_of_wal(arguments);
       for (const auto& [name, text] : archive) {
         if (joined(arguments).find(name) != std::string::npos) return ops::Program_Result{"", text};
       }
@@ -101,8 +102,19 @@ struct Repair_Scene {
     servers["n2"].node.name = "n2";
   }
 
+  // Of this node's segment, or of the archived one that the command fetches.
+  ops::Program_Result sum_of_wal(const ops::Strings& arguments) const {
+    if (!arguments.back().starts_with("fetch ")) return {"", std::string(64, own_wal) + "\n"};
+    const auto archived = archived_wal.find(split(arguments.back(), ' ').at(1));
+    return {"", archived == archived_wal.end() ? "" : std::string(64, archived->second) + "\n"};
+  }
+
   ops::Query_Result answer(const ops::Query& query) const {
     if (!login_error.empty()) return {false, login_error};
+    if (query.sql.find("sha256") != std::string::npos) {
+      const bool has_file = !source_files || source_files->contains(query.parameters.at(0));
+      return {true, "", {{has_file ? std::string(64, 'a') : ""}}};
+    }
     for (const auto& [part, rows] : answers) {
       if (query.sql.find(part) != std::string::npos) return {true, "", rows};
     }
@@ -159,6 +171,10 @@ struct Repair_Scene {
   ops::Program_Result program = {"", "postgres (PostgreSQL) 15.8"};
   std::map<std::string, std::string> settings;  // of the stopped server
   std::map<std::string, std::string> archive;   // what restore_command fetches, if not `program`
+  // A letter stands for the contents of a segment, which are 'a' on the other nodes.
+  char own_wal = 'a';
+  std::map<std::string, char> archived_wal;
+  std::optional<std::set<std::string>> source_files;  // none: the source has every segment
   ops::Area_Survey survey;
   ops::Wal_Segments segments = {{"000000010000000000000000", 1, 0, 0x1000000}};
 };
@@ -406,8 +422,12 @@ std::vector<Plan_Case> standby_cases() {
        "clone: pg_rewind cannot be used, because n1 has lost WAL"},
       {Repair::rejoin, 1, "n2", [](S& s) { s.servers["n1"].timeline = 2; },
        "clone: pg_rewind cannot be used, because n1 accepted writes"},
-      {Repair::rejoin, 3, "n2", [](S& s) { s.postgres.data.control->was_in_recovery = false; },
-       "clone: pg_rewind cannot be used, because n3 accepted writes"},
+      {Repair::rejoin, 3, "n2",
+       [](S& s) {
+         s.postgres.data.control->was_in_recovery = false;
+         s.own_wal = 'b';
+       },
+       "clone: pg_rewind cannot be used, because the WAL of n3 before the fork is not that of n2"},
       {Repair::rejoin, 1, "n2", [](S& s) { s.postgres.data.control->can_be_rewound = false; },
        "clone: pg_rewind cannot be used, because wal_log_hints"},
       {Repair::rejoin, 1, "n2", fill_disk, "clone: pg_rewind cannot be used, because it is full"},
@@ -730,11 +750,107 @@ TEST_CASE("a .partial file is no WAL for a rewind, because nothing reads it") {
   CHECK_MESSAGE(outcome.find(expected) != std::string::npos, outcome);
 }
 
+TEST_CASE("an old primary is rewound only if its WAL before the fork is the source's") {
+  const std::string differs = "clone: pg_rewind cannot be used, because the WAL of n1 before the";
+  Repair_Scene scene(1);
+  busy_primary(0)(scene);
+  const auto recycle_on_source = [&] {
+    scene.source_files.emplace();
+    scene.settings["restore_command"] = "fetch %f %p";
+  };
+  std::string expected = "pg_rewind can be used";
+  SUBCASE("it is the same") {
+    scene.source_files = {{"pg_wal/000000020000000000000002"}};
+  }
+  SUBCASE("the source has it only in a .partial file") {
+    recycle_on_source();
+    scene.source_files->insert("pg_wal/000000010000000000000002.partial");
+  }
+  SUBCASE("the source has it only in the archive") {
+    recycle_on_source();
+    scene.archived_wal["000000020000000000000002"] = 'a';
+  }
+  SUBCASE("this node has it only in the archive") {
+    scene.segments = {scene.segments.back()};
+    scene.settings["restore_command"] = "fetch %f %p";
+    scene.archived_wal["000000010000000000000002"] = 'a';
+  }
+  SUBCASE("this node has written other records") {
+    scene.own_wal = 'b';
+    expected = differs;
+  }
+  SUBCASE("this node has archived those records under the name of the old timeline") {
+    recycle_on_source();
+    scene.own_wal = 'b';
+    scene.archived_wal = {{"000000010000000000000002", 'b'}, {"000000020000000000000002", 'a'}};
+    expected = differs;
+  }
+  SUBCASE("its WAL ends in an earlier segment, and the archive has the rest") {
+    scene.segments.resize(2);
+    scene.settings["restore_command"] = "fetch %f %p";
+    scene.archived_wal["000000010000000000000002"] = 'a';
+    expected = differs;
+  }
+  SUBCASE("the archive does not give the source's segment") {
+    recycle_on_source();
+    expected = "clone: pg_rewind cannot be used, because the WAL before the fork cannot be read";
+  }
+  const std::string outcome = scene.outcome(Repair::rejoin, "n2");
+  CHECK_MESSAGE(outcome.find(expected) != std::string::npos, outcome);
+  CHECK(outcome.find("whether the WAL") == std::string::npos);
+}
+
+TEST_CASE("a rewind must change something if the segment that ends at the fork is gone") {
+  Repair_Scene scene(1);
+  busy_primary(0)(scene);
+  scene.servers["n2"].ancestors = {{1, 0x2000000}};
+  const auto must_change = [&] {
+    const ops::Plan plan = scene.plan(Repair::rejoin, "n2");
+    return std::ranges::any_of(plan.actions(), [](const ops::Action& action) {
+      const auto* rewind = std::get_if<ops::Rewind_Data>(&action.operation);
+      return rewind && rewind->must_change;
+    });
+  };
+  scene.source_files = {{"pg_wal/000000010000000000000001"}};
+  CHECK_FALSE(must_change());
+  scene.source_files->clear();
+  CHECK(must_change());
+  CHECK(scene.outcome(Repair::rejoin, "n2").find("whether the WAL of n1") != std::string::npos);
+}
+
+TEST_CASE("WAL that has left the history before the fork is neither counted nor archived") {
+  Repair_Scene scene(1);
+  scene.settings["archive_command"] = "save %p";
+  scene.segments.front().end = 0x5000;
+  const auto has = [&](const char* text) {
+    return scene.outcome(Repair::clone, "n2").find(text) != std::string::npos;
+  };
+  REQUIRE(has("no commit exists only on n1"));
+  REQUIRE(has("Archive the WAL"));
+  scene.own_wal = 'b';
+  CHECK(has("how many commits exist only on n1, because the WAL of n1"));
+  CHECK_FALSE(has("no commit exists"));
+  CHECK_FALSE(has("Archive the WAL"));
+  CHECK(scene.plan(Repair::clone, "n2").loss == Loss::last_commits);
+}
+
+TEST_CASE("a standby follows unless the WAL that it has replayed is known to be another") {
+  Repair_Scene scene(3);
+  scene.servers["n3"].replayed = 0x4000;
+  const auto outcome = [&] { return scene.outcome(Repair::follow, "n2"); };
+  CHECK(outcome().find("the WAL of n3") == std::string::npos);
+  scene.own_wal = 'b';
+  CHECK(outcome().starts_with("clone: n3 cannot follow n2, because the WAL of n3"));
+  scene.source_files.emplace();
+  CHECK(outcome().find("whether the WAL of n3") != std::string::npos);
+}
+
 TEST_CASE("a repair that abandons a timeline names the files that must leave the archive") {
   Repair_Scene scene(1);
   scene.settings["archive_command"] = "save %p";
   scene.servers["n1"].timeline = 3;
   scene.servers["n1"].ancestors = {{1, 0x5000}, {2, 0x6000}};
+  scene.segments.push_back({"000000030000000000000000", 3, 0, 0x1000000});
   // A standby that has followed this node cannot be rewound without its history file.
   std::string expected =
       "First rejoin any other node on that timeline. "
@@ -776,6 +892,20 @@ TEST_CASE("the primary's history is known although repmgr's role may not read it
   };
   CHECK(find_fork(ops::gather_evidence(scene.host, {.name = "n2"}), "n2") ==
         Timeline_End{1, 0x5000});
+}
+
+TEST_CASE("a running old primary's own history is known although repmgr's role may not read it") {
+  Repair_Scene scene(2);
+  scene.answers = {
+      {"SELECT pg_is_in_recovery(), system", {{"f", "7", "2", "0/9000", "f", "", ""}}}};
+  scene.example.files[scene.postgres.data_directory + "/pg_wal/00000002.history"] = {
+      true, "1\t0/5000\tno reason\n"};
+  scene.host.queries = [&](const std::vector<ops::Query>& queries, Time /*limit*/) {
+    std::vector<ops::Query_Result> results;
+    for (const ops::Query& query : queries) results.push_back(scene.answer(query));
+    return results;
+  };
+  CHECK(ops::gather_evidence(scene.host).self.ancestors == std::vector<Timeline_End>{{1, 0x5000}});
 }
 
 TEST_CASE("a stopped standby without saved addresses learns them from its upstream") {

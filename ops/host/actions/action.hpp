@@ -238,6 +238,9 @@ struct Rewind_Data {
   std::string restore_command = {};  // for its --restore-target-wal
   std::optional<Timeline_End> fork = {};
   Lsn redo = 0;  // where recovery starts afterwards, or earlier
+  // The server has written WAL that could not be compared with the source's. If pg_rewind changes
+  // nothing, it has seen only that this WAL does not go past the fork, which counts as a failure.
+  bool must_change = false;
 
   // Whether recovery needs that segment of this server, which the source may no longer have.
   bool needs(const Wal_Segment& segment) const {

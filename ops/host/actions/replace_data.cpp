@@ -59,10 +59,10 @@ void complete_rewind(const std::filesystem::path& data, const Rewind_Data& rewin
 // of it.
 bool has_skipped_rewind(const Host& host, const Rewind_Data& rewind) {
   const Postgres& postgres = host.postgres;
-  if (!rewind.fork || host.file(postgres.owner, postgres.data_directory + "/backup_label").exists)
-    return false;
+  if (host.file(postgres.owner, postgres.data_directory + "/backup_label").exists) return false;
   const std::optional<Control_Data> control = read_control_data(host);
-  return control && control->replayed > rewind.fork->position;
+  return rewind.must_change ||
+         (rewind.fork && control && control->replayed > rewind.fork->position);
 }
 
 // The oldest segment leaves first. So after an interruption, the server either has all WAL since
@@ -132,7 +132,8 @@ void perform(const Host& host, const Rewind_Data& rewind) {
   Program_Result result = run_while_working(host.postgres.owner, rewind.run.arguments,
                                             rewind.run.environment, longest_stall);
   if (result.succeeded() && has_skipped_rewind(host, rewind))
-    result.error = "it has changed nothing, although this server has replayed WAL past the fork";
+    result.error =
+        "it has changed nothing, although this server may have WAL that the source lacks";
   do_with_stopped_server(host, [&](const Rewind_Files& files) {
     if (result.succeeded()) complete_rewind(data, rewind, files);
     if (result.succeeded() || std::to_string(files.fingerprint()) == before.at(0)) {

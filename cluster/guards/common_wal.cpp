@@ -1,0 +1,38 @@
+#include "cluster/guards/common_wal.hpp"
+
+#include <algorithm>
+
+namespace primgr {
+
+Lsn end_of_common_wal(const Evidence& evidence, const Timeline_End& fork) {
+  if (!evidence.control->was_in_recovery) return fork.position;
+  return std::min(fork.position, std::max(evidence.self.replayed, evidence.control->replayed));
+}
+
+std::vector<int> timelines_with_wal(const Server_Evidence& server, Lsn position, Lsn segment_end) {
+  std::vector<int> timelines;
+  Lsn begin = 0;
+  for (const Timeline_End& ancestor : *server.ancestors) {
+    if (begin < segment_end && ancestor.position >= position)
+      timelines.push_back(ancestor.timeline);
+    begin = ancestor.position;
+  }
+  if (begin < segment_end) timelines.push_back(server.timeline);
+  std::ranges::reverse(timelines);
+  return timelines;
+}
+
+bool Wal_Comparison::is_same() const {
+  return std::ranges::find_first_of(own, theirs) != own.end();
+}
+
+bool Wal_Comparison::is_different() const {
+  return is_short || (!own.empty() && !theirs.empty() && !is_same());
+}
+
+bool allows_rewind(const Wal_Comparison& wal, const Control_Data& control) {
+  if (wal.is_different()) return false;
+  return wal.is_same() || wal.ends_segment || control.was_in_recovery;
+}
+
+}  // namespace primgr

@@ -1,0 +1,53 @@
+// Whether a node's WAL before a fork is the WAL of the node that it is to follow. Pure functions.
+//
+// PostgreSQL and pg_rewind take that for granted if the timeline histories agree. But a machine
+// that is restored from a snapshot boots as a primary on its old timeline, and writes other records
+// at positions that the cluster has used already. One of them may even end at the fork, because
+// with archive_mode every shutdown ends at the same offset of a new segment. Such a node streams
+// without an error, and lacks every commit since the snapshot.
+//
+// So the last segment before the fork is compared, from its beginning up to the fork. Each record
+// has the position of the one before it, and most have a transaction ID or a time, so two servers
+// that have parted earlier do not write the same bytes there. A few bytes would not do: after a
+// switch of the segment, they are zeros on both.
+
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "cluster/guards/evidence.hpp"
+
+namespace primgr {
+
+// The position up to which this node must have the other node's WAL. A standby may lag, and gets
+// the rest by streaming. A server that has written WAL of its own must have all before the fork.
+// REQUIRES: evidence.control.
+Lsn end_of_common_wal(const Evidence& evidence, const Timeline_End& fork);
+
+// The timelines of that server's history whose file of a segment has the WAL up to `position`, the
+// newest first. There are several, because a promotion copies the beginning of its segment.
+// REQUIRES: server.ancestors.
+std::vector<int> timelines_with_wal(const Server_Evidence& server, Lsn position, Lsn segment_end);
+
+// What was read of the WAL before end_of_common_wal().
+struct Wal_Comparison {
+  bool is_short = false;      // this node's WAL ends in an earlier segment
+  bool ends_segment = false;  // that position is the end of a segment
+  // A digest of each copy that was found. A copy that was still being received matches no other.
+  std::vector<std::string> own = {}, theirs = {};
+
+  bool is_same() const;
+  bool is_different() const;  // if neither holds, nothing is known
+};
+
+// Whether a node may be rewound, as far as its WAL before the fork is concerned.
+//
+// A server that has written WAL needs the proof. That costs no rewind that could succeed: pg_rewind
+// reads this node's segment of the fork, and recovery that of the other node. Only a fork at the
+// end of a segment lets both work after the other node has recycled the WAL before it. Recovery
+// then replays this node's WAL up to the fork, and stops unless the other node's first record links
+// to the last one there. That takes a rewind which has changed something; see Rewind_Data.
+bool allows_rewind(const Wal_Comparison& wal, const Control_Data& control);
+
+}  // namespace primgr

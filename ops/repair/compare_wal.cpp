@@ -1,0 +1,132 @@
+#include "ops/repair/compare_wal.hpp"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+
+#include "base/text.hpp"
+#include "ops/host/inspection/server_environment.hpp"
+#include "ops/repair/upstream.hpp"
+
+namespace primgr::ops {
+
+namespace {
+
+// A segment can have 1 GB, which a server would read into memory at once. So a digest is the list
+// of the SHA-256 sums of pieces with this size.
+constexpr Lsn digest_piece = 16 << 20;
+constexpr Time digest_limit = 1min;
+
+// The first `length` bytes of the segment that begins at `begin`.
+struct Segment_Part {
+  Lsn begin = 0, size = 0, length = 0;
+
+  std::string name_on(int timeline) const {
+    char name[32];
+    std::snprintf(name, sizeof name, "%08X%08X%08X", static_cast<unsigned>(timeline),
+                  static_cast<unsigned>(begin >> 32),
+                  static_cast<unsigned>((begin & 0xFFFFFFFF) / size));
+    return name;
+  }
+};
+
+// Adds nothing unless the lines have a sum of each piece.
+void add_digest(const Segment_Part& part, Strings lines, Strings& digests) {
+  const auto is_no_sum = [](const std::string& line) {
+    return line.size() != 64 || line.find_first_not_of("0123456789abcdef") != std::string::npos;
+  };
+  std::erase_if(lines, is_no_sum);
+  if (lines.size() == (part.length - 1) / digest_piece + 1) digests.push_back(joined(lines));
+}
+
+void add_digest_on_server(const Host& host, const Login& login, const Segment_Part& part,
+                          const std::string& name, Strings& digests) {
+  const Query query{login,
+                    "SELECT encode(sha256(pg_read_binary_file($1, start, least($3, $2 - start),"
+                    " true)), 'hex') FROM generate_series(0, $2::bigint - 1, $3::bigint) AS start"
+                    " ORDER BY start",
+                    {"pg_wal/" + name, std::to_string(part.length), std::to_string(digest_piece)}};
+  Strings sums;
+  for (const Strings& row : host.try_query(query, digest_limit).rows) sums.push_back(row.at(0));
+  add_digest(part, sums, digests);
+}
+
+// `path` is relative to the data directory. A command in `fetch` creates that file, which is then
+// removed again.
+void add_digest_of_file(const Host& host, const Segment_Part& part, const std::string& path,
+                        const Strings& fetch, Strings& digests) {
+  constexpr const char* script = R"sh(length=$1 piece=$2; shift 2
+    "$@" >/dev/null 2>&1 &&
+      head -c $length "$0" | SHELL=/bin/sh split -b $piece --filter='sha256sum | cut -c -64'
+    [ $# = 0 ] || rm -f "$0")sh";
+  const Postgres& postgres = host.postgres;
+  Strings command = {"sh",
+                     "-c",
+                     script,
+                     postgres.data_directory + "/" + path,
+                     std::to_string(part.length),
+                     std::to_string(digest_piece)};
+  command.insert(command.end(), fetch.begin(), fetch.end());
+  const Program_Result result =
+      host.run(postgres.owner, command, postgres.environment, digest_limit);
+  add_digest(part, split(result.output, '\n'), digests);
+}
+
+}  // namespace
+
+Wal_Comparison compare_wal(const Repair_Context& context, const Wal_Segments& segments,
+                           const Timeline_End& fork, const std::string& restore_command) {
+  const Host& host = context.host;
+  const Evidence& evidence = context.evidence;
+  const Lsn end = end_of_common_wal(evidence, fork);
+  if (end == 0) return {};
+  // The archive must not stand in for a segment that this node has never had.
+  if (std::ranges::all_of(segments, [&](const Wal_Segment& own) { return own.end < end; }))
+    return {.is_short = true};
+  const Lsn size = segments.back().end - segments.back().begin, length = (end - 1) % size + 1;
+  const Segment_Part part{end - length, size, length};
+  const auto names_on = [&](const Server_Evidence& server) {
+    Strings names;
+    for (const int timeline : timelines_with_wal(server, end, part.begin + size))
+      names.insert(names.end(), {part.name_on(timeline), part.name_on(timeline) + ".partial"});
+    return names;
+  };
+  const auto complete_from_archive = [&](const Strings& names, Strings& digests) {
+    if (!digests.empty() || names.empty() || restore_command.empty()) return;
+    const std::string copy = "pg_wal/primgr-segment-" + std::to_string(getpid());
+    add_digest_of_file(host, part, copy,
+                       server_command(host.postgres, restore_command, copy, names.front()),
+                       digests);
+  };
+
+  Wal_Comparison wal{.ends_segment = length == size};
+  const Strings own = names_on(evidence.self);
+  for (const Wal_Segment& segment : segments) {
+    if (std::ranges::count(own, segment.name) > 0)
+      add_digest_of_file(host, part, "pg_wal/" + segment.name, {}, wal.own);
+  }
+  complete_from_archive(own, wal.own);
+
+  const Strings theirs = names_on(*evidence.find(context.advice.other->row.name));
+  const Login login = login_to(context, *context.advice.other);
+  for (const std::string& name : theirs) {
+    if (!wal.is_same()) add_digest_on_server(host, login, part, name, wal.theirs);
+  }
+  complete_from_archive(theirs, wal.theirs);
+  return wal;
+}
+
+std::string describe_other_wal(const Repair_Context& context) {
+  return context.advice.fill(
+      "the WAL of {node} before the fork is not that of {other}, as after a restore from a "
+      "snapshot");
+}
+
+Unchecked describe_uncompared_wal(const Repair_Context& context) {
+  return {context.advice.fill(
+      "whether the WAL of {node} before the fork is that of {other}, because it cannot be read on "
+      "both")};
+}
+
+}  // namespace primgr::ops
