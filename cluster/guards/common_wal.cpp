@@ -27,12 +27,12 @@ bool Wal_Comparison::is_same() const {
 }
 
 bool Wal_Comparison::is_different() const {
-  return is_short || (!own.empty() && !theirs.empty() && !is_same());
+  return is_short || is_linked == false || (!own.empty() && !theirs.empty() && !is_same());
 }
 
 bool allows_rewind(const Wal_Comparison& wal, const Control_Data& control) {
   if (wal.is_different()) return false;
-  return wal.is_same() || wal.ends_segment || control.was_in_recovery;
+  return wal.is_same() || wal.is_linked == true || control.was_in_recovery;
 }
 
 }  // namespace primgr

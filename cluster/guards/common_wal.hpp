@@ -13,6 +13,7 @@
 
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -27,15 +28,17 @@ Lsn end_of_common_wal(const Evidence& evidence, const Timeline_End& fork);
 
 // The timelines of that server's history whose file of a segment has the WAL up to `position`, the
 // newest first. There are several, because a promotion copies the beginning of its segment.
-// REQUIRES: server.ancestors.
+// REQUIRES: server.ancestors, and 0 < position <= segment_end. There is then at least one.
 std::vector<int> timelines_with_wal(const Server_Evidence& server, Lsn position, Lsn segment_end);
 
 // What was read of the WAL before end_of_common_wal().
 struct Wal_Comparison {
-  bool is_short = false;      // this node's WAL ends in an earlier segment
-  bool ends_segment = false;  // that position is the end of a segment
+  bool is_short = false;  // this node's WAL ends in an earlier segment
   // A digest of each copy that was found. A copy that was still being received matches no other.
   std::vector<std::string> own = {}, theirs = {};
+  // Whether the other node's next record names this node's last one as its predecessor. It is read
+  // only if that record begins a segment, and a digest is missing.
+  std::optional<bool> is_linked = {};
 
   bool is_same() const;
   bool is_different() const;  // if neither holds, nothing is known
@@ -45,9 +48,9 @@ struct Wal_Comparison {
 //
 // A server that has written WAL needs the proof. That costs no rewind that could succeed: pg_rewind
 // reads this node's segment of the fork, and recovery that of the other node. Only a fork at the
-// end of a segment lets both work after the other node has recycled the WAL before it. Recovery
-// then replays this node's WAL up to the fork, and stops unless the other node's first record links
-// to the last one there. That takes a rewind which has changed something; see Rewind_Data.
+// end of a segment lets both work after the other node has recycled the WAL before it. The link
+// between the two records at the fork is then all that is left to compare. It is only a position,
+// so the plan calls the WAL unchecked, and a pg_rewind that changes nothing is not trusted.
 bool allows_rewind(const Wal_Comparison& wal, const Control_Data& control);
 
 }  // namespace primgr

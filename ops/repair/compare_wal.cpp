@@ -3,9 +3,11 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <bit>
 #include <cstdio>
 
 #include "base/text.hpp"
+#include "ops/host/actions/diverged_wal.hpp"
 #include "ops/host/inspection/server_environment.hpp"
 #include "ops/repair/upstream.hpp"
 
@@ -73,6 +75,19 @@ void add_digest_of_file(const Host& host, const Segment_Part& part, const std::s
   add_digest(part, split(result.output, '\n'), digests);
 }
 
+// The field xl_prev of the record with which that segment begins. None: it cannot be read.
+std::optional<Lsn> read_first_link(const Host& host, const Login& login, const std::string& name) {
+  // It follows the long page header, and the length and transaction ID of the record.
+  const Rows rows = host.try_query({login,
+                                    "SELECT encode(pg_read_binary_file($1, 48, 8, true), 'hex')",
+                                    {"pg_wal/" + name}})
+                        .rows;
+  const auto bytes = rows.empty() ? std::nullopt : whole_number<Lsn>(rows[0].at(0), 16);
+  // Physical replication needs the same byte order on both hosts.
+  if (!bytes || std::endian::native == std::endian::big) return bytes;
+  return __builtin_bswap64(*bytes);
+}
+
 }  // namespace
 
 Wal_Comparison compare_wal(const Repair_Context& context, const Wal_Segments& segments,
@@ -93,14 +108,14 @@ Wal_Comparison compare_wal(const Repair_Context& context, const Wal_Segments& se
     return names;
   };
   const auto complete_from_archive = [&](const Strings& names, Strings& digests) {
-    if (!digests.empty() || names.empty() || restore_command.empty()) return;
+    if (!digests.empty() || restore_command.empty()) return;
     const std::string copy = "pg_wal/primgr-segment-" + std::to_string(getpid());
     add_digest_of_file(host, part, copy,
                        server_command(host.postgres, restore_command, copy, names.front()),
                        digests);
   };
 
-  Wal_Comparison wal{.ends_segment = length == size};
+  Wal_Comparison wal;
   const Strings own = names_on(evidence.self);
   for (const Wal_Segment& segment : segments) {
     if (std::ranges::count(own, segment.name) > 0)
@@ -108,12 +123,20 @@ Wal_Comparison compare_wal(const Repair_Context& context, const Wal_Segments& se
   }
   complete_from_archive(own, wal.own);
 
-  const Strings theirs = names_on(*evidence.find(context.advice.other->row.name));
+  const Server_Evidence& source = *evidence.find(context.advice.other->row.name);
+  const Strings theirs = names_on(source);
   const Login login = login_to(context, *context.advice.other);
   for (const std::string& name : theirs) {
     if (!wal.is_same()) add_digest_on_server(host, login, part, name, wal.theirs);
   }
   complete_from_archive(theirs, wal.theirs);
+
+  if (length != size || wal.is_same() || wal.is_different()) return wal;
+  const int next_timeline = timelines_with_wal(source, end + 1, end + size).front();
+  const int own_timeline = timelines_with_wal(evidence.self, end, end).front();
+  if (const auto link =
+          read_first_link(host, login, Segment_Part{end, size}.name_on(next_timeline)))
+    wal.is_linked = is_last_record(host, segments, *link, {own_timeline, end});
   return wal;
 }
 

@@ -94,8 +94,8 @@ void Wal_Keeping::check_loss_limit(Plan& plan) const {
 void Wal_Keeping::add_loss_record(const std::string& kept_in, bool is_moved, Plan& plan) const {
   const Host& host = context_.host;
   if (comparison_.is_different()) {
-    plan.add(Unchecked{"how many commits exist only on " + host.name() + ", because " +
-                       describe_other_wal(context_)});
+    plan.general_risk = "This discards any commits that exist only on " + host.name() +
+                        ". They cannot be counted, because " + describe_other_wal(context_) + ".";
     return check_loss_limit(plan);
   }
   const bool is_running = may_run(host);

@@ -30,7 +30,7 @@ TEST_CASE("the WAL before a position is in the files of each timeline that copie
   CHECK(timelines_with_wal(server, 310, 400) == std::vector{5});
 }
 
-TEST_CASE("WAL that was not compared allows a rewind only of a standby, or at a segment's end") {
+TEST_CASE("WAL that was not compared allows a rewind only of a standby, or with a link") {
   const Control_Data primary, standby{.was_in_recovery = true};
   for (const Wal_Comparison& unknown : {Wal_Comparison{.own = {"a"}}, {.theirs = {"a"}}, {}}) {
     CHECK_FALSE(unknown.is_same());
@@ -38,11 +38,12 @@ TEST_CASE("WAL that was not compared allows a rewind only of a standby, or at a 
     CHECK_FALSE(allows_rewind(unknown, primary));
     CHECK(allows_rewind(unknown, standby));
   }
-  CHECK(allows_rewind({.ends_segment = true}, primary));
+  CHECK(allows_rewind({.is_linked = true}, primary));
   CHECK(allows_rewind({.own = {"incomplete", "a"}, .theirs = {"a"}}, primary));
   for (const Control_Data& control : {primary, standby}) {
-    CHECK_FALSE(allows_rewind({.ends_segment = true, .own = {"b"}, .theirs = {"a"}}, control));
-    CHECK_FALSE(allows_rewind({.is_short = true, .ends_segment = true}, control));
+    CHECK_FALSE(allows_rewind({.own = {"b"}, .theirs = {"a"}}, control));
+    CHECK_FALSE(allows_rewind({.is_short = true}, control));
+    CHECK_FALSE(allows_rewind({.is_linked = false}, control));
   }
 }
 

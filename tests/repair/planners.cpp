@@ -800,7 +800,8 @@ TEST_CASE("an old primary is rewound only if its WAL before the fork is the sour
   CHECK(outcome.find("whether the WAL") == std::string::npos);
 }
 
-TEST_CASE("a rewind must change something if the segment that ends at the fork is gone") {
+TEST_CASE(
+    "without the segment that ends at the fork, a rewind needs the link, and must change data") {
   Repair_Scene scene(1);
   busy_primary(0)(scene);
   scene.servers["n2"].ancestors = {{1, 0x2000000}};
@@ -814,6 +815,17 @@ TEST_CASE("a rewind must change something if the segment that ends at the fork i
   scene.source_files = {{"pg_wal/000000010000000000000001"}};
   CHECK_FALSE(must_change());
   scene.source_files->clear();
+  CHECK(scene.outcome(Repair::rejoin, "n2").starts_with("clone: "));
+  scene.answers["pg_read_binary_file($1, 48"] = {{"6000000100000000"}};
+  std::string last_record = "lsn: 0/01000028,";
+  scene.host.run = [&, other = scene.host.run](const auto& user, const ops::Strings& arguments,
+                                               const auto& environment, Time limit) {
+    if (std::ranges::count(arguments, "0/1000060") == 0)
+      return other(user, arguments, environment, limit);
+    return ops::Program_Result{arguments.at(3) == last_record ? "" : "exit status 1", ""};
+  };
+  CHECK(scene.outcome(Repair::rejoin, "n2").find("is not that of n2") != std::string::npos);
+  last_record = "lsn: 0/01000060,";
   CHECK(must_change());
   CHECK(scene.outcome(Repair::rejoin, "n2").find("whether the WAL of n1") != std::string::npos);
 }
@@ -828,7 +840,7 @@ TEST_CASE("WAL that has left the history before the fork is neither counted nor 
   REQUIRE(has("no commit exists only on n1"));
   REQUIRE(has("Archive the WAL"));
   scene.own_wal = 'b';
-  CHECK(has("how many commits exist only on n1, because the WAL of n1"));
+  CHECK(has("They cannot be counted, because the WAL of n1"));
   CHECK_FALSE(has("no commit exists"));
   CHECK_FALSE(has("Archive the WAL"));
   CHECK(scene.plan(Repair::clone, "n2").loss == Loss::last_commits);

@@ -34,6 +34,9 @@ constexpr const char* commit_counter = R"sh({ "$@" 2>/dev/null; echo "status $?"
 // Succeeds if the output has the text $0.
 constexpr const char* record_finder = R"sh("$@" 2>/dev/null | grep -qF "$0")sh";
 
+// Succeeds if the last record has the text $0.
+constexpr const char* last_record_finder = R"sh("$@" 2>/dev/null | tail -n 1 | grep -qF "$0")sh";
+
 // Prints the redo point of the last checkpoint.
 constexpr const char* redo_finder = R"sh("$@" 2>/dev/null |
   sed -n 's/^rmgr: XLOG.* desc: CHECKPOINT_[A-Z]* redo \([^;]*\);.*/\1/p' | tail -n 1)sh";
@@ -50,7 +53,8 @@ struct Wal_Range {
 };
 
 // Without the names of files, pg_waldump takes the size of a segment from an arbitrary one, and
-// fails if that is preallocated. None: the program or one of the two files is missing.
+// fails if that is preallocated. None: the program or one of the two files is missing. Without a
+// resource manager, it dumps all records.
 std::optional<Program_Result> dump_wal(const Host& host, const Wal_Segments& segments,
                                        const Wal_Range& range, const char* resource_manager,
                                        const char* filter, const std::string& pattern = "-") {
@@ -72,13 +76,20 @@ std::optional<Program_Result> dump_wal(const Host& host, const Wal_Segments& seg
                      program->second,
                      "-p",
                      postgres.data_directory + "/pg_wal",
-                     "-r",
-                     resource_manager,
                      "-s",
                      print_lsn(range.from)};
+  if (resource_manager) command.insert(command.end(), {"-r", resource_manager});
   if (range.is_exact) command.insert(command.end(), {"-e", print_lsn(range.to)});
   command.insert(command.end(), {first->name, last->name});
   return host.run(postgres.owner, command, {{"LC_ALL", "C"}, {"TZ", "UTC"}}, 1h);
+}
+
+// As pg_waldump prints the position of a record.
+std::string position_field(Lsn position) {
+  char field[32];
+  std::snprintf(field, sizeof field, "lsn: %X/%08X,", static_cast<unsigned>(position >> 32),
+                static_cast<unsigned>(position));
+  return field;
 }
 
 std::string record_path_of(const Host& host) {
@@ -124,12 +135,8 @@ Diverged_Commits count_diverged_commits(const Host& host, const Wal_Segments& se
   // unless it starts from a later checkpoint.
   const Lsn read_to = parse_lsn(values[4]).value_or(fork.position);
   if (control.checkpoint <= read_to) return commits;
-  char checkpoint[32];
-  std::snprintf(checkpoint, sizeof checkpoint, "lsn: %X/%08X,",
-                static_cast<unsigned>(control.checkpoint >> 32),
-                static_cast<unsigned>(control.checkpoint));
-  const auto reached =
-      dump_wal(host, segments, {fork.timeline, read_to, end}, "XLOG", record_finder, checkpoint);
+  const auto reached = dump_wal(host, segments, {fork.timeline, read_to, end}, "XLOG",
+                                record_finder, position_field(control.checkpoint));
   return reached && reached->succeeded() ? commits : Diverged_Commits();
 }
 
@@ -144,6 +151,14 @@ std::optional<Lsn> find_common_redo_point(const Host& host, const Wal_Segments& 
   const auto found = dump_wal(host, segments, {fork.timeline, oldest->begin, fork.position, true},
                               "XLOG", redo_finder);
   return found ? parse_lsn(one_line(found->output)) : std::nullopt;
+}
+
+std::optional<bool> is_last_record(const Host& host, const Wal_Segments& segments, Lsn record,
+                                   const Timeline_End& end) {
+  const auto found = dump_wal(host, segments, {end.timeline, record, end.position, true}, nullptr,
+                              last_record_finder, position_field(record));
+  if (!found || found->has_timed_out) return std::nullopt;
+  return found->succeeded();
 }
 
 std::optional<std::uint64_t> find_next_transaction(const Host& host, Lsn checkpoint) {

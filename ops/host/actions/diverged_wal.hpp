@@ -23,6 +23,10 @@ Diverged_Commits count_diverged_commits(const Host& host, const Wal_Segments& se
 std::optional<Lsn> find_common_redo_point(const Host& host, const Wal_Segments& segments,
                                           const Control_Data& control, const Timeline_End& fork);
 
+// Whether this server's last record before `end` begins at `record`. None: that WAL cannot be read.
+std::optional<bool> is_last_record(const Host& host, const Wal_Segments& segments, Lsn record,
+                                   const Timeline_End& end);
+
 // The full ID that the next transaction was to get at the checkpoint in that position. None: its
 // record is not in pg_wal.
 std::optional<std::uint64_t> find_next_transaction(const Host& host, Lsn checkpoint);
