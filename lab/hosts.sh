@@ -369,6 +369,28 @@ verb_boot() {
   must_on "$1" root 'systemctl start --no-block multi-user.target'
 }
 
+## snapshot NODE        copies the files of its running host at one instant, as a hypervisor does. Not with --ext4 or --on-disk
+verb_snapshot() {
+  local group status=0
+  need_node "${1:-}"
+  need_hosts snapshot
+  [[ -z $OPT_EXT4$OPT_ON_DISK ]] || fail 'snapshot: not with --ext4 or --on-disk'
+  first_pid "$1" >/dev/null || fail "snapshot: $1 is off"
+  group=$(group_of "$1")
+  echo 1 >"$group/cgroup.freeze"
+  { eventually grep -qx 'frozen 1' "$group/cgroup.events" && save_host "$1" "$DIR/hosts/$1.snapshot" 2>>"$DIR/lab.log"; } || status=$?
+  echo 0 >"$group/cgroup.freeze"
+  ((status == 0)) || fail "snapshot: see the end of $DIR/lab.log"
+}
+
+## revert NODE          after poweroff: its host gets the files of its snapshot back, for the next boot
+verb_revert() {
+  need_node "${1:-}"
+  [[ -e $DIR/hosts/$1.disk ]] || fail "revert: $1 is not off"
+  [[ -e $DIR/hosts/$1.snapshot ]] || fail "revert: $1 has no snapshot"
+  cp "$DIR/hosts/$1.snapshot" "$DIR/hosts/$1.disk"
+}
+
 ## add-host NAME [node|witness|plain]
 ##                      a new host with the next address, and nothing of the cluster on it. A node or a witness has PostgreSQL
 ##                      as its package leaves it, but stopped; a plain host has no server, like lb
