@@ -243,6 +243,11 @@ TEST_CASE("who types what --status prints has a healthy cluster, after the prima
   play_own_scene("primary-lost-wal", Level::managed);
 }
 
+TEST_CASE("a host that is restored from a snapshot after a switchover gets every commit back" *
+          doctest::test_suite("lab-long")) {
+  play_own_scene("snapshot-restored", Level::managed, "--ssh");
+}
+
 TEST_CASE("who types what --status prints has a healthy cluster, after a failover and a full stop" *
           doctest::test_suite("lab-long")) {
   play_own_scene("all-stopped-after-failover", Level::managed);
