@@ -158,6 +158,35 @@ std::string audit_backup(const Lab& lab, const Hosts& hosts, const std::string& 
                               : "the restored backup has " + restored + " instead of " + expected;
 }
 
+std::string audit_contents(const Lab& lab, const std::vector<std::string>& nodes,
+                           const std::string& primary) {
+  // For each table, the number of rows and the sum of their hashes.
+  constexpr const char* query = R"(
+    SELECT relname, xpath('//sums/text()', query_to_xml(format(
+      'SELECT (count(*), sum(hashtextextended(r::text, 0))) AS sums FROM %I AS r', relname),
+      false, false, ''))
+    FROM pg_class WHERE relkind = 'r' AND relpersistence = 'p'
+      AND relnamespace = 'public'::regnamespace ORDER BY relname)";
+  const auto read = [&](const std::string& node) {
+    return lab.attempt("psql " + node + " -d postgres -qAtc " + shell_word(query));
+  };
+  for (const std::string& node : nodes) {
+    if (node == primary || lab.conf(node, "kind") == "witness") continue;
+    Ran expected, found;
+    // A standby may be delayed.
+    const bool is_equal = eventually(60, [&] {
+      expected = read(primary);
+      found = read(node);
+      return expected.status == 0 && !expected.output.empty() && found.output == expected.output;
+    });
+    if (!is_equal) {
+      return primgr::one_line("the tables of " + node + " have " + found.output + " instead of " +
+                              expected.output);
+    }
+  }
+  return {};
+}
+
 std::string audit_growth(const Hosts& hosts, const std::vector<std::string>& nodes) {
   constexpr const char* audit = R"sh(
     at_most() { [ "$2" -le $1 ] || echo "there are $2 $3"; }

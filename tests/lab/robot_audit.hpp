@@ -46,6 +46,11 @@ class Loss_Audit {
 // one, unless primgr has asked for another. REQUIRES: --status reports no gap in the archive.
 std::string audit_backup(const Lab& lab, const Hosts& hosts, const std::string& primary);
 
+// Each of these nodes that is no witness has the same rows as the primary, in every table of the
+// clients. REQUIRES: the clients have stopped writing.
+std::string audit_contents(const Lab& lab, const std::vector<std::string>& nodes,
+                           const std::string& primary);
+
 // Slots, sessions, and the daemon's descriptors and memory are within fixed bounds.
 std::string audit_growth(const Hosts& hosts, const std::vector<std::string>& nodes);
 

@@ -93,17 +93,18 @@ Ingredient busy_database(const char* name, const char* kept_wal) {
            "'\" -c 'SELECT pg_reload_conf()'"}};
 }
 
-// `before`: the beginning of archive_command.
+// `before`: the beginning of archive_command. It fails on a host that has /etc/archive-is-down.
 Ingredient archive(const char* name, const std::string& before, bool restores) {
   const std::string directory = archive_directory;
   const std::string restore = restores ? "cp " + directory + "/%f %p" : "";
-  return {name,
-          "",
-          {"root@@1# install -d -o postgres " + directory,
-           "postgres@@*$ psql -Xc \"ALTER SYSTEM SET archive_command = '" + before + "cp %p " +
-               directory + "/new.%f && mv " + directory + "/new.%f " + directory +
-               "/%f'\" -c \"ALTER SYSTEM SET restore_command = '" + restore +
-               "'\" -c 'SELECT pg_reload_conf()'"}};
+  return {
+      name,
+      "",
+      {"root@@1# install -d -o postgres " + directory,
+       "postgres@@*$ psql -Xc \"ALTER SYSTEM SET archive_command = '" + before +
+           "test ! -e /etc/archive-is-down && cp %p " + directory + "/new.%f && mv " + directory +
+           "/new.%f " + directory + "/%f'\" -c \"ALTER SYSTEM SET restore_command = '" + restore +
+           "'\" -c 'SELECT pg_reload_conf()'"}};
 }
 
 Ingredient workload_and_backup() {
@@ -246,7 +247,16 @@ std::vector<std::string> end_workload_within_record() {
       "partial-record @1"};
 }
 
-std::vector<Ingredient> primary_faults(const Layout& layout) {
+// The restored server writes WAL of its own, which only the repair gets a chance to archive.
+Ingredient restored_snapshot() {
+  return {"a clean stop, after which the host is restored from a snapshot",
+          "",
+          {"root@@1# touch /etc/archive-is-down", "snapshot @1", "root@@1# rm /etc/archive-is-down",
+           "healthy", "rows 5", "failover stop", "then poweroff @1", "then revert @1",
+           "then boot @1", "then start @1", "then kill @1", "root@@1# rm -f /etc/archive-is-down"}};
+}
+
+std::vector<Ingredient> primary_faults(const Layout& layout, bool archive_fails) {
   using Lines = std::vector<std::string>;
   std::vector<Ingredient> faults = {
       {"a crash", "", {"failover kill"}},
@@ -268,6 +278,8 @@ std::vector<Ingredient> primary_faults(const Layout& layout) {
         std::string("then postgres@@2$ h=") + find_primary +
             "; for i in $(seq 40); do psql -XqAt -h $h -U repmgr repmgr -c 'SELECT txid_current(), "
             "pg_switch_wal()' -c CHECKPOINT; done"}}};
+  // The WAL that waits for the archiver would be lost with the disk.
+  if (!archive_fails) faults.push_back(restored_snapshot());
   if (layout.has_ordinary_third) {
     faults.push_back(
         {"a crash while all standbys but one lag",
@@ -441,10 +453,9 @@ Scene draw_repair_scene(unsigned seed, bool is_debian_only, std::optional<Level>
   if (limit == 3 && is_managed) builder.add(loss_limit("--max-loss 8MB"));
   if (limit == 4 && layout.allows_zero_loss) builder.add(own_synchronous_replication());
   const bool archive_fails = one_in(3), restores = one_in(3);
-  builder.add(archive_fails
-                  ? archive("an archive that fails", "test ! -e /etc/archive-is-down && ", restores)
-              : one_in(2) ? archive("an archive that lags", "sleep 0.5; ", restores)
-                          : archive("", "", restores));
+  builder.add(archive_fails ? archive("an archive that fails", "", restores)
+              : one_in(2)   ? archive("an archive that lags", "sleep 0.5; ", restores)
+                            : archive("", "", restores));
   if (restores) builder.add({"a restore_command"});
   builder.add(workload_and_backup());
   if (one_in(2)) builder.add(one_of(routine_changes()));
@@ -453,7 +464,7 @@ Scene draw_repair_scene(unsigned seed, bool is_debian_only, std::optional<Level>
   builder.add({"", "", {"rows 5", "sleep " + std::to_string(3 + random() % 10)}});
 
   const bool is_unclear = one_in(5);
-  builder.add(one_of(is_unclear ? unclear_faults() : primary_faults(layout)));
+  builder.add(one_of(is_unclear ? unclear_faults() : primary_faults(layout, archive_fails)));
   const auto sequel = is_unclear ? 0 : random() % 6;
   if (sequel >= 3) {
     const std::string repair = one_in(3) ? "clone" : "rejoin";

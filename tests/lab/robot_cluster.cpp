@@ -455,6 +455,11 @@ std::string Scene_Cluster::audit_bounds() const {
 
 std::string Scene_Cluster::audit(bool has_accepted_loss) {
   if (std::string found = audit_promises(has_accepted_loss); !found.empty()) return found;
+  if (workload_) workload_->hold(true);
+  if (std::string found = audit_contents(lab_, remaining_, read_status().real_primary);
+      !found.empty())
+    return found;
+  if (workload_) workload_->hold(false);
   const bool promises_no_loss =
       failover_in(read_status()).loss.starts_with("A failover would lose no");
   const std::optional<std::size_t> lost_before = count_lost_rows();

@@ -10,7 +10,8 @@ constexpr const char* start_pgbench = R"sh(
   export PGDATABASE=postgres
   $pgbench -i -q &&
   echo 'TRUNCATE bulk; INSERT INTO bulk SELECT generate_series(1, 20000)' >/root/bulk.sql &&
-  systemd-run -q -E PGDATABASE -p Restart=always -p RestartSec=1 -p StartLimitIntervalSec=0 \
+  systemd-run -q -u pgbench -E PGDATABASE -p Restart=always -p RestartSec=1 \
+    -p StartLimitIntervalSec=0 -p 'ExecStartPre=test ! -e /root/hold' \
     $pgbench -n -c 2 -R 30 -T 3600 -b tpcb-like@150 -f /root/bulk.sql@1)sh";
 
 bool succeeds(const Connection& connection, const std::string& sql) {
@@ -19,7 +20,7 @@ bool succeeds(const Connection& connection, const std::string& sql) {
 
 }  // namespace
 
-Workload::Workload(const Lab& lab, const Hosts& hosts) {
+Workload::Workload(const Lab& lab, const Hosts& hosts) : hosts_(hosts) {
   lab.run("write 'CREATE TABLE ledger (n int PRIMARY KEY); CREATE TABLE bulk (n int)'");
   hosts.must("lb", "root", start_pgbench);
   thread_ = std::thread([this, hub = lab.hub()] { keep_ledger(hub); });
@@ -28,6 +29,12 @@ Workload::Workload(const Lab& lab, const Hosts& hosts) {
 Workload::~Workload() {
   is_ending_ = true;
   thread_.join();
+}
+
+void Workload::hold(bool is_held) {
+  is_held_ = is_held;
+  hosts_.must("lb", "root",
+              is_held ? "touch /root/hold; systemctl kill pgbench || true" : "rm /root/hold");
 }
 
 std::set<int> Workload::acknowledged() const {
@@ -40,6 +47,7 @@ void Workload::keep_ledger(const std::string& hub) {
   Connection connection;
   for (int number = 1; !is_ending_; ++number) {
     std::this_thread::sleep_for(connection ? 50ms : 300ms);
+    if (is_held_) continue;
     if (!connection) {
       connection = open_connection(
           "host=10.99.0.254 port=5000 user=app dbname=postgres connect_timeout=2 "

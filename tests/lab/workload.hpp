@@ -1,5 +1,5 @@
-// The clients of a busy database, which never pause: pgbench, a ledger whose acknowledged entries
-// are remembered, two-phase commits, and bulk loads. All go through HAProxy.
+// The clients of a busy database, which do not pause for a fault: pgbench, a ledger whose
+// acknowledged entries are remembered, two-phase commits, and bulk loads. All go through HAProxy.
 
 #pragma once
 
@@ -16,6 +16,9 @@ class Workload {
   Workload(const Lab& lab, const Hosts& hosts);
   ~Workload();
 
+  // Keeps the clients from beginning more transactions, or lets them go on.
+  void hold(bool is_held);
+
   // The numbers whose COMMIT or PREPARE TRANSACTION has succeeded.
   std::set<int> acknowledged() const;
   // Lists the numbers that a server has, as a row or as a prepared transaction.
@@ -25,8 +28,9 @@ class Workload {
  private:
   void keep_ledger(const std::string& hub);
 
+  const Hosts& hosts_;
   mutable std::mutex mutex_;
   std::set<int> acknowledged_;
-  std::atomic<bool> is_ending_{false};
+  std::atomic<bool> is_ending_{false}, is_held_{false};
   std::thread thread_;
 };
