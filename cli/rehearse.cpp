@@ -185,6 +185,11 @@ void add_reports_of_daemons(ops::Inputs& inputs, const Cluster_Status& cluster, 
       inputs.socket_logins.insert(node->row.name);
     if (node->is_up() && node->notes.started.value_or(0) > in_seconds(elapsed))
       running.insert(node->row.name);
+    const bool is_restarting = node->server == Server::stopping ||
+                               node->server == Server::stopped ||
+                               node->server == Server::starting ||
+                               node->notes.started.value_or(1e9) <= in_seconds(elapsed);
+    if (node->answered && is_restarting) inputs.restarting_nodes.insert(node->row.name);
   }
   inputs.needs_follow_fallback = needs_follow_fallback(inputs.host, cluster.diagnosed_nodes());
 }

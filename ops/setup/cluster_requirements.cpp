@@ -27,7 +27,9 @@ void report_failed_login(const Inputs& inputs, const Node_Probe& probe, Plan& pl
   const Task task{.description = "repmgr cannot log in to " + name + ".",
                   .unreachable = probe.accepts_connections ? "" : name,
                   .output = probe.login_error};
-  if (!probe.accepts_connections && running && !running->contains(name)) {
+  // A server can come up between the login and the test whether it accepts connections.
+  const bool was_down = !probe.accepts_connections || inputs.restarting_nodes.contains(name);
+  if (was_down && running && !running->contains(name)) {
     plan.add(Unchecked{.reason = name + " is down", .kind = Unchecked::Kind::expected});
   } else if (!probe.accepts_connections && !running && inputs.host.is_rehearsal) {
     plan.add(Unchecked{name + " is down, or cannot be reached from here"});

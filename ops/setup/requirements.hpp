@@ -52,6 +52,7 @@ struct Inputs {
   std::function<std::vector<Peer_Daemon>()> ask_peers = [] { return std::vector<Peer_Daemon>(); };
   // What the daemons report. --setup does not know that, nor does a user who cannot ask them.
   std::optional<std::set<std::string>> running_nodes = {};  // since before the probes began
+  std::set<std::string> restarting_nodes = {};  // whose server has not run for all of that time
   std::set<std::string> balancer_addresses = {};
   std::set<std::string> socket_logins = {};  // the nodes that log in as primgr over the Unix socket
   bool lacks_setup = false;                  // this host has only the health check

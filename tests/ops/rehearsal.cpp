@@ -67,6 +67,8 @@ TEST_CASE_FIXTURE(Rehearsed_Standby, "a failed login is no failure if that node 
   probes.nodes.at(0).accepts_connections = true;
   REQUIRE(result().failures.size() == 1);
   CHECK(result().failures[0].unreachable.empty());
+  inputs.restarting_nodes = {"n1"};
+  CHECK(result().has_passed());
 }
 
 TEST_CASE_FIXTURE(Rehearsed_Standby, "without the daemon, a silent node is named as not checked") {
