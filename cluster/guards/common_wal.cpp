@@ -22,6 +22,12 @@ std::vector<int> timelines_with_wal(const Server_Evidence& server, Lsn position,
   return timelines;
 }
 
+Lsn length_to_compare(Lsn begin, Lsn end, std::optional<Lsn> last_record) {
+  constexpr Lsn record_header = 24;
+  const bool is_in_segment = last_record > begin && last_record < end;
+  return (is_in_segment ? std::min(*last_record + record_header, end) : end) - begin;
+}
+
 bool Wal_Comparison::is_same() const {
   return std::ranges::find_first_of(own, theirs) != own.end();
 }

@@ -31,6 +31,12 @@ Lsn end_of_common_wal(const Evidence& evidence, const Timeline_End& fork);
 // REQUIRES: server.ancestors, and 0 < position <= segment_end. There is then at least one.
 std::vector<int> timelines_with_wal(const Server_Evidence& server, Lsn position, Lsn segment_end);
 
+// How many bytes are compared of the segment that has the WAL from `begin` to `end`. `last_record`:
+// where its last record begins, if known. That may be a switch of the segment, which a standby
+// replays before the zeros after it have arrived. The rest of its file then has old contents, so
+// the comparison ends with the header of that record, which has its checksum.
+Lsn length_to_compare(Lsn begin, Lsn end, std::optional<Lsn> last_record);
+
 // What was read of the WAL before end_of_common_wal().
 struct Wal_Comparison {
   bool is_short = false;  // this node's WAL ends in an earlier segment

@@ -100,7 +100,14 @@ Wal_Comparison compare_wal(const Repair_Context& context, const Wal_Segments& se
   if (std::ranges::all_of(segments, [&](const Wal_Segment& own) { return own.end < end; }))
     return {.is_short = true};
   const Lsn size = segments.back().end - segments.back().begin, length = (end - 1) % size + 1;
-  const Segment_Part part{end - length, size, length};
+  const Server_Evidence& source = *evidence.find(context.advice.other->row.name);
+  const Login login = login_to(context, *context.advice.other);
+  std::optional<Lsn> link;
+  if (length == size) {
+    const int next_timeline = timelines_with_wal(source, end + 1, end + size).front();
+    link = read_first_link(host, login, Segment_Part{end, size}.name_on(next_timeline));
+  }
+  const Segment_Part part{end - length, size, length_to_compare(end - length, end, link)};
   const auto names_on = [&](const Server_Evidence& server) {
     Strings names;
     for (const int timeline : timelines_with_wal(server, end, part.begin + size))
@@ -123,20 +130,15 @@ Wal_Comparison compare_wal(const Repair_Context& context, const Wal_Segments& se
   }
   complete_from_archive(own, wal.own);
 
-  const Server_Evidence& source = *evidence.find(context.advice.other->row.name);
   const Strings theirs = names_on(source);
-  const Login login = login_to(context, *context.advice.other);
   for (const std::string& name : theirs) {
     if (!wal.is_same()) add_digest_on_server(host, login, part, name, wal.theirs);
   }
   complete_from_archive(theirs, wal.theirs);
 
-  if (length != size || wal.is_same() || wal.is_different()) return wal;
-  const int next_timeline = timelines_with_wal(source, end + 1, end + size).front();
+  if (!link || wal.is_same() || wal.is_different()) return wal;
   const int own_timeline = timelines_with_wal(evidence.self, end, end).front();
-  if (const auto link =
-          read_first_link(host, login, Segment_Part{end, size}.name_on(next_timeline)))
-    wal.is_linked = is_last_record(host, segments, *link, {own_timeline, end});
+  wal.is_linked = is_last_record(host, segments, *link, {own_timeline, end});
   return wal;
 }
 

@@ -30,6 +30,14 @@ TEST_CASE("the WAL before a position is in the files of each timeline that copie
   CHECK(timelines_with_wal(server, 310, 400) == std::vector{5});
 }
 
+TEST_CASE("what follows the header of a segment's last record is not compared") {
+  CHECK(length_to_compare(1000, 2000, 1200) == 224);
+  CHECK(length_to_compare(1000, 2000, 1992) == 1000);
+  CHECK(length_to_compare(1000, 2000, 900) == 1000);
+  CHECK(length_to_compare(1000, 2000, 2500) == 1000);
+  CHECK(length_to_compare(1000, 1500, std::nullopt) == 500);
+}
+
 TEST_CASE("WAL that was not compared allows a rewind only of a standby, or with a link") {
   const Control_Data primary, standby{.was_in_recovery = true};
   for (const Wal_Comparison& unknown : {Wal_Comparison{.own = {"a"}}, {.theirs = {"a"}}, {}}) {
