@@ -185,6 +185,12 @@ Advices start_or_promote(const Cluster_View& view, const Advices& start, const N
   }
   if (&last == view.lacks_wal) why = "Promote {node}: it has commits that {other} has lost.";
   Advices promote = {{Repair::promote, best, last, why}};
+  if (&best == &last) {
+    promote = {Advice(Repair::promote, last,
+                      "Promote {node} again: it was the last primary, and has come back as a "
+                      "standby, so repmgrd holds no election.")
+                   .with_warning("If {node} was restored, its commits since the backup are lost.")};
+  }
 
   constexpr std::string_view if_no_partition =
       "If it cannot start, and no primary is running behind a network partition";

@@ -32,6 +32,9 @@ TEST_CASE("a primary that comes back as a standby is replaced without a wait") {
   CHECK(nodes.next() == "root@n2 primgr --repair promote");
   CHECK(count(nodes.step().why, "n1, the last primary, has come back as a standby") == 1);
 
+  nodes.at(1)["position"] = "0/4000000";
+  CHECK(nodes.step().why.starts_with("Promote n1 again"));
+
   nodes.gone(3);
   CHECK(nodes.next().starts_with("Start the host of n3"));
 }
