@@ -17,8 +17,11 @@ std::string read_follow_script(const Host& host, const std::string& command) {
   const auto parts = split_commands(without_follow_fallback(command));
   if (is_plain_follow(command) || !parts || parts->empty()) return {};
   std::string text;
+  std::string previous;
   for (const std::string& word : parts->front()) {
-    if (word == "repmgr") break;
+    const bool is_user = previous == "-u" || previous == "--user";  // of sudo or runuser
+    previous = word;
+    if (word == "repmgr" && !is_user) break;
     if (!word.starts_with('/') || word == host.repmgr.conf_path) continue;
     const std::string file = host.file(host.postgres.owner, word).text.value_or("");
     if (file.find('\0') == file.npos) {

@@ -165,7 +165,11 @@ void require_no_lost_variables(const Host& host, const Plan& plan) {
     const std::filesystem::path unit = path.substr(0, path.find(".service"));
     if (path == unit_path(host.agent)) path = find_present_unit(host);
     const auto settings = list_unit_settings(host.file({}, path).text.value_or(""));
-    const auto lost = std::ranges::find_if(settings, may_carry_credentials);
+    const auto* written = std::get_if<Write_File>(&action.operation);
+    const auto kept = list_unit_settings(written ? written->contents : "");
+    const auto lost = std::ranges::find_if(settings, [&](const Unit_Setting& setting) {
+      return may_carry_credentials(setting) && std::ranges::count(kept, setting) == 0;
+    });
     if (lost == settings.end()) continue;
     throw Input_Error(path + " has " + lost->first +
                       "=, which would be lost, so nothing was changed. Move each such line into a "

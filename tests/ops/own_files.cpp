@@ -168,6 +168,17 @@ TEST_CASE("a unit is not replaced while it has variables or credentials of the o
   }
 }
 
+TEST_CASE("--setup takes User= out of a drop-in, and keeps its variables") {
+  Example_Host example(2);
+  example.complete_setup();
+  const std::string path = ops::drop_in_directory(example.host.agent) + "/override.conf";
+  example.files[path] = {.exists = true, .text = "[Service]\nUser=postgres\nEnvironment=TZ=UTC\n"};
+  example.host.agent.unit.drop_ins.push_back(path);
+  example.host.agent.unit.user = "postgres";
+  CHECK(count(example.print_row("unit").actions, "Remove User=postgres") == 1);
+  CHECK_NOTHROW(example.plan());
+}
+
 TEST_CASE("--setup loses no variable of its other services") {
   for (const std::string name : {"primgr-watch", "primgr-rehearsal", "primgr-rejoin"}) {
     Example_Host example(2);
@@ -214,6 +225,7 @@ TEST_CASE("only a script's commands pass for the fallback of follow_command") {
   };
   CHECK(is_accepted("/opt/file %n", "[ $# = 1 ] && echo 'step #1' && " + calls + " # follow\n"));
   CHECK(is_accepted("/bin/sh -f /opt/file %n", calls));
+  CHECK(is_accepted("sudo -u repmgr /opt/file %n", calls));
   CHECK_FALSE(is_accepted("/opt/file %n", "  #" + calls));
   CHECK_FALSE(is_accepted("/opt/file %n", "repmgr standby follow;# was: " + calls));
   CHECK_FALSE(is_accepted("/opt/file --look; true", std::string(1, '\0') + calls));
