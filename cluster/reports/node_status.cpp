@@ -29,8 +29,9 @@ double longest_absence(const Node_Status& node) {
 }
 
 // repmgrd does not check the role of the server that answers its probe. If the former primary was
-// down for less than monitor_interval_secs, one more probe sees that server. The age of a sight is
-// rounded down to seconds.
+// down for less than monitor_interval_secs, one more probe sees that server. A witness goes on
+// until its next witness_sync_interval, but has the switchover's notice for as long. The age of a
+// sight is rounded down to seconds.
 bool has_seen_present_primary(const Node_Status& node, double seen) {
   const std::optional<double> took_over = node.primary_ages.value_or(Primary_Ages()).took_over;
   return !took_over || seen + 1 + node.conf.times.monitor <= *took_over;
