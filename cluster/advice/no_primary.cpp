@@ -180,8 +180,7 @@ Advices start_or_promote(const Cluster_View& view, const Advices& start, const N
   if (last.is_standby()) {
     why =
         "Promote {node}: {other}, the last primary, has come back as a standby, so repmgrd holds "
-        "no "
-        "election.";
+        "no election.";
   }
   if (&last == view.lacks_wal) why = "Promote {node}: it has commits that {other} has lost.";
   Advices promote = {{Repair::promote, best, last, why}};

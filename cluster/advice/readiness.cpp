@@ -1,6 +1,7 @@
 // The cluster works now, but a failover or the old primary's return would not.
 
 #include <algorithm>
+#include <functional>
 
 #include "cluster/advice/diagnosis.hpp"
 #include "cluster/advice/settling.hpp"
@@ -231,7 +232,7 @@ Advices situations::missing_prerequisite(const Cluster_View& view) {
     }
     // The new session of another repmgrd would hide that the primary's has old settings.
     if (prerequisite.repair == Repair::restart_repmgrd)
-      std::ranges::stable_partition(found, &Node_Status::is_primary);
+      std::stable_partition(found.begin(), found.end(), std::mem_fn(&Node_Status::is_primary));
     Advices advices = repeat_on_each(prerequisite.repair, found, prerequisite.problem);
     if (prerequisite.repair == Repair::unpause_repmgrd) return {advices.front()};  // for all nodes
     return advices;

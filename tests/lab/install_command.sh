@@ -101,13 +101,16 @@ replace_standby() {
 # The user primgr exists, but the server has no such role.
 upgrade_after_make_install() {
   step 'an upgrade and a removal after make install'
+  # The hosts cannot see a checkout below /root.
+  mkdir "$LAB_DIR/source"
+  cp -r --parents tools/install-files deploy doc ./*.md primgr.conf.example {lab,tests}/README.md bench/results.* "$LAB_DIR/source"
   installs n2 --remove 'Done on n2'
-  must n2 root "useradd --system primgr && $PWD/tools/install-files install /run/lab/primgr /usr/local /usr/local && systemctl daemon-reload"
+  must n2 root "useradd --system primgr && /run/lab/source/tools/install-files install /run/lab/primgr /usr/local /usr/local && systemctl daemon-reload"
   must n2 root 'echo newer >>primgr'
   installs n2 '' 'Install this program'
   must n2 root 'cmp primgr /usr/local/bin/primgr && pgrep -u postgres -x primgr'
   installs n2 '--remove --dry-run' 'make uninstall'
-  must n2 root "$PWD/tools/install-files uninstall /usr/local && ! systemctl is-active primgr"
+  must n2 root "/run/lab/source/tools/install-files uninstall /usr/local && ! systemctl is-active primgr"
   installs n2 '' 'Done on n2'
   await 'all nodes vote' says n1 'primgr --status' '| 3 of 3 |'
 }

@@ -129,7 +129,8 @@ TEST_CASE("with the manual's grants, a role without SUPERUSER rejoins a node tha
   const Ran after = list_needs();
   CHECK_MESSAGE(!mentions(after, "GRANT"), after.output);
 
-  hosts.must("n1", "root", "echo use_replication_slots=yes >>/etc/repmgr.conf");
+  hosts.must("n1", "root",
+             "echo use_replication_slots=yes >>/etc/repmgr.conf && systemctl restart repmgrd");
   cluster.await_health();
   cluster.lab.run("kill n1");
   cluster.suggested("n1", "rejoin n[23]");
