@@ -142,6 +142,20 @@ Wal_Comparison compare_wal(const Repair_Context& context, const Wal_Segments& se
   return wal;
 }
 
+std::optional<Timeline_End> find_last_common_segment(const Repair_Context& context,
+                                                     const Wal_Segments& segments,
+                                                     const Timeline_End& fork,
+                                                     const std::string& restore_command) {
+  const Lsn end = end_of_common_wal(context.evidence, fork);
+  for (auto segment = segments.rbegin(); segment != segments.rend(); ++segment) {
+    if (segment->timeline != fork.timeline || segment->begin >= end) continue;
+    const Timeline_End border{fork.timeline, segment->begin};
+    const Wal_Comparison wal = compare_wal(context, segments, border, restore_command);
+    if (!wal.is_different()) return wal.is_same() ? std::optional(border) : std::nullopt;
+  }
+  return std::nullopt;
+}
+
 std::string describe_other_wal(const Repair_Context& context) {
   return context.advice.fill(
       "the WAL of {node} before the fork is not that of {other}, as after a restore from a "

@@ -14,6 +14,13 @@ namespace primgr::ops {
 Wal_Comparison compare_wal(const Repair_Context& context, const Wal_Segments& segments,
                            const Timeline_End& fork, const std::string& restore_command);
 
+// For a node whose WAL differs before the fork: the end of the last complete segment that both
+// nodes have. None: no such segment is proven.
+std::optional<Timeline_End> find_last_common_segment(const Repair_Context& context,
+                                                     const Wal_Segments& segments,
+                                                     const Timeline_End& fork,
+                                                     const std::string& restore_command);
+
 // For a comparison that has shown a difference, as a clause.
 std::string describe_other_wal(const Repair_Context& context);
 // For one that has shown nothing.

@@ -39,13 +39,17 @@ Wal_Keeping::Wal_Keeping(const Repair_Context& context) : context_(context) {
   segments_ = context.host.own_wal();
   fork_ = find_fork(evidence, context.advice.other->row.name);
   if (!fork_) return;
-  comparison_ = compare_wal(context, segments_, *fork_, read_restore_command(context.host));
-  // This node has then left the cluster's history at an unknown position before the fork. A count
-  // from the fork would miss commits, and the archive would get wrong segments.
+  const std::string restore_command = read_restore_command(context.host);
+  comparison_ = compare_wal(context, segments_, *fork_, restore_command);
+  if (may_archive(context.view, context.advice, evidence)) {
+    archivable_ = comparison_.is_different()
+                      ? find_last_common_segment(context, segments_, *fork_, restore_command)
+                      : fork_;
+  }
+  // This node has then left the cluster's history before the fork, so a count would miss commits.
   if (comparison_.is_different()) return;
   commits_ = count_diverged_commits(context.host, segments_, *evidence.control, *fork_);
   redo_ = find_common_redo_point(context.host, segments_, *evidence.control, *fork_).value_or(0);
-  may_archive_ = may_archive(context.view, context.advice, evidence);
 }
 
 std::string Wal_Keeping::diverged_name() const {
@@ -69,9 +73,9 @@ std::set<std::string> Wal_Keeping::names_before_redo() const {
 
 Keep_Request Wal_Keeping::request(Old_Data old_data) const {
   Keep_Request request{.stamp = context_.host.stamp, .moved = names_before_redo()};
-  if (may_archive_) {
+  if (archivable_) {
     request.wal[unarchived_name()] =
-        without_diverged(context_.host.postgres.data.unarchived, segments_, *fork_);
+        without_diverged(context_.host.postgres.data.unarchived, segments_, *archivable_);
   }
   if (!fork_ || old_data == Old_Data::moved_aside) return request;
   Strings& diverged = request.wal[diverged_name()];
@@ -130,14 +134,14 @@ void Wal_Keeping::add_loss_record(const std::string& kept_in, bool is_moved, Pla
 // Crash recovery may add to it, and so may a segment that has lost its mark.
 void Wal_Keeping::add_archiving(const std::string& keep, bool is_moved, Plan& plan) const {
   const Host& host = context_.host;
-  if (!may_archive_) return;
+  if (!archivable_) return;
   const std::string command = read_archive_command(host);
   const bool has_archiver =
       !command.empty() || !read_server_setting(host, "archive_library").empty();
   if (!has_archiver && host.postgres.data.unarchived.empty()) return;
   plan.add(Action{"Archive the WAL from before the failover that waits for the archiver",
                   host.postgres.owner,
-                  Archive_Wal{command, *fork_, keep, names_before_redo(), !is_moved}});
+                  Archive_Wal{command, *archivable_, keep, names_before_redo(), !is_moved}});
   if (keep.empty()) {
     plan.warnings.emplace_back(
         "WAL that cannot be archived is deleted, which leaves a gap in the archive.");

@@ -49,7 +49,7 @@ class Wal_Keeping {
   Lsn redo_ = 0;
   Wal_Comparison comparison_;
   Diverged_Commits commits_;
-  bool may_archive_ = false;
+  std::optional<Timeline_End> archivable_;  // the WAL before it may be archived; none: no WAL
 };
 
 }  // namespace primgr::ops
