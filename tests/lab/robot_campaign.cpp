@@ -247,13 +247,16 @@ std::vector<std::string> end_workload_within_record() {
       "partial-record @1"};
 }
 
-// The restored server writes WAL of its own, which only the repair gets a chance to archive.
+// The restored server writes WAL of its own, which only the repair gets a chance to archive. On
+// Debian, the boot may have started it already.
 Ingredient restored_snapshot() {
-  return {"a clean stop, after which the host is restored from a snapshot",
-          "",
-          {"root@@1# touch /etc/archive-is-down", "snapshot @1", "root@@1# rm /etc/archive-is-down",
-           "healthy", "rows 5", "failover stop", "then poweroff @1", "then revert @1",
-           "then boot @1", "then start @1", "then kill @1", "root@@1# rm -f /etc/archive-is-down"}};
+  return {
+      "a clean stop, after which the host is restored from a snapshot",
+      "",
+      {"root@@1# touch /etc/archive-is-down", "snapshot @1", "root@@1# rm /etc/archive-is-down",
+       "healthy", "rows 5", "failover stop", "then poweroff @1", "then revert @1", "then boot @1",
+       "then sh lab/lab start @1 || true", "then postgres@@1$ until pg_isready; do sleep 0.2; done",
+       "then kill @1", "root@@1# rm -f /etc/archive-is-down"}};
 }
 
 std::vector<Ingredient> primary_faults(const Layout& layout, bool archive_fails) {
