@@ -105,7 +105,7 @@ std::string describe_short_timeouts(const Host& host, Time fault) {
     return "This witness needs the same timeouts as the other nodes.";
   return "Without primgr's veto, a restart of the primary can now cause a failover" +
          (fault < 1s ? ", however short it is" : " if it takes " + print_duration(fault)) +
-         ", and clients may go on committing on the old primary.";
+         ", and clients may continue to commit on the old primary.";
 }
 
 // Only the veto has made the timeouts of --outage safe. The values before them are not known.
