@@ -298,9 +298,16 @@ std::optional<Facts> Database::advance(Time now) {
   const bool survey_may_come =
       facts_.reachable && survey_.phase != Phase::idle &&
       (facts_.blocked.empty() || facts_.replication.asked_at < survey_.asked_at);
-  if (survey_may_come && now < answered_at_ + survey_grace) return std::nullopt;
+  if (survey_may_come && now < survey_awaited_until()) return std::nullopt;
   looking_ = false;
   return facts();
+}
+
+// A primary that has restarted may have lost WAL, and must not ask for votes with the position of
+// the previous server. So its survey is awaited until that is read, or until the survey fails.
+Time Database::survey_awaited_until() const {
+  const bool has_previous_wal = !facts_.in_recovery && facts_.replication.asked_at < gone_at_;
+  return has_previous_wal ? Time::max() : answered_at_ + survey_grace;
 }
 
 bool Database::look_needed() {
@@ -311,7 +318,7 @@ bool Database::look_needed() {
 
 Time Database::deadline() const {
   const bool waits_for_survey = looking_ && pulse_.phase == Phase::idle;
-  Time earliest = waits_for_survey ? answered_at_ + survey_grace : Time::max();
+  Time earliest = waits_for_survey ? survey_awaited_until() : Time::max();
   for (const Exchange* exchange : {&pulse_, &survey_, &login_}) {
     if (exchange->phase != Phase::idle) earliest = std::min(earliest, exchange->deadline);
   }
@@ -579,6 +586,7 @@ bool Database::fail(Exchange& exchange, const Reason& problem) {
     if (std::exchange(facts_.reachable, false)) note_end(exchange);
     down_.asked_at = exchange.asked_at;
     down_.gone = exchange.gone;
+    if (exchange.gone) gone_at_ = exchange.asked_at;
     down_.problem = problem;
     due_[nodes] = due_[standbys] = due_[system] = due_[notes] = due_[faults] = {};
     // The next server may answer before its notes are read, and these are not true of it.

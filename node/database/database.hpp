@@ -281,6 +281,7 @@ class Database {
   void give_back(PGconn* connection);
   bool fail(Exchange& exchange, const Reason& problem);
   Reason timeout_message(const Exchange& late) const;
+  Time survey_awaited_until() const;
   Facts facts() const;
 
   const Database_Settings settings_;
@@ -313,6 +314,7 @@ class Database {
   Reason survey_connect_error_;  // why the survey could not connect; empty: it can
   Time survey_connect_due_{};    // if it could not: when to try again
   Time answered_at_{};           // when the last pulse was answered
+  Time gone_at_{};               // when a pulse last found that the server had ended
   // A session whose role was dropped may do nothing, also if there is such a role again. So if a
   // right is missing, all sessions are renewed; when that is due again.
   bool renew_ = false;

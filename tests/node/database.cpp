@@ -669,6 +669,20 @@ TEST_CASE("a server that ends a new connection without a word is about to stop")
   CHECK(facts->gone);
 }
 
+TEST_CASE("a primary that has restarted is not reported with the WAL of the previous server") {
+  Faked faked;
+  REQUIRE(faked.look().replication.position == 0x10);
+  faked.server.disconnect();
+  faked.server.refuse = [](const std::string&) { return pg_error("57P03", "starting up"); };
+  REQUIRE(faked.look().gone);
+
+  faked.server.refuse = nullptr;
+  faked.answers["SELECT CASE"] = "";  // no answer
+  const Facts facts = faked.look();
+  CHECK(facts.reachable);
+  CHECK_FALSE(facts.replication.known);
+}
+
 TEST_CASE("a refusal is told also while the server has not closed the connection yet") {
   Faked faked(1);
   faked.answers["EXECUTE primgr_pulse"] = pg_table(1, {{"t"}});
