@@ -119,6 +119,7 @@ void Core_Step::operator()(const Looked& event) {
   const Replication& r = facts.replication;
   if (!facts.reachable) core_.timeline = 0;
   if (r.known && r.timeline) core_.timeline = *r.timeline;
+  watch_own_wal();
   Core::Reads& reads = core_.reads;
   if (r.sender_lsn && r.position) {
     reads.replay.add(r.asked_at, r.end(), *r.position);
@@ -226,6 +227,11 @@ Decision Core_Step::decide_by_votes() const {
   Decision decision = decide(core_.facts, core_.settings.node_name, core_.votes(), core_.lease(),
                              now_.of_votes(), core_.required());
   if (decision.state != State::primary) return decision;
+  if (now_.time < core_.own_wal.waits_until) {
+    return {State::unknown, Time::max(),
+            "its server has less WAL than before, so it waits for the voters to compare that with "
+            "the standbys"};
+  }
   std::string why = why_lists_forbid();
   if (why.empty()) why = why_not_itself(core_);
   return why.empty() ? decision : Decision{State::unknown, Time::max(), Reason(std::move(why))};

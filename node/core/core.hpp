@@ -281,6 +281,12 @@ struct Core {
   std::vector<int> namesakes;    // node_ids that are left out, see leave_out_namesakes()
   std::size_t ignored_rows = 0;  // see limit_rows()
   int timeline = 0;              // of the server's WAL, as last read; 0: not known
+  // The WAL of its server outside recovery, see wait_after_less_wal().
+  struct Own_Wal {
+    int timeline = 0;
+    Lsn stored = 0;      // as last read
+    Time waits_until{};  // it has gone back, so this node is not Primary before then
+  } own_wal;
   struct Looks {
     std::optional<Time> first_over;   // when the first query was over
     std::optional<Time> answered_at;  // when the last query that the database answered began

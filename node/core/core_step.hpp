@@ -57,6 +57,7 @@ class Core_Step {
   void take_state(const Replied& event, const State_Report& report);
   void hand_votes_back();
   void take_timeline();
+  void watch_own_wal();
   void watch_wal();
   std::optional<const Node*> named_for(int candidate);
   void begin_history(std::uint64_t system);

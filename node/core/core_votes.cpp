@@ -505,6 +505,19 @@ std::optional<Stored_Wal> Core::stored_wal(Now at) const {
   return Stored_Wal{*r.stored, at.time - r.asked_at + at.missed, from->id};
 }
 
+void Core_Step::watch_own_wal() {
+  const Facts& facts = core_.facts;
+  const Replication& r = facts.replication;
+  if (!facts.reachable || facts.in_recovery || !r.stored || !r.timeline) return;
+  Core::Own_Wal& own = core_.own_wal;
+  if (*r.timeline != own.timeline) own = {.timeline = *r.timeline};
+  if (*r.stored < std::exchange(own.stored, *r.stored)) {
+    const Core_Settings& settings = core_.settings;
+    own.waits_until = now_.time + wait_after_less_wal(core_.lease(), settings.refresh_interval,
+                                                      settings.peer_timeout);
+  }
+}
+
 // Finds out whether the Primary that this node has voted for has lost WAL, by has_lost_wal(): from
 // its own server and the reports of standbys, and from that node's own reports.
 void Core_Step::watch_wal() {

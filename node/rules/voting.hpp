@@ -231,6 +231,18 @@ inline bool has_lost_wal(const Wal_Sample& received, Lsn stored, Time read_at) {
   return stored < received.lsn && read_at >= received.at && !may_be_switching;
 }
 
+// For how long a server is not Primary after its own daemon has seen it with less WAL than before.
+//
+// By 1. above, the voters need time to see a loss, and a vote that they give meanwhile counts until
+// it expires. So a server that is back within seconds would take writes, although it is refused
+// afterwards. A standby's position takes two refresh_intervals and a peer_timeout to reach a voter.
+// A request counts once its own position, up to a refresh_interval old, was read a peer_timeout
+// later. The daemon only waits, because it cannot tell whether a standby has the lost WAL (2.). WAL
+// that is on the disk outlives a crash, so no ordinary restart is delayed.
+inline Time wait_after_less_wal(const Lease& lease, Time refresh_interval, Time peer_timeout) {
+  return 3 * refresh_interval + 2 * peer_timeout + vote_lifetime(lease);
+}
+
 // The state of the node `self_name`, from what is known at `now` (doc/concepts.md#node-states).
 // `lists`: the lists of voters of which it needs a majority each. REQUIRES: there is one, if the
 // database lists nodes.

@@ -343,10 +343,10 @@ class Encoder {
   }
 
   void core(const Core& core) {
-    const auto& [settings, id, its_facts, its_nodes, namesakes, ignored_rows, its_timeline, looks,
-                 reads, members, parts, scope, list_changed_at, sites, lost, voted, overtaking,
-                 saved, store_again_at, storing, its_promise, awaited, bound_until, freed_at,
-                 last_200, decision, complete] = core;
+    const auto& [settings, id, its_facts, its_nodes, namesakes, ignored_rows, its_timeline, own_wal,
+                 looks, reads, members, parts, scope, list_changed_at, sites, lost, voted,
+                 overtaking, saved, store_again_at, storing, its_promise, awaited, bound_until,
+                 freed_at, last_200, decision, complete] = core;
     const auto& [first_over, answered_at, decided_on] = looks;
     const auto& [server_started, replay, paused_since, its_staleness, followed_site, wanted_at] =
         reads;
@@ -355,6 +355,10 @@ class Encoder {
     if (settings_.snapshots) {
       const auto& [node, on, by_standbys, doubted] = wal;
       timeline(last), number(node), number(on), received(by_standbys), received(doubted);
+    }
+    if (settings_.at_once) {
+      const auto& [on, stored, waits_until] = own_wal;
+      number(on), number(static_cast<std::int64_t>(stored)), until(waits_until);
     }
     const auto& [kept_until, for_now, logged, returns_since, continues_until] = overtaking;
     since(returns_since);

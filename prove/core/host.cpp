@@ -120,6 +120,8 @@ void Host::read_database(const Database_State& says) {
     }
     if (settings->histories) read_history(says, facts);
   }
+  // The other scopes check that the voters alone refuse a server, as they must after a reboot.
+  if (!settings->at_once || settings->left_out == Left_Out::less_wal) core.own_wal = {};
   run(Looked{std::move(facts)});
 }
 

@@ -49,6 +49,7 @@ enum class Left_Out {
   lists_lost,            // a promoted server without a list begins as one that never was
   lost_wal,              // a server that has lost WAL gets votes
   lost_remembered,       // it gets them when it has written as much again
+  less_wal,              // a server that is back at once with less WAL does not wait
   name_verified,         // whoever shows the token of a lease can rename it
   instance_kept,         // a request without an instance erases that of the lease
   overtaking,            // a Primary reports no absent nodes, as in version 2.6
@@ -88,6 +89,7 @@ struct Host_Settings {
   bool lists = false;      // lists of voters are fetched, and may change
   bool reads = false;      // staleness matters
   bool snapshots = false;  // servers may lose WAL
+  bool at_once = false;    // they are back at once, and their daemons remember what they had
   bool histories = false;  // promotions may be overtaken
   bool witness = false;    // n3 is one
   int new_disks = 0;       // these nodes lose their state_directory with each restart

@@ -52,6 +52,7 @@ struct Core_Scope {
   bool databases = false;  // databases may be down; what they name changes only by a step
   bool lists = false, reads = false;
   bool snapshots = false;  // at first the server of n1 comes back from a snapshot
+  bool at_once = false;    // it does so before any time has passed
   // The steps are those of story.cpp, and `changes` is the number of faults. Needs `reads`.
   bool histories = false;
   int faults = 0;        // Story_Faults

@@ -32,6 +32,7 @@ Core_Search::Core_Search(const Core_Scope& scope, Left_Out left_out)
   settings_.new_disks = scope.new_disks;
   settings_.to_cluster = scope.to_cluster;
   settings_.snapshots = scope.snapshots;
+  settings_.at_once = scope.at_once;
   settings_.histories = scope.histories;
   settings_.witness = scope.witness;
   no_reply_ = memory.text("0 ");
@@ -351,8 +352,8 @@ void Core_Search::rename_tokens(State& state) {
   }
 }
 
-// A healthy cluster, whose standbys have all WAL. Then the server of node k is stopped for two
-// steps of time, and comes back without the last of its WAL. `writes_on`: nobody votes for it, all
+// A healthy cluster, whose standbys have all WAL. Then the server of node k is stopped, and
+// comes back without the last of its WAL, at once or after two steps of time. `writes_on`: all
 // nodes hear of it, and it writes more than it has lost.
 void Core_Search::lose_wal(State& state, int k, bool writes_on) {
   const std::uint8_t fates[most_nodes] = {};
@@ -373,7 +374,7 @@ void Core_Search::lose_wal(State& state, int k, bool writes_on) {
   say("the server of " + n(k) + " is stopped");
   look(state, k, database_of(k, 2, has.rows));
   turn(state, k, fates, Store::works);
-  for (int i = 0; i < 2; ++i) pass(state, -1);
+  for (int i = 0; i < 2 && !scope_.at_once; ++i) pass(state, -1);
   say("it comes back from a snapshot, and lacks WAL that its standbys have");
   state.lost |= static_cast<std::uint8_t>(1U << k);
   look(state, k, snapshot);

@@ -99,15 +99,15 @@ struct Pair {
     servers[name].names = servers["w"].names = name;
     servers[name].timeline = timeline;
   }
-  // n1 writes, and n2 receives that. Then the server of n1 is down for a while, and comes back with
-  // less.
-  void snapshot(Lsn left = 120, Lsn received = 200) {
+  // n1 writes, and n2 receives that. Then the server of n1 is down for some turns, and comes back
+  // with less.
+  void snapshot(Lsn left = 120, Lsn received = 200, int turns_down = 8) {
     servers["n1"].wal = 200;
     servers["n2"].wal = received;
     turn(4);
     REQUIRE(state("n1") == State::primary);
     servers["n1"].up = false;
-    turn(8);
+    turn(turns_down);
     servers["n1"].up = true;
     servers["n1"].wal = left;
   }
@@ -314,6 +314,33 @@ TEST_CASE("a primary that has lost WAL which a standby has gets no vote, also wh
     CHECK(nodes.state("n1") == State::primary);
     CHECK(nodes.stored("w").voted == Primary_Timeline{7, 1, 1});
   }
+}
+
+TEST_CASE("a server that is back with less WAL within its leases is never Primary") {
+  Pair nodes;
+  SUBCASE("it has restarted between two queries") {
+    nodes.snapshot(120, 200, 0);
+  }
+  SUBCASE("its voters have only just learned of its last WAL") {
+    nodes.snapshot(120, 200, 1);
+    nodes.servers["n2"].wal = 210;
+    nodes.servers["n1"].up = false;
+    nodes.turn();
+    nodes.servers["n1"].up = true;
+  }
+  for (int i = 0; i < 60; ++i) {
+    nodes.turn();
+    CAPTURE(i);
+    REQUIRE(nodes.state("n1") == State::unknown);
+  }
+  CHECK(nodes["w"].node.get_report().lost_wal == "n1");
+}
+
+TEST_CASE("a server that is back with all of its WAL does not wait") {
+  Pair nodes;
+  nodes.snapshot(200, 200, 1);
+  nodes.turn(2);
+  CHECK(nodes.state("n1") == State::primary);
 }
 
 TEST_CASE("a witness remembers what a standby had that cannot be reached now") {
