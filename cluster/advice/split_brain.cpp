@@ -6,10 +6,25 @@
 #include "cluster/advice/situations.hpp"
 #include "cluster/advice/succession.hpp"
 #include "cluster/failover/failover_loss.hpp"
+#include "cluster/reports/leases.hpp"
 
 namespace primgr::situations {
 
 namespace {
+
+// Whether a primary that has lost WAL may still count votes that it got before the voters saw the
+// loss. They see it within about a lease of the server's start, and a vote lasts for another.
+bool may_lose_quorum(const Cluster_View& view, const Node_Status& primary) {
+  const std::optional<double>& started = primary.notes.started;
+  return started && *started < in_seconds(2 * wait_for_leases(view.all, primary));
+}
+
+Advices await_refusal(const Node_Status& primary) {
+  return {Advice(Repair::wait, primary,
+                 "Wait: {node} has lost WAL, and may lose its quorum when its votes expire.")
+              .with_warning("Run no query on {node}, and do not shut it down: its new WAL can "
+                            "overwrite those commits on the standbys.")};
+}
 
 // Whether the writer has come after a Primary whose commits `other` lacks. Any promotion gets a new
 // timeline, even that of a standby which has never heard of that Primary. So the writer must have
@@ -177,7 +192,7 @@ Advices primary_lost_wal(const Cluster_View& view) {
                            "Let {node} vote for {other} again, although {other} has lost commits.")
                         .with_warning("Commits that exist only on the standbys are lost, and each "
                                       "standby has to be cloned again.")};
-  if (view.primary) return accept;
+  if (view.primary) return may_lose_quorum(view, *lost) ? await_refusal(*lost) : accept;
   const Node_Status* best = view.best_standby();
   if (!lost->writes() || !best) return {};
   Advice stop(Repair::stop, *lost, *best,

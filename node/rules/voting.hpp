@@ -235,10 +235,12 @@ inline bool has_lost_wal(const Wal_Sample& received, Lsn stored, Time read_at) {
 //
 // By 1. above, the voters need time to see a loss, and a vote that they give meanwhile counts until
 // it expires. So a server that is back within seconds would take writes, although it is refused
-// afterwards. A standby's position takes two refresh_intervals and a peer_timeout to reach a voter.
-// A request counts once its own position, up to a refresh_interval old, was read a peer_timeout
-// later. The daemon only waits, because it cannot tell whether a standby has the lost WAL (2.). WAL
-// that is on the disk outlives a crash, so no ordinary restart is delayed.
+// afterwards. A voter learns of a standby's position within two refresh_intervals and a
+// peer_timeout. It refuses a candidate whose position was read at least a peer_timeout after that,
+// and the candidate reads it once a refresh_interval.
+//
+// The daemon only waits, because it cannot tell whether a standby has the lost WAL (2.). WAL that
+// is on the disk outlives a crash, so this wait never follows an ordinary restart.
 inline Time wait_after_less_wal(const Lease& lease, Time refresh_interval, Time peer_timeout) {
   return 3 * refresh_interval + 2 * peer_timeout + vote_lifetime(lease);
 }

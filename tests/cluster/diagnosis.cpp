@@ -739,6 +739,20 @@ TEST_CASE("a primary that goes on without rows gets the votes that are still mis
   CHECK(nodes.next() == "root@n3 primgr --forget-timeline");
 }
 
+TEST_CASE("lost commits are not given up while the primary's quorum may be about to expire") {
+  Nodes nodes;
+  nodes.at(2)["lostWal"] = "n1";
+  nodes.at(1)["startedSeconds"] = 3;
+  const std::vector<Node_Status> told = nodes.told();
+  const Advices advices = diagnose(Cluster_View(told));
+  REQUIRE(advices.size() == 1);
+  CHECK(advices[0].repair == Repair::wait);
+  CHECK(make_step(advices[0]).risk.starts_with("Run no query on n1"));
+
+  nodes.at(1)["startedSeconds"] = 9;
+  CHECK(nodes.next() == "root@n2 primgr --forget-timeline");
+}
+
 TEST_CASE("a witness is started, and never made a standby") {
   Nodes nodes;
   nodes.at(1)["nodes"][2]["type"] = "witness";
