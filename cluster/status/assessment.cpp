@@ -228,6 +228,7 @@ Assessment::Assessment(const std::vector<Node_Status>& nodes)
 }
 
 std::optional<Advice> Assessment::settling_wait() const {
+  if (view.lacks_wal) return std::nullopt;  // that does not settle
   return await_settling(view.all, advices.empty() ? Repair::wait : advices.front().repair);
 }
 

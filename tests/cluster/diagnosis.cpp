@@ -743,12 +743,7 @@ TEST_CASE("lost commits are not given up while the primary's quorum may be about
   Nodes nodes;
   nodes.at(2)["lostWal"] = "n1";
   nodes.at(1)["startedSeconds"] = 3;
-  const std::vector<Node_Status> told = nodes.told();
-  const Advices advices = diagnose(Cluster_View(told));
-  REQUIRE(advices.size() == 1);
-  CHECK(advices[0].repair == Repair::wait);
-  CHECK(make_step(advices[0]).risk.starts_with("Run no query on n1"));
-
+  CHECK(nodes.next().starts_with("Wait: n1 has lost WAL"));
   nodes.at(1)["startedSeconds"] = 9;
   CHECK(nodes.next() == "root@n2 primgr --forget-timeline");
 }

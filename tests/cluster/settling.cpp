@@ -93,6 +93,14 @@ TEST_CASE("a restart postpones no step for a fault that stays") {
   CHECK_FALSE(nodes.step().command.empty());
 }
 
+TEST_CASE("a restart does not hide that the primary has lost WAL") {
+  Settled_Nodes nodes;
+  nodes.at(1)["startedSeconds"] = 3;
+  nodes.at(2)["lostWal"] = "n1";
+  CHECK_FALSE(nodes.status().verdict->is_settling);
+  CHECK(nodes.step().risk.starts_with("Run no query on n1"));
+}
+
 TEST_CASE("a restart does not excuse a problem that --check-cluster has seen before it") {
   Settled_Nodes nodes;
   const Cluster_Status healthy = nodes.status();
