@@ -20,6 +20,7 @@
 #include "daemon/run/daemon.hpp"
 #include "node/database/conninfo.hpp"
 #include "ops/host/actions/partial_record.hpp"
+#include "ops/host/actions/promotion_row.hpp"
 #include "ops/host/system/plan_error.hpp"
 
 namespace primgr {
@@ -48,6 +49,7 @@ int run_look(const Options& options) {
 int run_prepare_follow(const Options& options) {
   const ops::Host host = inspect_for_repmgrd(options);
   try {
+    ops::await_registration(host, options.followed_node);
     if (ops::may_restore_partial_record(host, options.followed_node)) follow_for_repmgrd(options);
   } catch (const std::runtime_error& error) {
     throw std::runtime_error("--prepare-follow: " + ops::without_passwords(error.what()));

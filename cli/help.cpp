@@ -211,9 +211,10 @@ this command into repmgr's failover_validation_command.
 
 constexpr const char* prepare_follow_help = R"(usage: primgr --prepare-follow ID
 
-If this standby may have an incomplete WAL record of the old primary from the
-archive, runs primgr --repair follow --unattended. ID is the node_id of the new
-primary. --install and --setup put this command into repmgr's follow_command.
+Waits until repmgr has registered the new primary, whose node_id is ID. Then, if
+this standby may have an incomplete WAL record of the old primary from the
+archive, runs primgr --repair follow --unattended. --install and --setup put
+this command into repmgr's follow_command.
 )";
 
 constexpr const char* rehearse_help = R"(usage: primgr --rehearse

@@ -1,10 +1,10 @@
 #include "ops/repair/gather.hpp"
 
 #include "base/text.hpp"
-#include "config/repmgrd_times.hpp"
 #include "node/database/database.hpp"
 #include "ops/host/actions/abandoned_timeline.hpp"
 #include "ops/host/actions/partial_record.hpp"
+#include "ops/host/actions/promotion_row.hpp"
 #include "ops/host/actions/replay_conflict.hpp"
 #include "ops/host/inspection/logins.hpp"
 #include "ops/host/inspection/saved_nodes.hpp"
@@ -242,17 +242,11 @@ void read_own_server(const Host& host, Server_Evidence& self) {
   }
 }
 
-// repmgrd follows a sibling as soon as that has left recovery, but `repmgr standby promote`
-// registers it as the primary only at its next check, and a follow needs that row.
 Evidence gather_evidence_after_registration(const Host& host) {
   Evidence evidence = gather_evidence(host);
   const Server_Evidence* writer = find_only_writer(evidence);
   if (!writer || names_as_primary(*writer, *writer)) return evidence;
-  // That node's promote_check_interval is not known here, and probably the same.
-  const Time patience = read_times(host.repmgr.conf.settings).promote_sleep * 1s + 10s;
-  holds_within(patience, [&] {
-    return names_as_primary(ask_servers(host, {writer->node}).front(), *writer);
-  });
+  await_registration(host, writer->node.id);
   return gather_evidence(host);
 }
 

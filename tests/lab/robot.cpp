@@ -270,6 +270,11 @@ TEST_CASE("a failover works although the archive ends in the middle of a WAL rec
   play_own_scene("archive-ends-within-record", Level::health_check);
 }
 
+TEST_CASE("a repmgrd that follows before the promotion is registered needs no restart" *
+          doctest::test_suite("lab-long")) {
+  play_own_scene("repmgrd-follows-early", Level::health_check);
+}
+
 TEST_CASE("a standby that follows before the promotion is registered skips its partial record" *
           doctest::test_suite("lab-long")) {
   play_own_scene("standby-follows-early-from-archive", Level::health_check);
