@@ -40,7 +40,7 @@ Commands that repmgr or a timer runs:
   -e, --rehearse          try what a failover needs of this node, for --status
   -n, --look              make the daemon probe the database now
   -v, --validate-failover LIMIT   veto a needless promotion, or a larger loss
-  -P, --prepare-follow ID skip an incomplete WAL record after a failover
+  -P, --prepare-follow ID prepare this standby for repmgrd's follow
 
 Commands that print information:
   -C, --check-config      validate the configuration and print its settings
@@ -211,10 +211,10 @@ this command into repmgr's failover_validation_command.
 
 constexpr const char* prepare_follow_help = R"(usage: primgr --prepare-follow ID
 
-Waits until repmgr has registered the new primary, whose node_id is ID. Then, if
-this standby may have an incomplete WAL record of the old primary from the
-archive, runs primgr --repair follow --unattended. --install and --setup put
-this command into repmgr's follow_command.
+Waits for a limited time until repmgr has registered the new primary, whose
+node_id is ID. Then, if this standby may have an incomplete WAL record of the
+old primary from the archive, runs primgr --repair follow --unattended.
+--install and --setup put this command into repmgr's follow_command.
 )";
 
 constexpr const char* rehearse_help = R"(usage: primgr --rehearse

@@ -94,7 +94,8 @@ Last_Vote last_vote_of(const Core& core) {
 
 // repmgrd reads the type of its upstream only when it starts or gets another upstream. If a standby
 // is promoted, the repmgrd of a node that streams from it therefore never holds an election.
-// Neither a reload nor a restart of the server changes that.
+// Neither a reload nor a restart of the server changes that. The rows do not prove that repmgrd has
+// read that type, so in doubt, as after the demotion of its upstream, it is to be restarted.
 void Journal::note_cascade(const Core& core) {
   const Node* self = find_node(core.nodes, core.id);
   const int pid = core.facts.notes.repmgrd_pid;

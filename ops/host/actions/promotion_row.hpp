@@ -2,8 +2,8 @@
 //
 // repmgrd follows a sibling as soon as that has left recovery, but `repmgr standby promote` writes
 // its row only at its next check. A repmgrd that reads the row before then takes the new primary
-// for a standby, and holds no election when that fails. Even if it reads the row later,
-// repmgr.nodes shows a cascade meanwhile, for which --status asks to restart that repmgrd.
+// for a standby, and usually exits. Even if it reads the row later, repmgr.nodes shows a cascade
+// meanwhile, for which --status asks to restart that repmgrd.
 
 #pragma once
 
