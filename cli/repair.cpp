@@ -279,12 +279,7 @@ class Repair_Command : Reporter {
       const std::vector<Node_Status> nodes =
           ask_unauthenticated(config_).value_or(Cluster_Status()).diagnosed_nodes();
       const Node_Status* self = find_status(nodes, now_->host.name());
-      if (!self) return true;
-      const Advices repairs = find_repairs_for(Cluster_View(nodes), *self);
-      return std::ranges::none_of(repairs, [&](const Advice& due) {
-        return due.repair == advice.repair && due.why == advice.why && due.value == advice.value &&
-               due.target() == advice.target();
-      });
+      return !self || has_taken_effect(Cluster_View(nodes), *self, advice);
     };
     // The advice may last until the node votes again, which can wait for an old lease.
     const Time patience = std::max<Time>(20s, 16s + config_.node.vote_lease);

@@ -141,6 +141,16 @@ Verdict judge_fallback(const Cluster_View& view, const Node_Status& self, Repair
   return {Advice(repair, self, *other, "Make {node} a standby of {other}."), {}};
 }
 
+bool has_taken_effect(const Cluster_View& view, const Node_Status& self, const Advice& done) {
+  // The advice to change the role can name a time, so it may differ while the old role is reported.
+  if (done.repair == Repair::stop && self.writes()) return false;
+  if (done.repair == Repair::promote && self.is_standby()) return false;
+  return std::ranges::none_of(find_repairs_for(view, self), [&](const Advice& due) {
+    return due.repair == done.repair && due.why == done.why && due.value == done.value &&
+           due.target() == done.target();
+  });
+}
+
 Verdict find_unattended_repair(const Cluster_View& view, const Node_Status& self) {
   if (self.lacks_daemon) return refuse("primgr is not running on this host");
   if (!self.authentication || !self.authentication->enforced) {

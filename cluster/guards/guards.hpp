@@ -51,6 +51,9 @@ std::optional<Advice> find_offer(const Cluster_View& view, const Node_Status& se
 Verdict judge_fallback(const Cluster_View& view, const Node_Status& self, Repair repair,
                        const std::string& target, const Invocation& invocation);
 
+// Whether the reports show the effect of a repair that has run on the host of `self`.
+bool has_taken_effect(const Cluster_View& view, const Node_Status& self, const Advice& done);
+
 // The repair that may run without an operator: an old primary rejoins, or a standby follows, and
 // only towards a primary with a quorum while repmgrd is not paused. find_doubt() must agree.
 //

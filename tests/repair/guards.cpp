@@ -69,6 +69,27 @@ TEST_CASE("nothing is promoted or stopped in a healthy cluster") {
         "n1 does not need this repair now. The cluster needs no repair.");
 }
 
+TEST_CASE("the stop in a split brain has no effect while the daemon still reports a primary") {
+  Nodes nodes;
+  nodes.promoted(2);
+  nodes.writes(2, "Primary", 2);
+  const auto told_after_promotion = [&](int seconds) {
+    nodes.at(2)["history"] = {{{"from", "Standby"}, {"to", "Primary"}, {"agoSeconds", seconds}}};
+    return nodes.told();
+  };
+  const std::vector<Node_Status> before = told_after_promotion(10);
+  const Advice stop =
+      judge_repair(Cluster_View(before), before[0], Repair::stop, "").approved.value();
+
+  // The advice names the time since the promotion, so it is another one by now.
+  const std::vector<Node_Status> unnoticed = told_after_promotion(11);
+  CHECK_FALSE(has_taken_effect(Cluster_View(unnoticed), unnoticed[0], stop));
+
+  nodes.down(1, "stopped");
+  const std::vector<Node_Status> noticed = told_after_promotion(12);
+  CHECK(has_taken_effect(Cluster_View(noticed), noticed[0], stop));
+}
+
 TEST_CASE("a standby that does not stream may be cloned, unless its vote is needed") {
   Nodes nodes;
   nodes.at(3)["replication"]["streaming"] = false;

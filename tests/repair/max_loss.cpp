@@ -4,6 +4,7 @@
 
 #include "cluster/failover/failover_loss.hpp"
 #include "cluster/guards/evidence.hpp"
+#include "cluster/guards/guards.hpp"
 #include "cluster/status/outlook.hpp"
 #include "prove/loss.hpp"
 #include "tests/nodes.hpp"
@@ -126,6 +127,24 @@ TEST_CASE("a position from long before the primary's failure is no proof of a si
   CHECK_FALSE(has_part(nodes.next(), "vetoes"));
   nodes.at(3)["repmgr"]["primarySeenSeconds"] = 80;
   CHECK(has_part(nodes.next(), "n1 may have written any amount since then"));
+}
+
+TEST_CASE("a promotion in spite of the veto has no effect while the daemon reports a standby") {
+  Nodes nodes = nodes_with_limit(16 * megabyte);
+  crash_after_report(nodes, "0/9000000", 100, 98);
+  const std::vector<Node_Status> before = nodes.told();
+  const Advice promote =
+      judge_repair(Cluster_View(before), before[1], Repair::promote, "").approved.value();
+
+  // The advice names the age of the report, so it is another one by now.
+  crash_after_report(nodes, "0/9000000", 101, 99);
+  const std::vector<Node_Status> unnoticed = nodes.told();
+  CHECK_FALSE(has_taken_effect(Cluster_View(unnoticed), unnoticed[1], promote));
+
+  nodes.promoted(2);
+  nodes.writes(2, "Primary", 2);
+  const std::vector<Node_Status> noticed = nodes.told();
+  CHECK(has_taken_effect(Cluster_View(noticed), noticed[1], promote));
 }
 
 TEST_CASE("with 0, only standbys of the same primary count, and only if they are listed by name") {
