@@ -138,7 +138,8 @@ void fit_data_by_clone(const Standby_Goal& goal, Plan& plan) {
                            environment_of(upstream.replication),
                            {},
                            "pg_basebackup could not copy " + upstream.name};
-  plan.add(Action{"Copy the data of " + upstream.name, owner, Take_Base_Backup{backup, areas}});
+  plan.add(Action{"Copy the data of " + upstream.name, owner,
+                  Take_Base_Backup{backup, areas, upstream.login, upstream.replication}});
   plan.add(
       Action{(old_places.empty() ? "Put" : "Move the old data to " + old_places + ", and put") +
                  " the copy in place with this node's own configuration and certificates",

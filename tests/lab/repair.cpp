@@ -83,6 +83,41 @@ TEST_CASE("repair: a clone deletes nothing early and keeps links and the node's 
   CHECK(mentions(hosts.run("n3", "root", clone.text), "n3 is already streaming from n1"));
 }
 
+TEST_CASE("repair: without wal_keep_size, a clone leaves the other standby its WAL" *
+          doctest::test_suite("lab-long")) {
+  if (!hosts_possible("a clone beside another standby")) return;
+  const Repair_Lab cluster("--hosts debian --no-repmgrd --repmgr-set failover=manual");
+  const Lab& lab = cluster.lab;
+  const Hosts& hosts = cluster.hosts;
+  const std::string clone = "primgr --repair clone n1";
+  const auto has_row = [&](const std::string& node) {
+    return lab.sql(node, "SELECT to_regclass('last_before_clone')") == "last_before_clone";
+  };
+  cluster.set_and_reload("n1", "wal_keep_size = 0");
+  lab.run("stop n3");
+  const std::string sender =
+      lab.sql("n1", "SELECT pid FROM pg_stat_replication WHERE application_name = 'n2'");
+  cluster.as_postgres("n1", "kill -STOP " + sender);
+  lab.sql("n1", "CREATE TABLE last_before_clone ()");
+
+  // At this rate, the copy takes many minutes. Only pg_basebackup's own slot may last that long.
+  hosts.must("n3", "root", "echo \"pg_basebackup_options='--max-rate=32k'\" >>/etc/repmgr.conf");
+  hosts.must("n3", "root", "systemd-run -q --unit=clone " + clone);
+  const std::string slots = "SELECT string_agg(left(slot_name, 13), ' ') FROM pg_replication_slots";
+  REQUIRE(eventually(60, [&] { return lab.sql("n1", slots) == "pg_basebackup"; }));
+  cluster.as_postgres("n1", "kill -CONT " + sender);
+  REQUIRE(eventually(30, [&] { return has_row("n2"); }));
+  hosts.must("n3", "root", "systemctl stop clone && sed -i '$d' /etc/repmgr.conf");
+  REQUIRE(eventually(30, [&] { return lab.sql("n1", slots).empty(); }));
+
+  // The last free slot is left to pg_basebackup.
+  lab.sql("n1",
+          "SELECT pg_create_physical_replication_slot('other_' || n)"
+          " FROM generate_series(2, current_setting('max_replication_slots')::int) AS n");
+  hosts.must("n3", "root", clone);
+  CHECK(has_row("n3"));
+}
+
 TEST_CASE("repair: a rejoin that asks on a terminal and needs no daemon; then a switchover" *
           doctest::test_suite("lab-long")) {
   if (!hosts_possible("a rejoin by --repair")) return;

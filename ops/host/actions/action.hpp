@@ -266,6 +266,7 @@ struct Delete_Old_Data {
 struct Take_Base_Backup {
   Run_Program run;
   Data_Areas areas;
+  Login upstream, replication;  // to its source
 };
 
 struct Install_Copy {

@@ -10,6 +10,7 @@
 #include "ops/host/inspection/server.hpp"
 #include "ops/host/server_files/rewind_files.hpp"
 #include "ops/host/system/plan_error.hpp"
+#include "ops/host/system/session.hpp"
 
 namespace primgr::ops {
 
@@ -93,6 +94,54 @@ void move_kept_wal(const std::filesystem::path& wal, const Move_Kept_Wal& move) 
   flush_file_system(wal);
 }
 
+// A base backup begins with a WAL switch and a checkpoint. Unless wal_keep_size keeps a segment,
+// that checkpoint recycles the one that the other standbys are still receiving, and they would need
+// a clone too. pg_basebackup itself needs two WAL senders and a slot.
+bool needs_and_has_room_for_slot(const Login& upstream) {
+  constexpr const char* sql = R"(
+SELECT pg_size_bytes(current_setting('wal_keep_size')) < pg_size_bytes(current_setting('wal_segment_size'))
+  AND (SELECT count(*) + 3 FROM pg_stat_replication) <= current_setting('max_wal_senders')::int
+  AND (SELECT count(*) + 2 FROM pg_replication_slots) <= current_setting('max_replication_slots')::int)";
+  return run_queries({{upstream, sql}}).front().rows == Rows{{"t"}};
+}
+
+// Holds a temporary slot until the checkpoint is over. The slot does not advance, so it would fill
+// the source's disk during the copy, or if the source did not notice the loss of this host.
+Call hold_slot(const Take_Base_Backup& backup, const std::string& slot) {
+  const auto hold = [&backup, slot] {
+    Login login = backup.replication;
+    login.conninfo["options"] += " -c tcp_keepalives_idle=10 -c tcp_keepalives_interval=10";
+    Session session(login, [] { return inspection_limit; });
+    session.run({login, "CREATE_REPLICATION_SLOT " + slot + " TEMPORARY PHYSICAL RESERVE_WAL"},
+                inspection_limit);
+    // pg_basebackup creates this directory when it begins to stream WAL.
+    const std::filesystem::path status = backup.areas.front().staging() / "pg_wal/archive_status";
+    holds_within(longest_stall, [&] { return std::filesystem::exists(status); });
+    return Strings();
+  };
+  return {backup.replication.user, hold, backup.replication.environment};
+}
+
+// The slot is a precaution for other nodes, so the backup also runs if it cannot be created.
+Program_Result run_base_backup(const Host& host, const Take_Base_Backup& backup) {
+  const auto run = [&] {
+    return run_while_working(host.postgres.owner, backup.run.arguments, backup.run.environment,
+                             longest_stall);
+  };
+  if (!needs_and_has_room_for_slot(backup.upstream)) return run();
+  const std::string slot = "primgr_clone_" + std::to_string(host.repmgr.conf.node_id);
+  const Query is_held{
+      backup.upstream,
+      "SELECT 1 FROM pg_replication_slots WHERE slot_name = $1::name AND restart_lsn IS NOT NULL",
+      {slot}};
+  Program_Result result;
+  run_beside(hold_slot(backup, slot), [&] {
+    holds_within(inspection_limit, [&] { return !run_queries({is_held}).front().rows.empty(); });
+    result = run();
+  });
+  return result;
+}
+
 }  // namespace
 
 void perform(const Host& host, const Recover_Server& recover) {
@@ -168,8 +217,7 @@ void perform(const Host& host, const Take_Base_Backup& backup) {
   const User& owner = host.postgres.owner;
   do_as(
       owner, [&] { prepare_staging(backup.areas); }, tree_limit);
-  const Program_Result result =
-      run_while_working(owner, backup.run.arguments, backup.run.environment, longest_stall);
+  const Program_Result result = run_base_backup(host, backup);
   if (result.succeeded()) return;
   do_as(
       owner, [&] { remove_staging(backup.areas); }, tree_limit);

@@ -260,6 +260,12 @@ void do_as(const User& user, const std::function<void()>& function, Time limit) 
   call_as(user, call, limit);
 }
 
+void run_beside(const Call& call, const std::function<void()>& work) {
+  const Child child(call.user, call.environment,
+                    [&](const std::string& failure) { return answer_call(call, failure); });
+  work();
+}
+
 namespace {
 
 Program_Result run_with_limits(const User& user, const Strings& arguments,

@@ -48,6 +48,9 @@ Strings call_as(const User& user, const std::function<Strings()>& function,
 // The same for a function without a result.
 void do_as(const User& user, const std::function<void()>& function, Time limit = inspection_limit);
 
+// Runs the call while this process does `work`, and at most that long. Its result is ignored.
+void run_beside(const Call& call, const std::function<void()>& work);
+
 struct Program_Result {
   std::string error;   // how it failed: "exit status 1"; empty: it exited with status 0
   std::string output;  // the end of standard output and standard error
