@@ -18,6 +18,14 @@ bool keeps_notice(const Node_Status& node) {
   return node.lacks_setup && node.has_stale_notice();
 }
 
+// A daemon that restarts together with repmgrd has not seen it run, but the server remembers when
+// repmgrd last saw its upstream.
+bool has_repmgrd_just_left(const Node_Status& node) {
+  return node.repmgrd_has_left() &&
+         (node.repmgrd_seen ? *node.repmgrd_seen < time_to_settle
+                            : is_within(node.notes.upstream_seen, time_to_settle));
+}
+
 bool may_become_needless(Repair repair, const std::vector<Node_Status>& nodes,
                          const Node_Status& writer) {
   // A switchover pauses repmgrd until the old primary has rejoined and the standbys have followed.
@@ -63,7 +71,7 @@ std::optional<Advice> await_settling(const std::vector<Node_Status>& nodes, Repa
     if (is_within(node.notes.started, time_to_settle))
       return wait_after(node, "Wait: PostgreSQL on {node} has just started.", limit);
     if (has_booted) return wait_after(node, "Wait: primgr on {node} has just started.", limit);
-    if (node.repmgrd_has_left() && node.repmgrd_seen.value_or(1h) < time_to_settle) {
+    if (has_repmgrd_just_left(node)) {
       return Advice(
                  Repair::wait, node,
                  "Wait up to {value}: repmgrd on {node} has just stopped, and may be restarting.")

@@ -144,6 +144,16 @@ TEST_CASE(
   CHECK(nodes.step().repair == "restart-repmgrd");
 }
 
+TEST_CASE("a repmgrd that restarts together with the daemon gets a wait too") {
+  Settled_Nodes nodes;
+  nodes.at(3)["uptimeSeconds"] = 1;
+  nodes.at(3)["repmgr"]["running"] = nodes.at(3)["repmgr"]["registered"] = false;
+  nodes.at(3)["repmgr"]["primarySeenSeconds"] = 3;
+  CHECK(nodes.step().command.empty());
+  nodes.at(3)["repmgr"]["primarySeenSeconds"] = in_seconds(time_to_settle);
+  CHECK(nodes.step().repair == "restart-repmgrd");
+}
+
 TEST_CASE("a daemon that could not log in again degrades the cluster, also just after a restart") {
   Settled_Nodes nodes;
   nodes.at(2)["startedSeconds"] = 1;
