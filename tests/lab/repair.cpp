@@ -99,16 +99,32 @@ TEST_CASE("repair: without wal_keep_size, a clone leaves the other standby its W
       lab.sql("n1", "SELECT pid FROM pg_stat_replication WHERE application_name = 'n2'");
   cluster.as_postgres("n1", "kill -STOP " + sender);
   lab.sql("n1", "CREATE TABLE last_before_clone ()");
+  // The checkpoint outlasts this limit of the replication sessions. Version 13 has no such setting.
+  const std::string limit = "' options=-cidle_session_timeout=3s'";
+  const auto update_row = [&](const std::string& change) {
+    cluster.as_postgres("n1", "psql -Xd repmgr -c \"UPDATE repmgr.nodes SET " + change +
+                                  " WHERE node_name = 'n1'"
+                                  " AND current_setting('server_version_num')::int >= 140000\"");
+  };
+  update_row("conninfo = conninfo || " + limit);
+  cluster.as_postgres("n1", "pkill -STOP -f ': [c]heckpointer'");
 
   // At this rate, the copy takes many minutes. Only pg_basebackup's own slot may last that long.
   hosts.must("n3", "root", "echo \"pg_basebackup_options='--max-rate=32k'\" >>/etc/repmgr.conf");
   hosts.must("n3", "root", "systemd-run -q --unit=clone " + clone);
+  REQUIRE(eventually(60, [&] {
+    return lab.sql("n1",
+                   "SELECT count(*) FROM pg_replication_slots JOIN pg_stat_replication"
+                   " ON pid = active_pid WHERE backend_start < now() - interval '5 s'") == "1";
+  }));
+  cluster.as_postgres("n1", "pkill -CONT -f ': [c]heckpointer'");
   const std::string slots = "SELECT string_agg(left(slot_name, 13), ' ') FROM pg_replication_slots";
   REQUIRE(eventually(60, [&] { return lab.sql("n1", slots) == "pg_basebackup"; }));
   cluster.as_postgres("n1", "kill -CONT " + sender);
   REQUIRE(eventually(30, [&] { return has_row("n2"); }));
   hosts.must("n3", "root", "systemctl stop clone && sed -i '$d' /etc/repmgr.conf");
   REQUIRE(eventually(30, [&] { return lab.sql("n1", slots).empty(); }));
+  update_row("conninfo = replace(conninfo, " + limit + ", '')");
 
   // The last free slot is left to pg_basebackup.
   lab.sql("n1",

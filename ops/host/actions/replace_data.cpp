@@ -106,17 +106,21 @@ SELECT pg_size_bytes(current_setting('wal_keep_size')) < pg_size_bytes(current_s
 }
 
 // Holds a temporary slot until the checkpoint is over. The slot does not advance, so it would fill
-// the source's disk during the copy, or if the source did not notice the loss of this host.
+// the source's disk if it lasted for the whole copy.
 Call hold_slot(const Take_Base_Backup& backup, const std::string& slot) {
   const auto hold = [&backup, slot] {
     Login login = backup.replication;
-    login.conninfo["options"] += " -c tcp_keepalives_idle=10 -c tcp_keepalives_interval=10";
+    // If this host is lost, these settings make the source end the session and drop the slot.
+    login.conninfo["options"] += " -c tcp_keepalives_idle=10 -c tcp_user_timeout=60000";
     Session session(login, [] { return inspection_limit; });
     session.run({login, "CREATE_REPLICATION_SLOT " + slot + " TEMPORARY PHYSICAL RESERVE_WAL"},
                 inspection_limit);
     // pg_basebackup creates this directory when it begins to stream WAL.
     const std::filesystem::path status = backup.areas.front().staging() / "pg_wal/archive_status";
-    holds_within(longest_stall, [&] { return std::filesystem::exists(status); });
+    holds_within(longest_stall, [&] {
+      session.run({login, "IDENTIFY_SYSTEM"}, longest_stall);  // resets idle_session_timeout
+      return std::filesystem::exists(status);
+    });
     return Strings();
   };
   return {backup.replication.user, hold, backup.replication.environment};
