@@ -18,8 +18,8 @@ bool keeps_notice(const Node_Status& node) {
   return node.lacks_setup && node.has_stale_notice();
 }
 
-// A daemon that restarts together with repmgrd has not seen it run, but the server remembers when
-// repmgrd last saw its upstream.
+// A daemon that restarts together with repmgrd has not seen it run. On a standby or a witness, the
+// server remembers when repmgrd last saw its upstream.
 bool has_repmgrd_just_left(const Node_Status& node) {
   return node.repmgrd_has_left() &&
          (node.repmgrd_seen ? *node.repmgrd_seen < time_to_settle

@@ -144,7 +144,7 @@ TEST_CASE(
   CHECK(nodes.step().repair == "restart-repmgrd");
 }
 
-TEST_CASE("a repmgrd that restarts together with the daemon gets a wait too") {
+TEST_CASE("a standby's repmgrd that restarts together with the daemon gets a wait too") {
   Settled_Nodes nodes;
   nodes.at(3)["uptimeSeconds"] = 1;
   nodes.at(3)["repmgr"]["running"] = nodes.at(3)["repmgr"]["registered"] = false;
