@@ -25,9 +25,9 @@ const Node* who_asks_itself(const Core& core) {
 }
 
 // The latest time in which no node could be Primary in this site, nor in the site of the primary
-// that this node follows, or followed until it was promoted. This must hold by each list of voters
-// that counts. A voter whose database lists other voters does not count: it may have voted under a
-// list that this node does not know.
+// that this node followed last. This must hold by each list of voters that counts. A voter whose
+// database lists other voters does not count: it may have voted under a list that this node does
+// not know.
 std::optional<Interval> time_without_primary(const Core& core, Time now) {
   std::vector<Voter_List> lists = core.required();
   const std::size_t own = lists.size();
@@ -450,10 +450,7 @@ void Core_Step::watch_staleness() {
 }
 
 bool Core::may_serve_reads(Now now) const {
-  const State state = state_at(now);
-  const bool promoted = state == State::unknown && facts.reachable && !facts.in_recovery &&
-                        reads.staleness.at(now.time) && claimants(now).empty();
-  return state == State::standby || promoted;
+  return state_at(now) == State::standby;
 }
 
 std::optional<Interval> Core::idle_time(Time now) const {

@@ -206,9 +206,8 @@ struct Core {
 
   // -- Reads.
 
-  // Whether this node may serve reads. A standby may. A node that was promoted may while it is
-  // Unknown and no node that it knows of is Primary. Until a node is Primary, its data are those of
-  // the standby that it was, and are as stale by the same rules.
+  // Whether this node may serve reads. Only a standby may: a promoted node would accept commits
+  // from its readers, and loses them if it never gets a quorum.
   bool may_serve_reads(Now now) const;
   // How far this node is behind. REQUIRES: may_serve_reads().
   Lag lag_at(Time now) const;

@@ -299,7 +299,7 @@ TEST_CASE("while a standby is bound to the Primary itself, time counts") {
   }
 }
 
-TEST_CASE("a standby that is promoted serves as it did until a node is Primary") {
+TEST_CASE("a standby that is promoted serves no reads, with or without a quorum") {
   Facts facts = make_facts(make_site(3));
   facts.nodes[0].type = "standby";
   facts.nodes[2].type = "primary";
@@ -316,29 +316,7 @@ TEST_CASE("a standby that is promoted serves as it did until a node is Primary")
   };
   const auto alone = promoted({});
   CHECK(alone->world.node.get_state() == State::unknown);
-  CHECK(alone->serves());
-  CHECK(alone->lag().stale == 5s);
-  alone->world.pass(5s);
-  CHECK(alone->serves());
-  alone->world.pass(1s);
-  CHECK_FALSE(alone->serves());
-
-  // No voter can help another node: n2 is bound by no promise, or only to n3 itself.
-  for (const char* idle : {R"("unbound":1000)", R"("unbound":null,"idle":1000,"idleUntil":0)"}) {
-    const auto in_vain = promoted({});
-    for (int i = 0; i < 60; ++i) {
-      in_vain->world.states["n2"] = {
-          202,
-          std::string(R"({"state":"Standby",)") + idle + R"(,"list":")" + in_vain->list + "\"}",
-          {}};
-      in_vain->world.now += 1s;
-      in_vain->world.look(facts);
-      CAPTURE(in_vain->problem());
-      CHECK(in_vain->serves());
-    }
-    CHECK(in_vain->world.node.get_state() == State::unknown);
-    CHECK(in_vain->lag().rule == Staleness_Rule::no_primary);
-  }
+  CHECK_FALSE(lag_of(alone->world.node));
 
   const auto elected = promoted({"n2"});
   CHECK(elected->world.node.get_state() == State::primary);

@@ -169,8 +169,10 @@ bool Simulation::reads_outlive_the_primary() {
   std::erase_if(served, [&](std::size_t i) { return !can_be_told(i) || !can_be_told(leader_); });
   if (!served.empty() && chance(0.7)) {
     // Until then it is known everywhere that the Primary is gone.
-    at(now_ + 3 + uniform() * 8,
-       [this, i = served[random_() % served.size()]] { promote_in_vain(i); });
+    const double promotion = now_ + 3 + uniform() * 8;
+    const std::size_t promoted = served[random_() % served.size()];
+    at(promotion, [this, promoted] { promote_in_vain(promoted); });
+    std::erase(served, promoted);  // only standbys serve
   }
   for (const double end = now_ + 40; now_ < end;) {
     if (!step()) return false;
