@@ -46,6 +46,10 @@ std::string application_name(std::string_view name, bool escaped) {
   return shown.substr(0, longest);
 }
 
+Time staleness_limit(std::optional<Time> max_delay, Time recent, Time vote_lease) {
+  return std::max(max_delay.value_or(default_read_delay(vote_lease)), recent);
+}
+
 }  // namespace
 
 // ---- how stale ----------------------------------------------------------------------------------
@@ -242,7 +246,7 @@ std::string lag_problem(const Lag& lag, std::optional<Lsn> max_bytes, std::optio
     return "its replay lag is " + milliseconds(*lag.delay) + ", more than " +
            milliseconds(*max_delay);
   }
-  const Time max_stale = std::max(max_delay.value_or(default_read_delay(vote_lease)), recent);
+  const Time max_stale = staleness_limit(max_delay, recent, vote_lease);
   if (lag.stale && *lag.stale <= max_stale) return {};
   std::string problem = lag.stale ? "its data may be " + milliseconds(*lag.stale) +
                                         " old, more than " + milliseconds(max_stale)
@@ -250,6 +254,11 @@ std::string lag_problem(const Lag& lag, std::optional<Lsn> max_bytes, std::optio
   if (!lag.unheard.empty()) problem += ": " + lag.unheard;
   if (!lag.problem.empty()) problem += "; " + lag.problem;
   return problem;
+}
+
+bool has_fallen_behind(const Lag& lag, std::optional<Time> max_delay, Time recent,
+                       Time vote_lease) {
+  return lag.stale && *lag.stale > staleness_limit(max_delay, recent, vote_lease);
 }
 
 // ---- whether it is synchronous ------------------------------------------------------------------

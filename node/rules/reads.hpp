@@ -193,6 +193,11 @@ Time default_read_delay(Time vote_lease);
 std::string lag_problem(const Lag& lag, std::optional<Lsn> max_bytes, std::optional<Time> max_delay,
                         Time recent, Time vote_lease);
 
+// Whether the open sessions of a standby must end too: it has not received the primary's WAL within
+// the limit of lag_problem(). A lag of replay does not count, because a long query causes that
+// itself, and neither does an age that is not known yet, as after a restart of the daemon.
+bool has_fallen_behind(const Lag& lag, std::optional<Time> max_delay, Time recent, Time vote_lease);
+
 // ---- whether it is synchronous ------------------------------------------------------------------
 
 // A standby's own database does not know that, but the primary's database does. So the standby's
