@@ -123,8 +123,10 @@ void Core_Step::operator()(const Looked& event) {
   Core::Reads& reads = core_.reads;
   if (r.sender_lsn && r.position) {
     reads.replay.add(r.asked_at, r.end(), *r.position);
+    reads.receipt.add(r.asked_at, std::max(r.received.value_or(0), *r.position), *r.position);
   } else if (!r.known || !facts.in_recovery) {
     reads.replay.forget();
+    reads.receipt.forget();
   }
   if (!r.known || !r.paused) reads.paused_since.reset();
   if (r.known && r.paused && !reads.paused_since) reads.paused_since = r.asked_at;
@@ -529,7 +531,13 @@ State_Report Core::state_report(Now at) const {
   report.absentees = absentees(at);
   const Time paused_for = now - reads.paused_since.value_or(now);
   const Lag lag = report.state == State::standby ? lag_at(now) : Lag();
-  if (lag.delay) report.late = std::max({*lag.delay, r.apply_delay, paused_for});
+  if (lag.delay && r.position) {
+    // WAL that has not arrived delays nothing: a new primary sends what it has of it.
+    const Time replay_lag =
+        r.has_awaited_wal ? 0s
+                          : reads.receipt.delay(facts.asked_at, *r.position).value_or(*lag.delay);
+    report.late = std::max({std::min(*lag.delay, replay_lag), r.apply_delay, paused_for});
+  }
   if (!facts.blocked.empty()) {
     report.late = std::max(report.late.value_or(Time::zero()), now - facts.nodes_read_at);
   }

@@ -294,6 +294,7 @@ struct Core {
   struct Reads {
     std::string server_started;  // Replication::server_started
     Replay_History replay;
+    Replay_History receipt;            // the same for the WAL that has been received
     std::optional<Time> paused_since;  // replay is paused; none: it is not
     Staleness staleness;
     std::string followed_site;      // that of the last primary that it followed

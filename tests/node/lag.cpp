@@ -73,9 +73,27 @@ TEST_CASE("lag: a partial record fails no health check, and makes no voter late"
     world.pass(1s);
     world.look(facts);
   }
-  CHECK((report_of(world.node).late > max_late_vote) == is_late);
+  CHECK((report_of(world.node).late > max_late_vote) ==
+        (is_late && !facts.replication.has_awaited_wal));
   CHECK((world.node.get_report().lag.replay > 0U) == is_late);
   CHECK((lag_of(world.node).value().delay > 10s) == is_late);
+}
+
+TEST_CASE("lag: WAL that a slow link has not delivered makes no voter late") {
+  World world{World::named("n2")};
+  bool replays = true;
+  SUBCASE("it replays what it receives") {}
+  SUBCASE("its replay stands still too") {
+    replays = false;
+  }
+  world.look(standby_facts(0x1000, 0x1000, 0x1000));
+  for (Lsn received = 0x2000; received < 0x20000; received += 0x1000) {
+    Facts facts = standby_facts(0x900000, received, replays ? received - 0x100 : 0x1000);
+    world.pass(1s);
+    world.look(facts);
+  }
+  CHECK(lag_of(world.node).value().delay > 20s);
+  CHECK((report_of(world.node).late > max_late_vote) == !replays);
 }
 
 TEST_CASE("lag: what is not known is unbounded, never zero") {
