@@ -482,6 +482,8 @@ void Database::send(Exchange& exchange) {
     Prepared_Statements& prepared = pool_.statements_of(exchange.connection);
     sql = prepared.query(statements[exchange.statement].name, std::move(sql));
   }
+  if (exchange.statement == nodes && exchange.rereads_nodes)
+    sql += std::string("; EXECUTE ") + statements[nodes].name;
   PQsendQuery(exchange.connection, (before + sql).c_str());
 }
 
@@ -671,12 +673,23 @@ bool Database::must_prepare_again(Exchange& exchange, const char* sqlstate) {
          exchange.retries++ < max_retries;
 }
 
+// On a witness, repmgrd refills the table with TRUNCATE and INSERT in one transaction. EXECUTE
+// takes its snapshot before it waits for that lock, and then sees neither the old rows nor the new
+// ones. So send() runs the statement twice in one transaction: the first run takes the lock, and
+// the second has a snapshot from after that.
+bool Database::must_reread_nodes(Exchange& exchange) {
+  const PGresult* const answer = exchange.answer.get();
+  return exchange.statement == nodes && exchange.phase == Phase::asking &&
+         PQresultStatus(answer) == PGRES_TUPLES_OK && PQntuples(answer) == 0 &&
+         !std::exchange(exchange.rereads_nodes, true);
+}
+
 // Handles the answer to a query, and sends the next one. True when the exchange is over. If there
 // is no memory to store an answer, this is called again with it.
 bool Database::take_answer(Exchange& exchange) {
   const PGresult* const answer = exchange.answer.get();
   const char* sqlstate = PQresultErrorField(answer, PG_DIAG_SQLSTATE);
-  if (must_prepare_again(exchange, sqlstate)) {
+  if (must_prepare_again(exchange, sqlstate) || must_reread_nodes(exchange)) {
     exchange.answer.reset();
     send(exchange);
     return false;

@@ -247,6 +247,7 @@ class Database {
     pid_t refused_by = 0;       // the process that listens there, if it refused the connection
     int retries = 0;            // after a lost connection or a blocked statement
     bool connect_failed_once = false;  // connecting has failed once since a connection was lost
+    bool rereads_nodes = false;        // see must_reread_nodes()
   };
 
   // Does what can be done without waiting. True when the exchange is over, successful or not.
@@ -273,6 +274,8 @@ class Database {
   bool read_results(Exchange& exchange);
   // After an error: whether to send the statement again at once, with a new preparation.
   bool must_prepare_again(Exchange& exchange, const char* sqlstate);
+  // Whether repmgr.nodes may only have seemed empty. The next reading then settles that.
+  static bool must_reread_nodes(Exchange& exchange);
   bool take_answer(Exchange& exchange);
   void connection_lost(Exchange& exchange);
   // The process that listens at the other end of a Unix socket, which is the server's first one. 0:

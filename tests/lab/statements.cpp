@@ -43,6 +43,19 @@ class Surveyed_Server {
     return primgr::joined(failed);
   }
   primgr::Server_Notes notes() { return survey().notes; }
+  // The rows of a survey that has waited for a transaction like the one with which repmgrd refills
+  // repmgr.nodes on a witness.
+  std::size_t count_nodes_after_refill() {
+    run("BEGIN; CREATE TEMP TABLE copy ON COMMIT DROP AS TABLE repmgr.nodes;"
+        " TRUNCATE repmgr.nodes; INSERT INTO repmgr.nodes TABLE copy");
+    REQUIRE(PQsendQuery(admin_.get(), R"(DO $$ BEGIN
+      WHILE NOT EXISTS (SELECT FROM pg_locks WHERE NOT granted)
+        AND clock_timestamp() < now() + '1 min' LOOP END LOOP; END $$; COMMIT)") == 1);
+    const primgr::Facts facts = survey();
+    while (const Result result{PQgetResult(admin_.get())})
+      CHECK(std::string(PQresultErrorMessage(result.get())) == "");
+    return facts.nodes.size();
+  }
   bool has_keys() const { return has_keys_; }
 
   void end_sessions() const {
@@ -133,6 +146,18 @@ TEST_CASE("a setting of the daemon's role is not reported as that of the server"
   CHECK(eventually(20, [&] { return server.notes().read_only; }));
   CHECK(server.notes().synchronous_commit == false);
   CHECK(server.notes().opted_out == "the server");
+}
+
+TEST_CASE("repmgr.nodes is not read as empty while it is refilled") {
+  if (!lab_possible("a refill of repmgr.nodes")) return;
+  Surveyed_Server server;
+  for (const std::string& schema : {std::string("DROP SCHEMA primgr CASCADE; GRANT SELECT ON "
+                                                "repmgr.nodes TO primgr"),
+                                    primgr::read_file("deploy/primgr.sql")}) {
+    server.run(schema);
+    CHECK(server.failures() == "");  // this prepares the statements
+    CHECK(server.count_nodes_after_refill() == 1);
+  }
 }
 
 TEST_CASE("a prepared statement fails alone, and heals by itself") {
