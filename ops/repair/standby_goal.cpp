@@ -124,6 +124,14 @@ void ensure_own_files(const Standby_Goal& goal, Plan& plan) {
              goal.context.host.postgres.owner, Restore_Own_Files{}});
 }
 
+// A rewind or a clone copies the file in which the upstream stores its pause, and a server that was
+// down has missed each pause and unpause since.
+void ensure_same_pause(const Standby_Goal& goal, Plan& plan) {
+  if (keeps_running(goal)) return;
+  plan.add(Action{"Pause or unpause repmgrd here, as it is on " + goal.upstream.name,
+                  goal.context.host.postgres.owner, Adopt_Repmgrd_Pause{goal.upstream.login}});
+}
+
 // repmgr writes no replication settings for a node that has no row.
 void ensure_listed(const Standby_Goal& goal, Plan& plan) {
   if (!goal.upstream.lists_this_node) add_registration(goal, plan);
@@ -205,6 +213,13 @@ void ensure_replication_settings(const Standby_Goal& goal, Plan& plan) {
     plan.add(Action{"Let the standby log in as " + user, host.postgres.owner,
                     Edit_Primary_Conninfo{{{"user", user}}}});
   }
+  // It also leaves out the passfile of that conninfo, with which the repair has logged in.
+  const auto passfile = upstream.replication.conninfo.find("passfile");
+  if (passfile != upstream.replication.conninfo.end() && is_word(passfile->second, "/._-") &&
+      host.repmgr.conf.value("passfile").empty()) {
+    plan.add(Action{"Add the passfile of conninfo to primary_conninfo", host.postgres.owner,
+                    Edit_Primary_Conninfo{{*passfile}}});
+  }
   if (upstream.version >= 17 && is_word(host.repmgr.database)) {
     plan.add(Action{"Add the dbname that sync_replication_slots needs to primary_conninfo",
                     host.postgres.owner,
@@ -266,6 +281,7 @@ constexpr Standby_Row standby_rows[] = {
     ensure_data_fit,              // its data fit the upstream's history
     ensure_no_partial_record,     // it does not wait for WAL that nobody would write
     ensure_own_files,             // its own configuration and certificates are in place
+    ensure_same_pause,            // its repmgrd will be paused if the upstream's is, and only then
     ensure_standby_settings,      // its limits are not below the upstream's, nor its timeline fixed
     ensure_listed,                // repmgr.nodes has a row for it
     ensure_slot_in_row,           // that row names its slot

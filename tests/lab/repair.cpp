@@ -69,6 +69,8 @@ TEST_CASE("repair: a clone deletes nothing early and keeps links and the node's 
   hosts.must("n3", "root", "systemctl kill -s KILL clone; sed -i '$d' /etc/repmgr.conf");
   hosts.must("n3", "root", "test -s " + data + "/global/pg_control");
 
+  // The primary may have a copy of a pause of this node that has long ended.
+  cluster.as_postgres("n1", "echo 3:1 >" + data + "/pg_stat/repmgrd_state.txt");
   Ran cloned;
   CHECK(eventually(30, [&] {
     cloned = hosts.run("n3", "root", clone.text);
@@ -77,6 +79,7 @@ TEST_CASE("repair: a clone deletes nothing early and keeps links and the node's 
   REQUIRE_MESSAGE(cloned.status == 0, cloned.output);
   CHECK(mentions(cloned, "The old data are in /var/lib/disk/data.primgr-old-"));
   CHECK(lab.sql("n3", "SELECT n FROM kept") == "1");
+  cluster.as_postgres("n3", "psql -XAtd repmgr -c 'SELECT repmgr.repmgrd_is_paused()' | grep -x f");
   CHECK(
       hosts.run("n3", "root", "cd " + data + "; pwd -P; readlink pg_wal; cat server.key").output ==
       "/var/lib/disk/data\n/var/lib/disk/wal\nown");
@@ -147,6 +150,8 @@ TEST_CASE("repair: a rejoin that asks on a terminal and needs no daemon; then a 
   lab.run("kill n1");
   lab.run("takeover n2");
   const Command rejoin = cluster.suggested("n1", "rejoin n2");
+  const std::string as_repmgrd = "psql -XAtq -d repmgr -c 'SELECT repmgr.set_local_node_id";
+  cluster.as_postgres("n2", as_repmgrd + "(2), repmgr.repmgrd_pause(true)'");
   hosts.must("n1", "root", "systemctl stop primgr");
   const auto on_terminal = [&](const std::string& answer) {
     return hosts.run("n1", "root",
@@ -164,6 +169,9 @@ TEST_CASE("repair: a rejoin that asks on a terminal and needs no daemon; then a 
   CHECK_FALSE(mentions(rejoined, "pg_basebackup"));
   CHECK(mentions(rejoined, "n1 is streaming from n2"));
   CHECK(hosts.run("n1", "root", "cat " + data + "/server.key").output == "n1");
+  cluster.as_postgres("n1", as_repmgrd + "(1)'");
+  cluster.as_postgres("n1", "psql -XAtd repmgr -c 'SELECT repmgr.repmgrd_is_paused()' | grep -x t");
+  cluster.as_postgres("n2", "repmgr service unpause");
 
   hosts.must("n1", "root", "systemctl start primgr");
   REQUIRE(lab.answers("n1", 202));

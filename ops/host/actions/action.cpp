@@ -159,8 +159,8 @@ Operation_Summary describe(
     const One_Of<Stop_Server, Wait_For_Streaming, End_Replay_Conflicts, Restore_Own_Files,
                  Delete_Old_Data, Install_Copy, Archive_Wal, Edit_Primary_Conninfo,
                  Record_Diverged_Wal, Archive_Kept_Wal, Fit_Standby_Settings, Skip_Partial_Record,
-                 Unshare_Kept_Wal, Hide_Timeline, Resume_Restore_Command,
-                 Move_Kept_Wal> auto& /*procedure*/) {
+                 Unshare_Kept_Wal, Hide_Timeline, Resume_Restore_Command, Move_Kept_Wal,
+                 Adopt_Repmgrd_Pause> auto& /*procedure*/) {
   return {"procedure"};
 }
 

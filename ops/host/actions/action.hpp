@@ -251,6 +251,11 @@ struct Rewind_Data {
 // Also creates standby.signal.
 struct Restore_Own_Files {};
 
+// Stores that server's pause of repmgrd as this node's own.
+struct Adopt_Repmgrd_Pause {
+  Login primary;
+};
+
 // Empties pg_wal before Delete_Old_Data, on a disk that may have no room for copies. The diverged
 // WAL and that which waits for the archiver are moved to these directories, unless they are empty.
 struct Move_Kept_Wal {
@@ -282,7 +287,7 @@ using Operation =
                  Delete_Old_Data, Take_Base_Backup, Install_Copy, Archive_Wal, Rewrite_Auto_Conf,
                  Edit_Primary_Conninfo, Append_Line, Record_Diverged_Wal, Archive_Kept_Wal,
                  Fit_Standby_Settings, Skip_Partial_Record, Unshare_Kept_Wal, Hide_Timeline,
-                 Resume_Restore_Command, Move_Kept_Wal, Reload_Process>;
+                 Resume_Restore_Command, Move_Kept_Wal, Reload_Process, Adopt_Repmgrd_Pause>;
 
 template <class Type, class... Types>
 concept One_Of = (std::is_same_v<Type, Types> || ...);

@@ -47,6 +47,7 @@ void perform(const Host& host, const Archive_Kept_Wal& archive);
 void perform(const Host& host, const Recover_Server& recover);
 void perform(const Host& host, const Rewind_Data& rewind);
 void perform(const Host& host, const Restore_Own_Files& restore);
+void perform(const Host& host, const Adopt_Repmgrd_Pause& adopt);
 void perform(const Host& host, const Move_Kept_Wal& move);
 void perform(const Host& host, const Delete_Old_Data& deletion);
 void perform(const Host& host, const Take_Base_Backup& backup);

@@ -204,6 +204,18 @@ void perform(const Host& host, const Restore_Own_Files& /*restore*/) {
   do_with_stopped_server(host, [&](const Rewind_Files& files) { end_rewind(host, files); });
 }
 
+// repmgrd reads this file when it first connects to a server that has started, and ignores it if it
+// has the ID of another node. repmgr.repmgrd_pause() would not do: it writes no valid ID until
+// then.
+void perform(const Host& host, const Adopt_Repmgrd_Pause& adopt) {
+  const bool is_paused =
+      run_query({adopt.primary, "SELECT repmgr.repmgrd_is_paused()"}) == Rows{{"t"}};
+  const Write_File state{host.postgres.data_directory + "/pg_stat/repmgrd_state.txt",
+                         std::to_string(host.repmgr.conf.node_id) + (is_paused ? ":1" : ":0")};
+  constexpr mode_t mode = 0640;  // the data directory decides whether the group has access
+  replace_file(host.postgres.owner, state.path, edit_of(state), mode);
+}
+
 void perform(const Host& host, const Move_Kept_Wal& move) {
   do_with_stopped_server(host, [&](const Rewind_Files& /*files*/) {
     move_kept_wal(host.postgres.data_directory + "/pg_wal", move);
