@@ -16,6 +16,7 @@
 #include "cli/cluster_source.hpp"
 #include "cli/terminal.hpp"
 #include "cluster/failover/following.hpp"
+#include "cluster/reports/contact.hpp"
 #include "config/repmgrd_times.hpp"
 #include "daemon/api/node_document.hpp"
 #include "ops/host/actions/abandoned_timeline.hpp"
@@ -176,6 +177,8 @@ bool record_if_passed(ops::Inputs inputs) {
 
 void add_reports_of_daemons(ops::Inputs& inputs, const Cluster_Status& cluster, Time elapsed) {
   std::set<std::string>& running = inputs.running_nodes.emplace();
+  const std::vector<Node_Status> reports = cluster.diagnosed_nodes();
+  const Node_Status* const primary = find_status(reports, cluster.real_primary);
   for (const Cluster_Node* node : cluster.nodes()) {
     for (const Load_Balancer& balancer : node->balancers)
       inputs.balancer_addresses.insert(balancer.address);
@@ -185,13 +188,17 @@ void add_reports_of_daemons(ops::Inputs& inputs, const Cluster_Status& cluster, 
       inputs.socket_logins.insert(node->row.name);
     if (node->is_up() && node->notes.started.value_or(0) > in_seconds(elapsed))
       running.insert(node->row.name);
+    // What keeps repmgr from a node, such as a name that does not resolve, hides its daemon too. A
+    // server still counts as heard for some seconds after its host is lost, but not as reached.
+    if (!node->answered && primary && is_heard(reports, *node) && reaches(*primary, *node))
+      running.insert(node->row.name);
     const bool is_restarting = node->server == Server::stopping ||
                                node->server == Server::stopped ||
                                node->server == Server::starting ||
                                node->notes.started.value_or(1e9) <= in_seconds(elapsed);
     if (node->answered && is_restarting) inputs.restarting_nodes.insert(node->row.name);
   }
-  inputs.needs_follow_fallback = needs_follow_fallback(inputs.host, cluster.diagnosed_nodes());
+  inputs.needs_follow_fallback = needs_follow_fallback(inputs.host, reports);
 }
 
 void refresh_rehearsal(const std::string& config_file, const ops::Inputs* probed) noexcept try {

@@ -40,15 +40,30 @@ void report_failed_login(const Inputs& inputs, const Node_Probe& probe, Plan& pl
   }
 }
 
-// A variable in follow_command reaches only repmgr.
+// Why the WAL receiver does not log in as repmgr does, and what to change.
+std::string describe_receiver_secret(const Inputs& inputs, const Node_Probe& probe) {
+  const std::string pgpass = "~" + inputs.host.postgres.owner.name + "/.pgpass";
+  switch (probe.receiver_secret) {
+    case Node_Probe::Receiver_Secret::other_passfile:
+      return "It does not get the passfile of conninfo, so set the key passfile in repmgr.conf "
+             "here to a file with its password";
+    case Node_Probe::Receiver_Secret::other_roles_password:
+      return "It gets the password in that node's conninfo, although it has another role, so move "
+             "that password to " +
+             pgpass + " on each node";
+    case Node_Probe::Receiver_Secret::none:
+      break;
+  }
+  return "It does not get the password of follow_command, so put that into " + pgpass + " here";
+}
+
 void report_unshared_password(const Inputs& inputs, const Node_Probe& probe, Plan& plan) {
-  const bool streams = inputs.probes.saves_follow_password;
+  const bool streams = inputs.probes.saves_follow_password &&
+                       probe.receiver_secret == Node_Probe::Receiver_Secret::none;
   const Task task{
       .description = (streams ? "primgr's fallback in follow_command" : "The WAL receiver") +
-                     (" could not log in to " + probe.node.name) +
-                     ". It does not get the password of follow_command, so put that into ~" +
-                     inputs.host.postgres.owner.name +
-                     "/.pgpass here, and check pg_hba.conf there.",
+                     (" could not log in to " + probe.node.name) + ". " +
+                     describe_receiver_secret(inputs, probe) + ", and check pg_hba.conf there.",
       .output = probe.receiver_error};
   if (streams) return plan.note(task.with_output().description);
   plan.add(task);

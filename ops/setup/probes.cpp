@@ -112,19 +112,39 @@ Login repmgr_login(const Host& host, const Registered_Node& node) {
   return as_repmgrd(host, login_by(host, node.conninfo));
 }
 
-// `repmgr standby follow` does not use the password in conninfo for this login.
+// `repmgr standby follow` uses neither the password in conninfo for this login, nor the key
+// passfile of repmgr.conf.
 Login follower_login(const Host& host, const Registered_Node& node, const Environment& assigned) {
   Login login = as_repmgrd(host, replication_login(host, node.conninfo, node.replication_user));
   login.conninfo.erase("password");
+  login.conninfo.erase("passfile");
+  login.conninfo.insert(conninfo_values(node.conninfo).extract("passfile"));
   for (const auto& [name, value] : assigned) login.environment[name] = value;
   return login;
 }
 
-// The WAL receiver has the password in conninfo, but not the variables of follow_command.
+// The WAL receiver has the password in conninfo, but not the variables of follow_command. repmgr
+// also leaves passfile and servicefile out of primary_conninfo, and adds its own key passfile.
 Login receiver_login(const Host& host, const Registered_Node& node) {
   Login login = as_repmgrd(host, replication_login(host, node.conninfo, node.replication_user));
   login.environment = host.postgres.environment;
+  if (host.repmgr.conf.value("passfile").empty()) login.conninfo.erase("passfile");
+  login.conninfo.erase("servicefile");
   return login;
+}
+
+Node_Probe::Receiver_Secret find_receiver_secret(const Host& host, const Registered_Node& node,
+                                                 const Probes& probes) {
+  using Secret = Node_Probe::Receiver_Secret;
+  const Repmgr_Conf& conf = host.repmgr.conf;
+  Conninfo_Values values = conninfo_values(node.conninfo);
+  if (!values["password"].empty())
+    return values["user"] == node.replication_user ? Secret::none : Secret::other_roles_password;
+  const bool gets_password = probes.saves_follow_password ||
+                             (setting_is_on(conf.settings, "use_primary_conninfo_password") &&
+                              host.repmgrd.environment.contains("PGPASSWORD"));
+  return gets_password || values["passfile"] == conf.value("passfile") ? Secret::none
+                                                                       : Secret::other_passfile;
 }
 
 void read_registrations(const Host& host, const Query_Result& result, Probes& probes) {
@@ -196,7 +216,7 @@ void probe_nodes(const Host& host, Probes& probes) {
   probes.saves_follow_password =
       setting_is_on(host.repmgr.conf.settings, "use_primary_conninfo_password") &&
       (!assigned || assigned->contains("PGPASSWORD"));
-  // Without such variables, repmgr's own login stands for that of the WAL receiver.
+  // Without such variables or another secret, repmgr's login stands for that of the WAL receiver.
   const bool tries_receiver =
       assigned != Environment() && !(host.is_rehearsal && probes.saves_follow_password);
   probes.primary_error = "repmgr.nodes lists no active primary";
@@ -216,7 +236,8 @@ void probe_nodes(const Host& host, Probes& probes) {
       probe.server = read_server(result);
     });
     if (self.type == "witness" || !(may_be_primary(node) || node.id == self.upstream)) continue;
-    if (tries_receiver) {
+    probe.receiver_secret = find_receiver_secret(host, node, probes);
+    if (tries_receiver || probe.receiver_secret != Node_Probe::Receiver_Secret::none) {
       batch.add({receiver_login(host, node)},
                 [&probe](const Query_Result& result) { probe.receiver_error = result.error; });
     }

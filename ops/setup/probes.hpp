@@ -42,8 +42,10 @@ struct Node_Probe {
   std::optional<Hba> hba = {};  // none: repmgr's user could not read that node's rules
   std::optional<Server_Probe> server = {};
   bool accepts_connections = true;  // false: it is down, or not at that address
-  std::string receiver_error =
-      {};  // of the login for replication without follow_command's password
+  std::string receiver_error = {};  // of the WAL receiver's login, if that is not like repmgr's
+  // What the WAL receiver gets in place of the password with which repmgr logs in for replication.
+  enum class Receiver_Secret { none, other_passfile, other_roles_password };
+  Receiver_Secret receiver_secret = Receiver_Secret::none;
 };
 
 // Whether the server's owner can run a command of repmgr.conf.

@@ -53,6 +53,9 @@ std::vector<Routine_Change> routine_changes() {
       {"n2", "chmod 500 " + wal, "chmod 700 " + wal, "no file can be written"},
       {"n2", "cp /etc/hosts /root && sed '/ n3$/s/^[0-9.]*/10.99.0.77/' /root/hosts >/etc/hosts",
        "cat /root/hosts >/etc/hosts", "cannot log in to n3"},
+      // The daemon forgets the address, and so does not reach that node either.
+      edit("n2", "/root/hosts", "/ n3$/d", "cannot log in to n3",
+           "cat /root/hosts >/etc/hosts && systemctl restart primgr"),
       {"n1", as_superuser("ALTER ROLE repmgr VALID UNTIL '2020-01-01'"),
        as_superuser("ALTER ROLE repmgr VALID UNTIL 'infinity'"), "authentication failed"},
       edit("n2", settings, "$a listen_addresses = 'localhost, 10.99.0.77'", "no other host"),
@@ -105,6 +108,33 @@ void set_up_with_passwords(const Repair_Lab& cluster) {
   cluster.await_health();
 }
 
+// repmgr's own logins use only the passfile of conninfo, and the WAL receiver only the key.
+void check_passfile(const Repair_Lab& cluster) {
+  const Hosts& hosts = cluster.hosts;
+  const std::string file = "/var/lib/postgresql/repmgr.pass";
+  Ran rehearsed;
+  const auto says = [&](const std::string& text) {
+    return eventually(30, [&] {
+      rehearsed = hosts.run("n2", "postgres", "primgr --rehearse");
+      return mentions(rehearsed, text);
+    });
+  };
+  // The line for repmgr's database stays, because other rows and repmgr.conf name no passfile.
+  cluster.as_postgres("n2", "cp -p .pgpass " + file + " && sed -i 's/^[*]:[*]:[*]/*:*:repmgr/' " +
+                                ".pgpass && printf '%s:*:*:repmgr:secret\\n' n1 n2 >>.pgpass");
+  const std::string update = "UPDATE repmgr.nodes SET conninfo = ";
+  hosts.must("n1", "root",
+             as_superuser(update + "conninfo || ' passfile=" + file + "' WHERE node_id = 3"));
+  CHECK_MESSAGE(says("set the key passfile"), rehearsed.output);
+  hosts.must("n2", "root", "cp /etc/repmgr.conf /root/saved");
+  hosts.must("n2", "root", "echo \"passfile='" + file + "'\" >>/etc/repmgr.conf");
+  CHECK_MESSAGE(says("has passed"), rehearsed.output);
+  hosts.must("n1", "root", as_superuser(update + "split_part(conninfo, ' passfile=', 1)"));
+  CHECK_MESSAGE(says("could not follow n3"), rehearsed.output);
+  hosts.must("n2", "root", "cat /root/saved >/etc/repmgr.conf");
+  cluster.as_postgres("n2", "mv " + file + " .pgpass");
+}
+
 void await_verdict(const Repair_Lab& cluster, const std::string& text, double seconds) {
   const auto is_shown = [&] { return mentions(cluster.status(), text); };
   REQUIRE_MESSAGE(eventually(seconds, is_shown), cluster.status().output);
@@ -150,6 +180,8 @@ TEST_CASE("the rehearsal meets the error of each routine change, and the timer r
     CHECK_MESSAGE((rehearse() && mentions(rehearsed, change.error)), rehearsed.output);
     hosts.must(change.host, "root", change.undo);
   }
+
+  check_passfile(cluster);
 
   hosts.must("n2", "root", "mv /etc/sudoers.d/repmgr /root && systemctl restart primgr-rehearsal");
   await_verdict(cluster, "n2: the rehearsal failed", 75);

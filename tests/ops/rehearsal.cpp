@@ -4,6 +4,7 @@
 
 #include <doctest/doctest.h>
 
+#include "cli/rehearse.hpp"
 #include "cluster/advice/doubts.hpp"
 #include "cluster/status/assessment.hpp"
 #include "ops/setup/sudo_probe.hpp"
@@ -69,6 +70,38 @@ TEST_CASE_FIXTURE(Rehearsed_Standby, "a failed login is no failure if that node 
   CHECK(result().failures[0].unreachable.empty());
   inputs.restarting_nodes = {"n1"};
   CHECK(result().has_passed());
+}
+
+TEST_CASE_FIXTURE(Rehearsed_Standby, "a node that streams from the primary is not taken for down") {
+  probes.nodes.at(1).login_error = "could not translate host name";
+  probes.nodes.at(1).accepts_connections = false;
+  std::vector<Cluster_Node> members;
+  for (const Node_Status& node : Nodes().told()) members.push_back({node, "{}", true});
+  members.at(2).answered = false;
+  Attached_Standby& sender = members.at(0).replication.standbys.at(1);
+  const auto passes = [&] {
+    add_reports_of_daemons(inputs, assess_cluster("n2", members, {}), 0s);
+    return result().has_passed();
+  };
+  sender.silent = 1s;
+  CHECK_FALSE(passes());
+  SUBCASE("unless it has fallen silent") {
+    sender.silent = 30s;
+  }
+  SUBCASE("unless its host has just been lost") {
+    members.at(0).unanswered = {{"n3", {}}};
+  }
+  CHECK(passes());
+}
+
+TEST_CASE_FIXTURE(Rehearsed_Standby, "a WAL receiver that gets another secret than repmgr fails") {
+  using Secret = ops::Node_Probe::Receiver_Secret;
+  probes.nodes.at(1).receiver_error = "no password supplied";
+  probes.nodes.at(1).receiver_secret = Secret::other_passfile;
+  CHECK(count(result().failures.at(0).error, "set the key passfile") == 1);
+  probes.nodes.at(1).receiver_secret = Secret::other_roles_password;
+  probes.saves_follow_password = true;
+  CHECK(count(result().failures.at(0).error, "it has another role") == 1);
 }
 
 TEST_CASE_FIXTURE(Rehearsed_Standby, "without the daemon, a silent node is named as not checked") {
