@@ -204,7 +204,8 @@ std::string describe_cluster_timing(const Cluster_Status& cluster) {
   return (is_shared ? "The cluster has " : "The primary has ") + describe_timing(timing) + ".";
 }
 
-// What a failover would do, the timing, and whether the nodes authenticate each other.
+// What a failover would do, the replicas that take no part in it, the timing, and whether the nodes
+// authenticate each other.
 std::string print_notes(const Cluster_Status& cluster, const Terminal& terminal) {
   std::string text;
   for (const Site_Status& site : cluster.sites) {
@@ -219,7 +220,7 @@ std::string print_notes(const Cluster_Status& cluster, const Terminal& terminal)
       text += print_sentence("Warning: " + caveat, terminal);
   }
   for (const std::string& sentence :
-       {describe_cluster_timing(cluster), cluster.authentication.summary}) {
+       {cluster.other_replicas, describe_cluster_timing(cluster), cluster.authentication.summary}) {
     if (!sentence.empty()) text += print_sentence(sentence, terminal);
   }
   return text;

@@ -2,7 +2,6 @@
 
 #pragma once
 
-#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -42,12 +41,11 @@ struct Advice {
   std::string_view when;  // for an alternative: the condition under which it is right
   std::optional<std::string_view> warning;
   std::string value;
-  std::string remark;                        // a sentence that follows `why`, without placeholders
-  bool with_yes = false;                     // the command has --yes
-  bool is_overdue = false;                   // it was a wait, whose deadline has passed
-  std::vector<std::string> lost;             // the arguments of Repair::declare_lost
-  std::string timeouts_in;                   // as in Step
-  std::shared_ptr<const Node_Status> owned;  // `on`, if that node is not registered
+  std::string remark;             // a sentence that follows `why`, without placeholders
+  bool with_yes = false;          // the command has --yes
+  bool is_overdue = false;        // it was a wait, whose deadline has passed
+  std::vector<std::string> lost;  // the arguments of Repair::declare_lost
+  std::string timeouts_in;        // as in Step
 };
 
 // The next step, followed by its alternatives.

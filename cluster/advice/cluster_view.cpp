@@ -108,6 +108,17 @@ bool is_attached(const Node_Status& standby, const Node_Status& sender) {
   });
 }
 
+std::vector<std::string> find_unregistered_replicas(const Node_Status& primary) {
+  if (primary.nodes.empty()) return {};  // it has not read them
+  std::vector<std::string> names;
+  for (const Attached_Standby& standby : primary.replication.standbys) {
+    // A backup or a WAL archiver replays nothing.
+    const bool is_replica = standby.behind && standby.state != "logical";
+    if (is_replica && !find_node(primary.nodes, standby.name)) names.push_back(standby.name);
+  }
+  return names;
+}
+
 bool is_delayed(const Node_Status& node) {
   return node.replication.apply_delay > max_late_vote;
 }

@@ -57,6 +57,9 @@ bool is_vote_needed(const Node_Status& voter, const Node_Status& primary);
 bool receives_from(const Node_Status& standby, const Node_Status& sender);
 // Whether pg_stat_replication on `sender` lists the standby.
 bool is_attached(const Node_Status& standby, const Node_Status& sender);
+// The application_name of each replica that streams from the primary, and has no row in its
+// repmgr.nodes.
+std::vector<std::string> find_unregistered_replicas(const Node_Status& primary);
 // Whether recovery_min_apply_delay makes the node vote for a new primary too late.
 bool is_delayed(const Node_Status& node);
 // Whether replay on the standby is paused or delayed, or waits for a query.

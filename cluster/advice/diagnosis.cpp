@@ -140,6 +140,12 @@ Advices find_repairs_for(const Cluster_View& view, const Node_Status& node) {
   if (find_failed_guess(node) != Guess::none) return repairs;
   add(situations::reattach(view, node));
   for (const Situation situation : by_urgency) add(situation(view));
+  // Only its operator knows whether it is meant to be a node, so --status does not advise this.
+  if (std::ranges::count(find_unregistered_replicas(*view.primary), node.row.name) > 0) {
+    repairs.emplace_back(Repair::register_node, node, *view.primary,
+                         "{node} follows {other}, but has no vote because repmgr.nodes does not "
+                         "list it. If it is meant to be a node, register it.");
+  }
   // As a due repair, it ends only when the daemon reports the new row, which the command of the
   // next node needs. Its condition keeps it from being offered.
   if (is_due_for_time_limits(view, node, Repair::register_node) &&

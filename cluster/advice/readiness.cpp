@@ -201,6 +201,16 @@ void describe_lack(const Prerequisite& prerequisite, const std::vector<Node_Stat
                            : describe_with_remedy(prerequisite, found));
 }
 
+// Without a primary, this has no command: ending the pause would start no failover.
+void describe_pause(const std::vector<Node_Status>& nodes, std::vector<std::string>& texts) {
+  std::vector<std::string> names;
+  for (const Node_Status& node : nodes) {
+    if (node.notes.repmgrd_paused == true) names.push_back(node.row.name);
+  }
+  if (names.empty() || std::ranges::none_of(nodes, &Node_Status::promotes_itself)) return;
+  texts.push_back("repmgrd is paused on " + listed(names) + ", and starts no failover there.");
+}
+
 }  // namespace
 
 Advices situations::commits_would_wait(const Cluster_View& view) {
@@ -265,6 +275,7 @@ std::vector<std::string> describe_lacks(const std::vector<Node_Status>& nodes, b
     if (!applies(prerequisite, nodes, has_primary)) continue;
     describe_lack(prerequisite, nodes, has_primary, texts);
   }
+  if (!has_primary) describe_pause(nodes, texts);
   return texts;
 }
 

@@ -240,29 +240,6 @@ Advices demote_needed_writer(const Cluster_View& view, const Node_Status& writer
       if_gone_for_good, clone);
 }
 
-// A standby that streams from the primary, although repmgr.nodes has no node of its name.
-Advices unregistered_standby(const Cluster_View& view, const Attached_Standby& standby) {
-  const Node_Status& primary = *view.primary;
-  for (const Node_Status* node : view.standbys) {
-    if (node->lag.streaming && node->row.upstream == primary.row.id &&
-        !is_attached(*node, primary)) {
-      return {Advice(Repair::follow, *node, primary,
-                     "{node} streams from {other} under another name, {value}.")
-                  .with_value(standby.name)};
-    }
-  }
-  // pg_basebackup -R sets no application_name, and such a standby is no node of repmgr.
-  if (standby.name == "walreceiver" || !is_plain_name(standby.name)) return {};
-  const auto node = std::make_shared<Node_Status>();
-  node->row.name = standby.name;
-  node->row.type = "standby";
-  Advice advice(Repair::register_node, *node, primary,
-                "{node} follows {other}, but has no vote because repmgr.nodes does not list it. If "
-                "it is meant to be a node, install primgr there and register it.");
-  advice.owned = node;
-  return {advice};
-}
-
 }  // namespace
 
 Advices win_vote(const Cluster_View& view, const Node_Status& voter, const Node_Status& writer) {
@@ -418,13 +395,14 @@ Advices unexpected_standby(const Cluster_View& view) {
     // Cascading replication is intended, unless it runs through an old primary.
     if (node->row.upstream == primary.row.id || sender->reigned()) return {follow(*node, primary)};
   }
-  // A version that reports no authentication also cuts its rows off, at about 28.
-  constexpr std::size_t complete_in_older_versions = 16;
-  if (!primary.authentication && primary.nodes.size() > complete_in_older_versions) return {};
-  for (const Attached_Standby& standby : primary.replication.standbys) {
-    if (find_node(primary.nodes, standby.name)) continue;
-    if (!standby.behind || standby.state == "logical") continue;
-    if (Advices advices = unregistered_standby(view, standby); !advices.empty()) return advices;
+  const std::vector<std::string> unknown = find_unregistered_replicas(primary);
+  for (const Node_Status* node : view.standbys) {
+    if (unknown.empty() || !node->lag.streaming || node->row.upstream != primary.row.id ||
+        is_attached(*node, primary))
+      continue;
+    return {Advice(Repair::follow, *node, primary,
+                   "{node} streams from {other} under another name, {value}.")
+                .with_value(unknown.front())};
   }
   return {};
 }

@@ -201,6 +201,21 @@ std::string describe_lack_of_balancer(const std::vector<Node_Status>& nodes) {
          ". primgr protects only the clients that are routed by its answers.";
 }
 
+// This is no part of the verdict either, because no failover depends on such a replica.
+std::string describe_other_replicas(const Cluster_View& view) {
+  // An unknown name may be that of a node, which then has a step.
+  if (!view.primary || !situations::unexpected_standby(view).empty()) return {};
+  std::vector<std::string> names = find_unregistered_replicas(*view.primary);
+  // pg_basebackup -R sets no application_name.
+  std::erase_if(
+      names, [](const std::string& name) { return name == "walreceiver" || !is_plain_name(name); });
+  if (names.empty()) return {};
+  const bool is_one = names.size() == 1;
+  return listed(names) + (is_one ? " streams from " : " stream from ") + view.primary->row.name +
+         (is_one ? ", but is not a node of repmgr, so it neither votes nor takes over."
+                 : ", but are not nodes of repmgr, so they neither vote nor take over.");
+}
+
 }  // namespace
 
 Assessment::Assessment(const std::vector<Node_Status>& nodes)
@@ -260,6 +275,7 @@ Cluster_Status assess_cluster(const std::string& from, std::vector<Cluster_Node>
   cluster.authentication = summarize_authentication(nodes);
   cluster.balancers = assessment.balancers;
   cluster.no_balancer = describe_lack_of_balancer(nodes);
+  cluster.other_replicas = describe_other_replicas(view);
   cluster.steps = make_steps(assessment.next_steps());
 
   std::map<std::string, std::vector<Cluster_Node>> sites;

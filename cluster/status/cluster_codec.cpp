@@ -81,7 +81,7 @@ void cluster_fields(Fields& f, Cluster_Status& cluster) {
   verdict_fields(f, cluster.verdict);
   f("oldPrimaries", cluster.old_primaries)("authentication", cluster.authentication);
   f("loadBalancers", cluster.balancers)("noLoadBalancer", cluster.no_balancer);
-  f("steps", cluster.steps);
+  f("otherReplicas", cluster.other_replicas)("steps", cluster.steps);
   f("collectionSeconds", cluster.collection_time);
 }
 

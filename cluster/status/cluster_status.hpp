@@ -52,7 +52,8 @@ struct Cluster_Status {
   std::vector<std::string> old_primaries;
   Cluster_Authentication authentication;
   std::vector<Balancer_Section> balancers;
-  std::string no_balancer;  // sentences; empty: one checks a node, or may do so
+  std::string no_balancer;     // sentences; empty: one checks a node, or may do so
+  std::string other_replicas;  // a sentence on those that are no nodes; empty: there are none
   std::vector<Step> steps;
   std::vector<Site_Status> sites;
   std::optional<Time> collection_time;  // within which all nodes have made their reports

@@ -31,7 +31,8 @@ struct Cluster_Verdict {
   // There is evidence that new clients cannot commit. Always true for the last two of Health.
   bool cannot_write = false;
   // It is degraded only by what an operator may have chosen: a drain, a read-only database, a
-  // delayed standby that is paused, an unexpected standby, or fewer than three voters.
+  // delayed standby that is paused, a standby that replicates otherwise than registered, or fewer
+  // than three voters.
   bool may_be_intended = false;
   // It is degraded by what may pass by itself, seconds after a switchover or a restart.
   bool is_settling = false;

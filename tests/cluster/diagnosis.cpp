@@ -917,12 +917,22 @@ TEST_CASE("who promotes by hand hears nothing of repmgrd, nor do nodes of an old
   CHECK(nodes.next() == "");
 }
 
-TEST_CASE("a standby that nobody has registered is registered on its host") {
+TEST_CASE("a standby that nobody has registered gets no step, but can be registered on its host") {
   Nodes nodes;
   nodes.at(1)["standbys"].push_back({{"name", "n4"}, {"lagBytes", 0}});
-  CHECK(nodes.next() == "root@n4 primgr --repair register n1");
-  nodes.at(1)["standbys"][2]["name"] = "walreceiver";  // as pg_basebackup -R names it
   CHECK(nodes.next() == "");
+  const std::vector<Node_Status> told = nodes.told();
+  const Cluster_View view(told);
+  Node_Status unregistered;
+  unregistered.row.name = "n4";
+  CHECK(find_repairs_for(view, unregistered).back().repair == Repair::register_node);
+  CHECK(find_repairs_for(view, told.at(1)).empty());
+}
+
+TEST_CASE("a node that streams under another name follows the primary again") {
+  Nodes nodes;
+  nodes.at(1)["standbys"][1]["name"] = "old";
+  CHECK(nodes.next() == "root@n3 primgr --repair follow n1");
 }
 
 // A server may speak German, and a sentence may be written anew.

@@ -297,8 +297,9 @@ TEST_CASE("verdict: a state that may be intended hides no fault") {
   SUBCASE("a read-only database") {
     nodes.at(1)["readOnlyDatabase"] = "shop";
   }
-  SUBCASE("a standby that is not registered") {
-    nodes.at(1)["standbys"].push_back({{"name", "barman"}, {"lagBytes", 0}});
+  SUBCASE("a standby that streams from another one") {
+    nodes.at(1)["standbys"].erase(1);
+    nodes.at(3)["replication"]["from"] = "n2";
   }
   SUBCASE("two voters") {
     nodes.place(3, "west");
@@ -309,6 +310,35 @@ TEST_CASE("verdict: a state that may be intended hides no fault") {
   CHECK(nodes.judged().may_be_intended);
   nodes.at(1)["slotDetails"] = {{{"name", "old"}, {"active", false}, {"retainedBytes", 1e11}}};
   CHECK_FALSE(nodes.judged().may_be_intended);
+}
+
+TEST_CASE("verdict: a replica that is not a node of repmgr gets a line, and no verdict") {
+  Judged_Nodes nodes;
+  Json& senders = nodes.at(1)["standbys"];
+  senders.push_back({{"name", "walreceiver"}, {"lagBytes", 0}});
+  senders.push_back({{"name", "barman"}});
+  senders.push_back({{"name", "subscriber"}, {"state", "logical"}, {"lagBytes", 0}});
+  CHECK(nodes.status().other_replicas == "");
+
+  senders.push_back({{"name", "reporting"}, {"lagBytes", 0}});
+  CHECK(nodes.judged().health == Health::healthy);
+  CHECK(nodes.status().steps.empty());
+  CHECK(count(print_status(nodes.status(), {}), "reporting streams from n1, but is not a") == 1);
+
+  senders.push_back({{"name", "audit"}, {"lagBytes", 0}});
+  CHECK(nodes.status().other_replicas.starts_with("reporting and audit stream from n1"));
+}
+
+TEST_CASE("verdict: without a primary, --status still says that repmgrd is paused") {
+  Judged_Nodes nodes;
+  nodes.down(1, "stopped");
+  const auto screen = [&] { return print_status(nodes.status(), {}); };
+  CHECK(count(screen(), "paused") == 0);
+  for (const int id : {2, 3}) nodes.at(id)["repmgr"]["paused"] = true;
+  CHECK(count(screen(), "repmgrd is paused on n2 and n3") == 1);
+  CHECK(count(screen(), "unpause") == 0);
+  for (Json& document : nodes.documents) document["repmgr"]["automatic"] = false;
+  CHECK(count(screen(), "paused") == 0);
 }
 
 TEST_CASE("verdict: clients cannot write if no load balancer routes to the primary") {

@@ -393,6 +393,7 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
   failover.loss = failover.veto = failover.caveat = "n2 lacks WAL";
   failover.loss_bytes = 1;
   with_alternative.no_balancer = "No check has come.";
+  with_alternative.other_replicas = "reporting is not a node.";
   with_alternative.steps =
       make_steps(or_else({{Repair::start, told, "Start it."}}, "If it does not start",
                          {{Repair::clone, told, primary, "Clone it."}}));
