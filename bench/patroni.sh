@@ -112,8 +112,8 @@ patroni_own_checks() {
 
 # The checks of the fast timing. Only their port and path are Patroni's.
 patroni_fast_checks() {
-  sed -e 's/ port 5999 / port 8008 /; s|OPTIONS /state$|OPTIONS /primary|; s/&delay=[0-9]*s$//; s/ 10\.0\.0\./ 10.99.0./' \
-    "$HERE/../deploy/haproxy.cfg"
+  sed -e 's/ port 5999 / port 8008 /; s|OPTIONS /state$|OPTIONS /primary|; s/&delay=.*//; s/ 10\.0\.0\./ 10.99.0./' \
+    -e 's/bind 127\.0\.0\.1:/bind *:/' "$HERE/../deploy/haproxy.cfg"
 }
 
 # Patroni's own checks keep a server that is no primary in use for some seconds, also after a start of HAProxy.

@@ -174,7 +174,7 @@ void Watched_Cluster::watch_haproxy() {
       fields >> skipped >> section >> skipped >> name >> skipped >> state;
       for (Node& node : seen_.nodes) {
         if (node.name != name) continue;
-        if (section == "postgres_read") node.reads = state != "0";
+        if (section == "postgres_read") node.reads = state == "2";  // 3: it has answered 404
         if (section != "postgres_write") continue;
         node.up = state != "0";
         up += node.up;

@@ -147,7 +147,7 @@ std::string describe_used_nodes(const Balancer_Section& balancer) {
   if (!balancer.reports_use) return "unknown";
   std::vector<std::string> used = balancer.up;
   for (const std::string& node : balancer.drained) used.push_back(node + " (drained)");
-  // HAProxy reports nothing of its backup servers, by which reads may go to the primary.
+  // A section for reads does not report that its clients go to the primary instead.
   if (used.empty()) return balancer.for_writes ? "no node" : "no standby";
   return joined(used) + (balancer.some_drained ? " (some drained)" : "");
 }

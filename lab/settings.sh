@@ -98,7 +98,7 @@ configure() {
 # What HAProxy runs is GET /haproxy.cfg of the primary's primgr, with what is the lab's own in place of its addresses, files
 # and, if it is not root who runs the lab, user.
 haproxy_cfg() {
-  local edits=(-e "s|^    bind \*:5000\$|    bind $WRITE_HOST:$WRITE_PORT|; s|^    bind \*:5001\$|    bind $WRITE_HOST:$READ_PORT|"
+  local edits=(-e "s|^    bind .*:5000\$|    bind $WRITE_HOST:$WRITE_PORT|; s|^    bind .*:5001\$|    bind $WRITE_HOST:$READ_PORT|"
     -e "s|/run/haproxy\.|$DIR/haproxy.|; s|/etc/haproxy/primgr-ca.crt|$DIR/tls/ca.crt|; s|/etc/haproxy/primgr.pem|$DIR/tls/haproxy.pem|")
   is_root || edits+=(-e '/^    \(user\|group\|chroot\) /d')
   [[ $1 == *' 200' ]] || return 1

@@ -68,7 +68,7 @@ lab-deps: ; @lab/lab deps
 
 # Ubuntu has Chromium as a snap only; there the test of the page is skipped.
 test-deps: lab-deps
-	@tools/install-packages keepalived pgbackrest pgbouncer ansible-core vde-switch vde-wirefilter \
+	@tools/install-packages keepalived pgbackrest pgbouncer socat ansible-core vde-switch vde-wirefilter \
 	  $$(grep -qx ID=ubuntu /etc/os-release || echo chromium chromium-driver)
 
 PROMTOOL = $(TOP)/promtool/promtool

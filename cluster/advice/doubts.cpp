@@ -93,13 +93,13 @@ std::vector<Left_Out_Node> find_left_out(const std::vector<Node_Status>& nodes) 
   return found;
 }
 
-// primgr cannot read HAProxy's file, and the level of the node does not tell whose file that is. A
-// reload could leave sessions that are no longer checked.
+// primgr cannot read HAProxy's file, so it knows neither the cause nor the path of the admin
+// socket.
 std::string Left_Out_Node::describe() const {
   return balancer + " checks other nodes, but no check reaches " + node->row.name +
          ". First check the network between them, for a firewall or a round trip that makes the "
-         "checks time out. Only if HAProxy has no server line for that node, add one or install "
-         "the generated file again, and restart HAProxy, which closes its sessions.";
+         "checks time out. Only if HAProxy has no server line for that node, add one as in "
+         "doc/loadbalancer.md#add-a-server.";
 }
 
 // Any standby may be ahead at the moment of a failure, and any voter's vote may be needed then.

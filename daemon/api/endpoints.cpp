@@ -14,6 +14,7 @@
 #include "base/json.hpp"
 #include "base/text.hpp"
 #include "base/time.hpp"
+#include "daemon/api/haproxy_cfg.hpp"
 #include "daemon/api/metrics.hpp"
 #include "daemon/hook/change_hook.hpp"
 #include "node/rules/reads.hpp"
@@ -30,6 +31,8 @@ struct Endpoints::Endpoint {
 };
 
 namespace {
+
+constexpr const char* plain_text = "text/plain; charset=utf-8";
 
 // The body of an answer without a state.
 std::string error_body(const std::string& error) {
@@ -80,6 +83,17 @@ std::string find_routing_obstacle(const std::vector<Node>& nodes,
   return std::ranges::count_if(primaries, is_listed) > 1
              ? "several nodes are primaries; primgr --status explains what to do"
              : "";
+}
+
+// The answer to /haproxy.cfg?add=NAME.
+Answer answer_addition(const std::string& name, const std::vector<Node>& nodes,
+                       const Config& config, const Peer_Addresses& peers, const Resolve& resolve) {
+  const Node* node = find_node(nodes, name);
+  if (!node) return {404, error_body("repmgr.nodes has no node of that name")};
+  if (node->type == "witness") return {404, error_body("HAProxy needs no server for a witness")};
+  const auto commands = make_haproxy_addition(nodes, config, peers, resolve, node->id);
+  if (commands) return {200, *commands, plain_text};
+  return {503, error_body("the host of that node does not resolve here; ask another node")};
 }
 
 // The page for browsers, web/page.html.
@@ -280,8 +294,9 @@ Answer Endpoints::primary(const Request& request) {
 }
 
 // 200 on a standby that is to be read from, and is as the row of the table says. 400 if the limits
-// are not valid. Else 503 with the reason. Ignores other parameters, as Patroni does: a check that
-// was written for it may have tags, for example.
+// are not valid. Else 503 with the reason. With `disable-on-404`, that is 404 if the open sessions
+// are to stay. Ignores other parameters, as Patroni does: a check that was written for it may have
+// tags, for example.
 Answer Endpoints::reads(const Request& request) {
   const Endpoint& endpoint = *std::ranges::find(table, request.path, &Endpoint::path);
   std::optional<Lsn> max_bytes;   // /replica?lag=16MB
@@ -326,8 +341,12 @@ Answer Endpoints::reads(const Request& request) {
       }
     }
   }
-  if (!reason.empty()) body["reason"] = reason;
-  return {reason.empty() ? 200 : 503, dump(body)};
+  if (reason.empty()) return {200, dump(body)};
+  body["reason"] = reason;
+  const bool keeps_sessions =
+      request.params.contains("disable-on-404") && lag &&
+      !has_fallen_behind(*lag, max_delay, max_age, process_.config.node.vote_lease);
+  return {keeps_sessions ? 404 : 503, dump(body)};
 }
 
 Answer Endpoints::standby(const Request& request) {
@@ -405,7 +424,13 @@ void Endpoints::read_conf_ahead(const Report& report) {
 }
 
 // `site`: only the nodes of that site. `sections`: only the sections for an operator's own file.
+// `bind`: where HAProxy accepts clients. By default that is the address with which it reaches this
+// node, so that the database is offered to no further network. `add`: see answer_addition().
 Answer Endpoints::haproxy(const Request& request) {
+  for (const char* key : {"add", "bind"}) {
+    if (request.params.count(key) > 1)
+      return {400, error_body(std::string(key) + ": the parameter is given twice")};
+  }
   std::vector<Node> nodes = node_.get_all_nodes();
   if (nodes.empty()) return {503, error_body("repmgr.nodes has not been read yet")};
   if (request.params.contains("site")) {
@@ -413,20 +438,28 @@ Answer Endpoints::haproxy(const Request& request) {
     std::erase_if(nodes, [&](const Node& node) { return node.site != site; });
     if (nodes.empty()) return {404, error_body("repmgr.nodes has no location of that name")};
   }
+  const Peer_Addresses peers = process_.peers.get();
+  const Wait_Limiter::Slot slot(waiting_for_nodes_, request.client_address);
+  const auto resolve = [&](const std::string& host, Time timeout) {
+    return resolve_(host, slot ? timeout : Time::zero());
+  };
+  if (request.params.contains("add"))
+    return answer_addition(param(request.params, "add"), nodes, process_.config, peers, resolve);
+
+  const auto bind = parse_bind_address(
+      request.params.contains("bind") ? param(request.params, "bind") : request.client_address);
+  if (!bind) {
+    return {400, error_body("bind: give an IP address of the load balancer, without a port or a "
+                            "zone, or * for all of them")};
+  }
   const bool wants_sections = request.params.contains("sections");
   if (wants_sections) {
     const std::string obstacle =
         find_routing_obstacle(nodes, process_.port_guess().believed_claimants(node_));
     if (!obstacle.empty()) return {503, error_body(obstacle)};
   }
-  const Peer_Addresses peers = process_.peers.get();
-  const Wait_Limiter::Slot slot(waiting_for_nodes_, request.client_address);
-  const auto resolve = [&](const std::string& host, Time timeout) {
-    return resolve_(host, slot ? timeout : Time::zero());
-  };
   const auto make = wants_sections ? make_haproxy_sections : make_haproxy_cfg;
-  return {200, make(std::move(nodes), process_.config, peers, resolve),
-          "text/plain; charset=utf-8"};
+  return {200, make(nodes, process_.config, peers, resolve, *bind), plain_text};
 }
 
 }  // namespace primgr

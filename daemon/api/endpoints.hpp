@@ -43,25 +43,10 @@ Answer get_reported_real_primary(const Repmgr_Node& node, const Port_Guess& port
 // block.
 Answer get_lists(const Repmgr_Node& node, const Params& params);
 
-// `/haproxy.cfg`: the configuration of HAProxy for a cluster, made from the shipped
-// deploy/haproxy.cfg. `config`: of one of these nodes. `peers`: its Config::peers now. Witnesses
-// are left out. Whatever the names and hosts in repmgr.nodes are, HAProxy reads each as one word.
-// A server that has a host name also has the address that `resolve` finds for it, for an HAProxy
-// that starts while DNS is down. Thread-safe. Blocks for a second at most. Throws std::bad_alloc
-// only.
-std::string make_haproxy_cfg(std::vector<Node> nodes, const Config& config,
-                             const Peer_Addresses& peers, const Resolve& resolve);
-
-// `/haproxy.cfg?sections`: as make_haproxy_cfg(), but only the sections for an operator's own file,
-// made from deploy/haproxy-sections.cfg. Their names and their ports depend on `peers.port`, so
-// that they do not collide with those of another cluster on the same hosts.
-std::string make_haproxy_sections(std::vector<Node> nodes, const Config& config,
-                                  const Peer_Addresses& peers, const Resolve& resolve);
-
 // The table of endpoints, and the counters of their answers.
 //
 // Thread-safe. Votes, /cluster and /haproxy.cfg block (see get_reported_primary(), Cluster and
-// make_haproxy_cfg()), and a Wait_Limiter limits how many wait. /node and /metrics block as
+// haproxy_cfg.hpp), and a Wait_Limiter limits how many wait. /node and /metrics block as
 // look_up_conf() does. All other endpoints read the cache.
 class Endpoints {
  public:

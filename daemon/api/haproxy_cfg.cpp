@@ -1,7 +1,11 @@
+#include "daemon/api/haproxy_cfg.hpp"
+
+#include <arpa/inet.h>
 #include <netdb.h>
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <array>
 #include <chrono>
 #include <cstdint>
 #include <iterator>
@@ -10,7 +14,6 @@
 
 #include "base/file.hpp"
 #include "base/text.hpp"
-#include "daemon/api/endpoints.hpp"
 #include "node/rules/reads.hpp"
 
 namespace primgr {
@@ -25,8 +28,9 @@ constexpr std::string_view shipped_sections =
     ;
 
 // The example of the shipped files. They have further nodes, whose lines are left out.
-constexpr std::string_view example_name = "n1", example_address = "10.0.0.1:5432",
-                           example_primary = "primary1";
+constexpr std::string_view example_name = "n1", example_address = "10.0.0.1:5432";
+// The shipped files are as a request from that address gets them.
+constexpr std::string_view localhost = "127.0.0.1", example_bind = "bind 127.0.0.1:";
 
 using Replacements = std::vector<std::pair<std::string_view, std::string>>;
 
@@ -49,11 +53,10 @@ bool is_plain(char c) {
 }
 
 // HAProxy's name for each node: that of the node, with _ for each character that HAProxy does not
-// take there. No two are equal, also not to the names of the backup servers.
+// take there. No two are equal.
 std::vector<std::string> server_names(const std::vector<Node>& nodes) {
   constexpr std::size_t longest = 100;
   std::set<std::string> taken;
-  for (const Node& node : nodes) taken.insert("primary" + std::to_string(node.id));
   std::vector<std::string> names;
   for (const Node& node : nodes) {
     std::string name = node.name.substr(0, longest);
@@ -120,6 +123,46 @@ std::map<std::string, std::string> addresses_of(const std::set<std::string>& hos
   return known;
 }
 
+// A node as a server of HAProxy.
+struct Haproxy_Server {
+  int node_id = 0;
+  std::string name;
+  std::optional<Address> database;  // none: it has no host that HAProxy can use
+  std::string resolved;             // the IP address of that host; empty: it has none
+  std::string check_options;        // where its primgr is, if the defaults do not lead there
+};
+
+std::vector<Haproxy_Server> find_servers(std::vector<Node> nodes, const Config& config,
+                                         const Peer_Addresses& peers, const Resolve& resolve) {
+  std::erase_if(nodes, [](const Node& node) { return node.type == "witness"; });
+  std::set<std::string> hosts;
+  for (const Node& node : nodes) {
+    const auto& [database, primgr] = places_of(node, config, peers);
+    for (const std::string& host : {database.host, primgr.host}) {
+      if (is_host(host)) hosts.insert(host);
+    }
+  }
+  const std::map<std::string, std::string> addresses = addresses_of(hosts, resolve);
+  const std::vector<std::string> names = server_names(nodes);
+
+  std::vector<Haproxy_Server> servers;
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    Haproxy_Server& server = servers.emplace_back();
+    server.node_id = nodes[i].id;
+    server.name = names[i];
+    const auto& [database, primgr] = places_of(nodes[i], config, peers);
+    const auto address = addresses.find(database.host), check = addresses.find(primgr.host);
+    // HAProxy refuses a file with an `addr` that does not resolve.
+    const bool is_elsewhere = primgr.host != database.host;
+    if (!is_host(database.host) || (is_elsewhere && check == addresses.end())) continue;
+    server.database = database;
+    if (address != addresses.end()) server.resolved = address->second;
+    if (is_elsewhere) server.check_options += " addr " + check->second;
+    if (primgr.port != peers.port) server.check_options += " port " + std::to_string(primgr.port);
+  }
+  return servers;
+}
+
 constexpr std::string_view example_resolvers = "resolvers system";
 constexpr std::string_view resolvers = R"(
 # Some host names did not resolve when this file was generated. HAProxy keeps querying DNS for them, and uses each node as
@@ -174,7 +217,6 @@ Replacements times(const Node_Settings& settings) {
           {"connect 500ms", "connect " + haproxy_time(std::min<Time>(delay / 2, 4 * inter))},
           {"connect 4s", "connect " + haproxy_time(4s * tcp_factor)},
           {"srvtcpka-cnt 7", "srvtcpka-cnt " + std::to_string(7 * tcp_factor)},
-          {"tcp-ut 10s", "tcp-ut " + haproxy_time(10s * tcp_factor)},
           {"delay=10s", "delay=" + haproxy_time(default_read_delay(settings.vote_lease))}};
 }
 
@@ -212,23 +254,13 @@ Replacements names_and_ports(int peer_port, const std::string& config_file) {
           {"5001", std::to_string(write_port + 1)}};
 }
 
-// A shipped file with the nodes, the port and the timing of a cluster, and with the replacements
-// that only this file needs.
-std::string adapt(std::string_view shipped, Replacements general, std::vector<Node> nodes,
-                  const Config& config, const Peer_Addresses& peers, const Resolve& resolve) {
-  std::erase_if(nodes, [](const Node& node) { return node.type == "witness"; });
-  const std::vector<std::string> names = server_names(nodes);
+// A shipped file with the port and the timing of a cluster, with these servers, and with the
+// replacements that only this file needs.
+std::string adapt(std::string_view shipped, Replacements general,
+                  const std::vector<Haproxy_Server>& servers, const Config& config,
+                  const Peer_Addresses& peers) {
   std::ranges::move(times(config.node), std::back_inserter(general));
   general.emplace_back("server port 5999", "server port " + std::to_string(peers.port));
-
-  std::set<std::string> hosts;
-  for (const Node& node : nodes) {
-    const auto& [database, primgr] = places_of(node, config, peers);
-    for (const std::string& host : {database.host, primgr.host}) {
-      if (is_host(host)) hosts.insert(host);
-    }
-  }
-  const std::map<std::string, std::string> addresses = addresses_of(hosts, resolve);
 
   std::string text;
   bool all_resolve = true;
@@ -238,27 +270,20 @@ std::string adapt(std::string_view shipped, Replacements general, std::vector<No
     const bool is_node = words[0] == "server" && words.size() > 2 && words[2].starts_with("10.");
     if (!is_node) text += line + "\n";
     if (!is_node || words[2] != example_address) continue;
-    for (std::size_t i = 0; i < nodes.size(); ++i) {
-      const auto& [database, primgr] = places_of(nodes[i], config, peers);
-      const auto address = addresses.find(database.host), check = addresses.find(primgr.host);
-      // HAProxy refuses a file with an `addr` that does not resolve.
-      const bool is_elsewhere = primgr.host != database.host;
-      if (!is_host(database.host) || (is_elsewhere && check == addresses.end())) {
-        text += "    # " + names[i] + ": repmgr.nodes has no host for it that HAProxy can use\n";
+    for (const Haproxy_Server& server : servers) {
+      if (!server.database) {
+        text += "    # " + server.name + ": repmgr.nodes has no host for it that HAProxy can use\n";
         continue;
       }
-      text += replaced(line, {{example_primary, "primary" + std::to_string(nodes[i].id)},
-                              {example_address, print_address(database)},
-                              {example_name, names[i]}});
-      const bool is_checked = words[1] == example_name;
-      if (is_checked && is_elsewhere) text += " addr " + check->second;
-      if (is_checked && primgr.port != peers.port) text += " port " + std::to_string(primgr.port);
-      if (address == addresses.end()) {
+      text += replaced(
+          line, {{example_address, print_address(*server.database)}, {example_name, server.name}});
+      text += server.check_options;
+      if (server.resolved.empty()) {
         all_resolve = false;
         text += " init-addr libc,none " + replaced(example_resolvers, general) +
                 " resolve-prefer ipv4 resolve-opts allow-dup-ip";
-      } else if (address->second != database.host) {
-        text += " init-addr libc," + address->second;
+      } else if (server.resolved != server.database->host) {
+        text += " init-addr libc," + server.resolved;
       }
       text += "\n";
     }
@@ -267,22 +292,105 @@ std::string adapt(std::string_view shipped, Replacements general, std::vector<No
   return text;
 }
 
-}  // namespace
-
-std::string make_haproxy_cfg(std::vector<Node> nodes, const Config& config,
-                             const Peer_Addresses& peers, const Resolve& resolve) {
-  Replacements tls;
-  if (!config.tls.cert.empty()) {
-    tls = {{"#default-server", "default-server"}, {verified_checks, tls_options(config.tls)}};
-  }
-  return adapt(shipped_file, std::move(tls), std::move(nodes), config, peers, resolve);
+// A `bind` line up to its port.
+std::string print_bind(std::string_view address) {
+  return "bind " + print_address({std::string(address), 0}) + ":";
 }
 
-std::string make_haproxy_sections(std::vector<Node> nodes, const Config& config,
-                                  const Peer_Addresses& peers, const Resolve& resolve) {
+// The generated file has `noreuseport`, so HAProxy would not start if two of its addresses overlap.
+Replacements generated_binds(const std::string& bind) {
+  const bool covers_localhost = bind == localhost || bind == "*" || bind == "::";
+  const auto lines = [&](const std::string& port) {
+    return print_bind(bind) + port +
+           (covers_localhost ? "" : "\n    " + print_bind(localhost) + port);
+  };
+  Replacements binds = {{"bind 127.0.0.1:5000", lines("5000")},
+                        {"bind 127.0.0.1:5001", lines("5001")}};
+  if (bind.find(':') != std::string::npos) binds.emplace_back("bind :::", "#bind :::");
+  return binds;
+}
+
+std::string make_sections(const std::vector<Haproxy_Server>& servers, const Config& config,
+                          const Peer_Addresses& peers, std::string_view bind) {
   Replacements own = names_and_ports(peers.port, config.file);
+  own.emplace_back(example_bind, print_bind(bind));
   if (!config.tls.cert.empty()) own.emplace_back("rise 1", "rise 1 " + tls_options(config.tls));
-  return adapt(shipped_sections, std::move(own), std::move(nodes), config, peers, resolve);
+  return adapt(shipped_sections, std::move(own), servers, config, peers);
+}
+
+// The commands that add `server`, which is SECTION/NAME.
+//
+// HAProxy adds a server in maintenance, does not check it there, and takes it for up when it leaves
+// maintenance. `enable server` would therefore send writers to a standby until its first check.
+// Here it leaves by way of `drain`, and is marked as `stopping`. Neither state admits a client, and
+// only a passed check ends the second one. `health down` would serve as well, but it closes the
+// sessions if the commands are sent for a server that HAProxy already has.
+std::vector<std::string> addition_commands(const std::string& server, const std::string& settings) {
+  return {"add server " + server + " " + settings, "enable health " + server,
+          "set server " + server + " state drain", "set server " + server + " health stopping",
+          "set server " + server + " state ready"};
+}
+
+}  // namespace
+
+std::optional<std::string> parse_bind_address(const std::string& text) {
+  if (text == "*" || text == "0.0.0.0") return "*";
+  if (!is_host(text)) return std::nullopt;
+  const int family = text.find(':') == std::string::npos ? AF_INET : AF_INET6;
+  in6_addr address{};  // has room for either family
+  if (inet_pton(family, text.c_str(), &address) != 1) return std::nullopt;
+  if (family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&address)) return std::nullopt;
+  std::array<char, INET6_ADDRSTRLEN> printed{};
+  return inet_ntop(family, &address, printed.data(), printed.size());
+}
+
+std::string make_haproxy_cfg(const std::vector<Node>& nodes, const Config& config,
+                             const Peer_Addresses& peers, const Resolve& resolve,
+                             const std::string& bind) {
+  Replacements own = generated_binds(bind);
+  if (!config.tls.cert.empty()) {
+    own.emplace_back("#default-server", "default-server");
+    own.emplace_back(verified_checks, tls_options(config.tls));
+  }
+  return adapt(shipped_file, std::move(own), find_servers(nodes, config, peers, resolve), config,
+               peers);
+}
+
+std::string make_haproxy_sections(const std::vector<Node>& nodes, const Config& config,
+                                  const Peer_Addresses& peers, const Resolve& resolve,
+                                  const std::string& bind) {
+  return make_sections(find_servers(nodes, config, peers, resolve), config, peers, bind);
+}
+
+// The commands are a translation of the short sections with that one server. An added server
+// inherits nothing from `default-server`, so it gets those settings itself.
+std::optional<std::string> make_haproxy_addition(const std::vector<Node>& nodes,
+                                                 const Config& config, const Peer_Addresses& peers,
+                                                 const Resolve& resolve, int node_id) {
+  std::vector<Haproxy_Server> servers = find_servers(nodes, config, peers, resolve);
+  std::erase_if(servers, [&](const Haproxy_Server& server) { return server.node_id != node_id; });
+  if (servers.empty()) return std::nullopt;
+  Haproxy_Server& added = servers.front();
+  if (!added.database || added.resolved.empty()) return std::nullopt;
+  added.database->host = added.resolved;
+  const std::string address = print_address(*added.database);
+
+  std::vector<std::string> commands;
+  std::string section, defaults;
+  for (const std::string& line : split(make_sections(servers, config, peers, localhost), '\n')) {
+    const std::vector<std::string> words = split(trimmed(line), ' ');
+    const auto words_from = [&](std::ptrdiff_t first) {
+      return joined({words.begin() + first, words.end()}, " ");
+    };
+    if (words[0] == "listen") section = words[1];
+    if (words[0] == "default-server") defaults = words_from(1);
+    if (words[0] != "server" || words[2] != address) continue;
+    std::ranges::move(addition_commands(section + "/" + added.name,
+                                        address + " " + defaults + " " + words_from(3)),
+                      std::back_inserter(commands));
+  }
+  // Without a prompt, HAProxy reads only one line from a connection.
+  return joined(commands, "; ") + "\n";
 }
 
 }  // namespace primgr

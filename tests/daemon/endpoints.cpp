@@ -96,6 +96,49 @@ TEST_CASE("/haproxy.cfg has the nodes of the cluster, or of one site") {
   CHECK(served.ask("GET", "/haproxy.cfg?site=b").status == 404);
 }
 
+TEST_CASE("/haproxy.cfg binds the address of the request, unless bind names another one") {
+  World world(World::named("n2"));
+  const Served served(world);
+  world.primary_reports(1 << 20);
+  world.look(standby_facts(1 << 20, 1 << 20, 1 << 20));
+  for (const std::string path : {"/haproxy.cfg?", "/haproxy.cfg?sections&"}) {
+    CAPTURE(path);
+    const std::string request = "GET " + path + " HTTP/1.0\r\n\r\n";
+    const Descriptor client(connect_from("127.0.0.9", served.port));
+    REQUIRE(::send(client.get(), request.data(), request.size(), MSG_NOSIGNAL) > 0);
+    CHECK(count(read_answer(client.get()), " bind 127.0.0.9:500") == 2);
+    const auto ask = [&](const std::string& bind) {
+      return served.ask("GET", path + "bind=" + bind);
+    };
+    CHECK(count(ask("10.0.0.100").body, " bind 10.0.0.100:500") == 2);
+    CHECK(count(ask("FD00:0::9").body, " bind [fd00::9]:500") == 2);
+    for (const char* all : {"*", "%2A", "0.0.0.0"}) CHECK(count(ask(all).body, " bind *:500") == 2);
+    for (const char* wrong :
+         {"", "lb", "10.0.0", "10.0.0.9:5000", "10.0.0.9%0Adaemon", "10.0.0.9%00", "fe80::1%25eth0",
+          "::ffff:127.0.0.1", "*&bind=10.0.0.9"}) {
+      CAPTURE(wrong);
+      CHECK(ask(wrong).status == 400);
+    }
+  }
+}
+
+TEST_CASE("/haproxy.cfg?add prints the commands for a database node, also without a primary") {
+  World world(World::named("n2"));
+  const Served served(world);
+  auto nodes = make_site(3);
+  for (Node& node : nodes) node.host = "10.0.0." + std::to_string(node.id);
+  nodes[0].host = "/tmp";
+  nodes.push_back(make_node(4, "w", "witness"));
+  world.look(make_facts(nodes, true));
+  const auto ask = [&](const std::string& name) {
+    return served.ask("GET", "/haproxy.cfg?add=" + name);
+  };
+  CHECK(ask("n3").body.starts_with("add server postgres_write/n3 10.0.0.3:5432 port 5999 "));
+  for (const char* name : {"w", "n9", ""}) CHECK(ask(name).status == 404);
+  CHECK(ask("n1").status == 503);
+  CHECK(ask("n2&add=n3").status == 400);
+}
+
 TEST_CASE("/haproxy.cfg?sections answers only while clients can be routed to a primary") {
   World world(World::named("n2"));
   const Served served(world);
@@ -435,6 +478,40 @@ TEST_CASE("/cluster has the next step with its alternatives, and all of them in 
     for (const char* key : {"node", "user", "command", "why", "risk", "when"}) {
       CHECK(cluster["steps"][i].at(key) == steps[i].value(key, Json()));
     }
+  }
+}
+
+TEST_CASE("/replica?disable-on-404 answers 404 as long as the node is a current standby") {
+  World world(World::named("n2"));
+  const Served served(world);
+  const std::string path = "/replica?lag=16MB&delay=10s";
+  const auto status = [&] { return served.ask("GET", path + "&disable-on-404").status; };
+  CHECK(status() == 503);  // Down
+  world.look(standby_facts(1 << 20, 1 << 20, 1 << 20));
+  CHECK(status() == 404);  // the age of its data is not known yet
+  world.primary_reports(1 << 20);
+  world.pass(1s);
+  CHECK(status() == 200);
+
+  SUBCASE("its replay lags") {
+    world.now += 60s;
+    world.primary_reports(32 << 20);
+    world.look(standby_facts(32 << 20, 32 << 20, 1 << 20));
+    CHECK(status() == 404);
+    CHECK(served.ask("GET", path).status == 503);
+  }
+  SUBCASE("it is drained, and then receives no WAL") {
+    world.node.set_drain(Drain{"a new disk", "2026-01-31T12:00:00.000Z"});
+    CHECK(status() == 404);
+    world.primary_reports(2 << 20);
+    world.now += 11s;
+    world.look(standby_facts(1 << 20, 1 << 20, 1 << 20));
+    CHECK(status() == 503);
+  }
+  SUBCASE("it is promoted") {
+    world.states.erase("n1");
+    world.look(make_facts(make_site(3)));
+    CHECK(status() == 503);
   }
 }
 

@@ -6,12 +6,13 @@
 #include <regex>
 #include <set>
 #include <sstream>
+#include <tuple>
 #include <vector>
 
 #include "base/file.hpp"
 #include "base/text.hpp"
 #include "config/config.hpp"
-#include "daemon/api/endpoints.hpp"
+#include "daemon/api/haproxy_cfg.hpp"
 #include "repmgr_node.hpp"
 #include "tests/balancer.hpp"
 #include "tests/matches.hpp"
@@ -149,8 +150,9 @@ std::vector<std::string> resolve(const std::string& host, Time) {
   return {};
 }
 
-std::string make_cfg(const std::vector<Node>& nodes, const Config& config = on_n1()) {
-  return make_haproxy_cfg(nodes, config, config.peers, resolve);
+std::string make_cfg(const std::vector<Node>& nodes, const Config& config = on_n1(),
+                     const std::string& bind = "127.0.0.1") {
+  return make_haproxy_cfg(nodes, config, config.peers, resolve, bind);
 }
 
 Node at_host(int id, const std::string& name, const std::string& host) {
@@ -159,8 +161,9 @@ Node at_host(int id, const std::string& name, const std::string& host) {
   return node;
 }
 
-std::string make_sections(const std::vector<Node>& nodes, const Config& config = on_n1()) {
-  return make_haproxy_sections(nodes, config, config.peers, resolve);
+std::string make_sections(const std::vector<Node>& nodes, const Config& config = on_n1(),
+                          const std::string& bind = "127.0.0.1") {
+  return make_haproxy_sections(nodes, config, config.peers, resolve, bind);
 }
 
 std::vector<Node> example_nodes() {
@@ -204,7 +207,7 @@ void check_same_times(const std::string& sections, const std::string& cfg) {
   CHECK(after(writes, "timeout connect") == after(cfg, "timeout connect"));
   CHECK(after(reads, "srvtcpka-cnt") == after(cfg, "srvtcpka-cnt"));
   const std::string generated_reads = cfg.substr(cfg.find("\nlisten postgres_read"));
-  for (const std::string key : {"httpchk OPTIONS", "timeout connect", "tcp-ut", "check inter"})
+  for (const std::string key : {"httpchk OPTIONS", "timeout connect", "check inter"})
     CHECK_MESSAGE(after(reads, key) == after(generated_reads, key), key);
 }
 
@@ -225,8 +228,7 @@ void check_generated_times(int check_ms, int switchover_ms) {
   CHECK(times.fastinter >= 0.001);
   CHECK(opens_last(after(paragraph_from(cfg, " server first_checks "), "inter"), times));
   CHECK(std::stoi(after(cfg, "srvtcpka-cnt")) - 1 > tolerated_silence(times));
-  CHECK(seconds(after(cfg, "tcp-ut")) > 1.8 * tolerated_silence(times));
-  CHECK(count(cfg, "&delay=" + std::to_string(lease + 6) + "s\n") == 1);
+  CHECK(count(cfg, "&delay=" + std::to_string(lease + 6) + "s&") == 1);
   check_same_times(sections_for(conf), cfg);
 }
 
@@ -250,13 +252,7 @@ TEST_CASE("/haproxy.cfg is the shipped file with the nodes of the cluster") {
   CHECK(server_lines(cfg, "postgres_write") ==
         std::vector<std::string>{"n1 10.0.0.1:5432 check port 6001", "n2 [fd00::2]:5433 check",
                                  "n3 10.1.0.3:5432 check port 6003"});
-  CHECK(server_lines(cfg, "postgres_read") ==
-        std::vector<std::string>{
-            "n1 10.0.0.1:5432 check tcp-ut 10s port 6001", "n2 [fd00::2]:5433 check tcp-ut 10s",
-            "n3 10.1.0.3:5432 check tcp-ut 10s port 6003",
-            "primary1 10.0.0.1:5432 backup tcp-ut 10s track postgres_write/n1",
-            "primary2 [fd00::2]:5433 backup tcp-ut 10s track postgres_write/n2",
-            "primary3 10.1.0.3:5432 backup tcp-ut 10s track postgres_write/n3"});
+  CHECK(server_lines(cfg, "postgres_read") == server_lines(cfg, "postgres_write"));
   CHECK(cfg.find("default-server port 6000 inter") != cfg.npos);
   CHECK(is_taken(cfg));
 
@@ -330,7 +326,7 @@ TEST_CASE("/haproxy.cfg: names and hosts of the database stay text") {
     different.insert(line.substr(0, line.find(' ')));
   }
   CHECK(different.size() == usable);
-  CHECK(count(cfg, "\n") == count(read_file("deploy/haproxy.cfg"), "\n") + 3 * nodes.size() - 9);
+  CHECK(count(cfg, "\n") == count(read_file("deploy/haproxy.cfg"), "\n") + 2 * nodes.size() - 6);
   CHECK(is_taken(cfg));
   CHECK(is_taken(in_own_file(make_sections(nodes))));
 }
@@ -382,11 +378,11 @@ TEST_CASE("the short sections of clusters with different ports share no name and
     all += sections;
   }
   CHECK(count(all, "\nlisten postgres_write\n") == 1);
-  CHECK(count(all, "\n    bind *:5000\n") == 1);
+  CHECK(count(all, "\n    bind 127.0.0.1:5000\n") == 1);
   CHECK(count(all, "\nlisten postgres_write_6999\n") == 1);
-  CHECK(count(all, "\n    bind *:7000\n") == 1);
+  CHECK(count(all, "\n    bind 127.0.0.1:7000\n") == 1);
   CHECK(count(all, "\nlisten postgres_read_6999\n") == 1);
-  CHECK(count(all, "\n    bind *:7001\n") == 1);
+  CHECK(count(all, "\n    bind 127.0.0.1:7001\n") == 1);
   CHECK(is_taken(in_own_file(all)));
 }
 
@@ -395,7 +391,61 @@ TEST_CASE("the short sections of a host's first cluster bind the ports that READ
   config.file = "/etc/primgr.conf";
   config.listen.port = config.peers.port = 8008;
   CHECK(matches(make_sections(example_nodes(), config), R"(bind (\S+))") ==
-        std::vector<std::string>{"*:5000", "*:5001"});
+        std::vector<std::string>{"127.0.0.1:5000", "127.0.0.1:5001"});
+}
+
+TEST_CASE("/haproxy.cfg binds one address, and the generated file also localhost") {
+  using Binds = std::vector<std::string>;
+  const std::tuple<std::string, std::string, Binds> rows[] = {
+      {"10.0.0.9", "10.0.0.9", {"10.0.0.9", "127.0.0.1", "::"}},
+      {"127.0.0.1", "127.0.0.1", {"127.0.0.1", "::"}},
+      {"*", "*", {"*", "::"}},
+      {"fd00::9", "[fd00::9]", {"[fd00::9]", "127.0.0.1"}},
+      {"::", "[::]", {"[::]"}}};
+  for (const auto& [bind, in_sections, in_file] : rows) {
+    const std::string sections = make_sections(example_nodes(), on_n1(), bind);
+    const std::string cfg = make_cfg(example_nodes(), on_n1(), bind);
+    for (const char* port : {"5000", "5001"}) {
+      // The address `::` without brackets is that of HAPROXY_LISTEN_IPV6.
+      const std::string line = R"(\n +bind (\S+):)" + std::string(port);
+      CHECK(matches(sections, line) == Binds{in_sections});
+      CHECK(matches(cfg, line) == in_file);
+    }
+    CHECK(is_taken(in_own_file(sections)));
+    CHECK(is_taken(cfg));
+  }
+}
+
+// HAProxy 3.3 refuses a section that has the name of a `defaults`.
+TEST_CASE("/haproxy.cfg leaves the usual names to an operator's own sections") {
+  const std::string cfg = make_cfg(example_nodes());
+  for (const std::string& name : matches(cfg, R"(\ndefaults (\S+))"))
+    CHECK_MESSAGE(name.starts_with("postgres_"), name);
+  CHECK(is_taken(cfg + "listen postgres\n    bind 127.0.0.1:5432\n"));
+}
+
+TEST_CASE("the commands that add a server have the cluster's timing, ports and TLS") {
+  std::vector<Node> nodes = example_nodes();
+  nodes[1] = at_host(2, "n 2", "n2.example.com");
+  nodes[1].port = 5433;
+  nodes[2].host = "n3.example.invalid";
+  Config config =
+      parse_config("vote_lease = 14s\ncheck_delay = 7s\nswitchover_delay = 1s\n", "primgr.conf");
+  config.tls.cert = "cert";
+  config.peers.port = 6999;
+  config.peers.by_name = {{"n 2", {"10.1.0.2", 6002}}};
+  const auto addition = [&](int id) {
+    return make_haproxy_addition(nodes, config, config.peers, resolve, id);
+  };
+  const std::string commands = addition(2).value_or("");
+  const std::string settings =
+      "/n_2 10.0.0.2:5433 port 6999 inter 500ms fastinter 40ms downinter 150ms fall 11 rise 1 "
+      "check-ssl verify none on-marked-down shutdown-sessions check addr 10.1.0.2 port 6002";
+  CHECK(
+      matches(commands, "add server ([^;]+)") ==
+      std::vector<std::string>{"postgres_write_6999" + settings, "postgres_read_6999" + settings});
+  CHECK(count(commands, "\n") == 1);
+  CHECK_FALSE(addition(3));
 }
 
 TEST_CASE("/haproxy.cfg: the checks speak TLS where primgr does") {

@@ -61,36 +61,32 @@ TEST_CASE("haproxy.cfg: what clients reach is no process of root's, and sees no 
 
 // ---- reload -------------------------------------------------------------------------------------
 
-TEST_CASE(
-    "haproxy.cfg: a reload costs no error, ends the sessions for writes, and keeps the others") {
+TEST_CASE("haproxy.cfg: a reload rejects no client, and ends the sessions that it cannot check") {
   if (!lab_possible("the reload of HAProxy")) return;
   Fake_Cluster cluster;
   Checked_Front front;
   REQUIRE(front.has("postgres_read/n2 UP"));
-  Session read(reads);
-  CHECK(read.server() == "n2");
   const Clients writers(writes, 4), readers(reads, 4);
   REQUIRE(eventually(20, [&] { return writers.on("n1") > 0 && readers.on("n2") > 0; }));
   for (std::uint64_t i = 0; i < rounds(10); ++i) {
-    Session write(writes);
+    Session write(writes), read(reads);
     CHECK(write.commits());
+    CHECK(read.server() == "n2");
     const bool reloaded = front.reload();
     INFO(front.log());
     REQUIRE(reloaded);
     CHECK(write.ends(1));
-    CHECK(read.commits());
+    CHECK(read.ends(1));
     // The process that takes the connections now has checked all of its servers.
     CHECK(front.has("postgres_write/n2 DOWN"));
     const std::size_t before = writers.on("n1");
     CHECK(eventually(20, [&] { return writers.on("n1") > before + 10; }));
     CHECK(front.denied("postgres_write") == 0);
+    CHECK(front.denied("postgres_read") == 0);
   }
   INFO("writers: " << writers.seen());
   INFO("readers: " << readers.seen());
   INFO(front.log());
-  // Only sessions for writes are ended. They may be so new that the client has not heard from its
-  // server.
-  CHECK(readers.on("") == 0);
   CHECK(writers.on("n2") == 0);
   CHECK(cluster[3].connections() == 0);
 }
@@ -103,6 +99,36 @@ TEST_CASE("haproxy.cfg: reloads right after one another are all done") {
     const bool reloaded = front.reload();
     INFO(i << front.log());
     REQUIRE(reloaded);
+  }
+}
+
+TEST_CASE("haproxy.cfg: a reload sends no reader to a standby that is late") {
+  if (!lab_possible("the reload of HAProxy")) return;
+  Fake_Cluster cluster;
+  cluster[2].late();
+  Checked_Front front;
+  const Clients readers(reads, 4);
+  for (std::uint64_t i = 0; i < rounds(3); ++i) REQUIRE(front.reload());
+  CHECK(eventually(20, [&] { return readers.on("n1") > 0; }));
+  CHECK(cluster[2].connections() == 0);
+}
+
+TEST_CASE("haproxy.cfg: a reload can narrow the bound address, and widen it again") {
+  if (!lab_possible("the reload of HAProxy")) return;
+  const Fake_Cluster cluster;
+  const Front::Edits every_address = {{"127.0.0.1:5000", "*:5000"}};
+  const auto listeners = [] {
+    return shell("ss -Hltn 'sport = :5000' | awk '{ print $4 }'").output;
+  };
+  Checked_Front front(every_address);
+  for (const bool is_narrow : {true, false}) {
+    front.configure(is_narrow ? Front::Edits() : every_address);
+    const bool reloaded = front.reload();
+    INFO(front.log());
+    REQUIRE(reloaded);
+    const std::string expected = is_narrow ? "127.0.0.1:5000" : "0.0.0.0:5000";
+    CHECK(eventually(20, [&] { return listeners() == expected; }));
+    CHECK(eventually(20, [] { return Session(writes).server() == "n1"; }));
   }
 }
 
@@ -187,13 +213,12 @@ TEST_CASE("haproxy.cfg: a reload does not restart the count of the tolerant chec
     CAPTURE(has_failed_checks);
     Fake_Cluster cluster;
     Checked_Front front({{read_file("deploy/haproxy.cfg"), tolerant_haproxy_cfg()}});
-    Session read(reads);
     cluster[1].silent();
     if (has_failed_checks) REQUIRE(front.has("postgres_write/n1 UP 10/11"));
     REQUIRE(front.reload());
     // Eleven more checks would take 5.9 s.
     CHECK(front.has("postgres_write/n1 DOWN", has_failed_checks ? 0 : 3));
-    CHECK(read.commits());
+    CHECK(Session(reads).server() == "n2");
   }
 }
 
@@ -292,7 +317,7 @@ TEST_CASE("haproxy.cfg: each check says what HAProxy makes of the server") {
 TEST_CASE("haproxy.cfg: two HAProxys agree, and neither is in the other's way") {
   if (!lab_possible("two HAProxys")) return;
   Fake_Cluster cluster;
-  const Checked_Front first, second({{"*:5000", "*:6000"}, {"*:5001", "*:6001"}});
+  const Checked_Front first, second({{"1:5000", "1:6000"}, {"1:5001", "1:6001"}});
   Session one(writes), other(6000);
   CHECK(one.server() == "n1");
   CHECK(other.server() == "n1");
@@ -361,26 +386,6 @@ TEST_CASE("haproxy-wait.lua: clients wait for the one Primary, and get no error"
 // ---- reads --------------------------------------------------------------------------------------
 
 TEST_CASE(
-    "haproxy.cfg: a standby that is late or promoted keeps its sessions, and gets no new ones") {
-  if (!lab_possible("reads")) return;
-  Fake_Cluster cluster;
-  const Checked_Front front;
-  Session session(reads);
-  CHECK(session.server() == "n2");
-  cluster[3].standby();
-  CHECK(front.has("postgres_read/n3 UP"));
-  cluster[2].late();
-  CHECK(front.has("postgres_read/n2 DOWN"));
-  CHECK(Session(reads).server() == "n3");
-  CHECK(session.commits());
-  cluster[1].unknown();
-  cluster[2].primary();
-  CHECK(front.has("postgres_write/n2 UP"));
-  CHECK(session.commits());
-  CHECK(Session(reads).server() == "n3");
-}
-
-TEST_CASE(
     "haproxy.cfg: who meets a server for reads that has just stopped is sent to another at once") {
   if (!lab_possible("redispatch")) return;
   Fake_Cluster cluster;
@@ -404,21 +409,8 @@ TEST_CASE("haproxy.cfg: without a standby reads go to the Primary, whose session
   Fake_Cluster cluster;
   Checked_Front front;
   CHECK(Session(reads).server() == "n2");
-  // A client that comes while the last standby refuses waits for `timeout connect`; that is down
-  // then.
-  double least = 10;
-  CHECK(eventually(20, [&] {
-    cluster[2].listen(true);
-    cluster[2].standby();
-    if (!front.has("postgres_read/n2 UP")) return false;
-    cluster[2].listen(false);
-    cluster[2].late();
-    const auto start = Steady::now();
-    if (Session(reads).server() != "n1") return false;
-    least = std::min(least, seconds_since(start));
-    return least < 0.9;
-  }));
-  CAPTURE(least);
+  cluster[2].late();
+  CHECK(front.has("postgres_read/n2 NOLB"));
   // They can write: they do not outlive a reload.
   Session before(reads);
   CHECK(before.server() == "n1");
@@ -429,9 +421,14 @@ TEST_CASE("haproxy.cfg: without a standby reads go to the Primary, whose session
   CHECK(session.commits());
   cluster[1].unknown();
   CHECK(session.ends(5));
-  CHECK(front.has("postgres_read/primary1 DOWN"));
+  CHECK(front.has("postgres_write/n1 DOWN"));
   CHECK(Session(reads).server() == "");
-  cluster[2].listen(true);
+  // Neither of two primaries gets a reader.
+  cluster[1].primary();
+  cluster[3].primary();
+  CHECK(front.has("postgres_write/n1 UP"));
+  CHECK(front.has("postgres_write/n3 UP"));
+  CHECK(Session(reads).server() == "");
   cluster[2].standby();
   CHECK(eventually(20, [] { return Session(reads).server() == "n2"; }));
 }

@@ -201,7 +201,7 @@ void lost_idle_client(const Configuration& configuration) {
   // 5 s instead of a minute.
   std::string text = with_setting(configuration.text, "clitcpka-idle 30s", "clitcpka-idle 2s");
   text = with_setting(text, "clitcpka-intvl 10s", "clitcpka-intvl 1s");
-  Front front(whole_file(text));
+  Front front(whole_file(with_setting(text, "bind 127.0.0.1:", "bind *:")));
   start_plainly(front);
   const auto writer = open_session(write_port, "n1"), reader = open_session(read_port, "n2");
   REQUIRE(shell("ip address add 10.0.0.9/32 dev lo").status == 0);
@@ -223,7 +223,7 @@ void lost_idle_client(const Configuration& configuration) {
 
 void lost_servers(const Configuration& configuration) {
   const Fake_Cluster cluster;
-  Front front(whole_file(with_setting(configuration.text, "tcp-ut 10s", "tcp-ut 4s")));
+  Front front(whole_file(configuration.text));
   start_plainly(front);
   const auto writer = open_session(write_port, "n1"), idle = open_session(read_port, "n2"),
              querying = open_session(read_port, "n2");
@@ -346,6 +346,107 @@ void abandoned_sessions(const Configuration& configuration) {
   CHECK(eventually(20, [&] { return sessions() == 0; }));
 }
 
+void late_standby(const Configuration& configuration) {
+  Fake_Cluster cluster;
+  Front front(whole_file(configuration.text));
+  start_plainly(front);
+  const auto reader = open_session(read_port, "n2");
+  cluster[2].late();
+  CHECK(front.has("postgres_read/n2 NOLB"));
+  CHECK(Session(read_port).server() == (configuration.reads_fall_back ? "n1" : ""));
+  // More checks than would mark a server as down.
+  const std::size_t checks = cluster[2].checks("/replica").size();
+  CHECK(eventually(20, [&] { return cluster[2].checks("/replica").size() > checks + 4; }));
+  CHECK(reader->commits());
+  cluster[2].stale();
+  CHECK(reader->ends(20));
+}
+
+void promoted_standby(const Configuration& configuration) {
+  Fake_Cluster cluster;
+  Front front(whole_file(configuration.text));
+  start_plainly(front);
+  const auto reader = open_session(read_port, "n2");
+  cluster[2].unknown();
+  CHECK(reader->ends(20));
+}
+
+void primary_answers_404(const Configuration& configuration) {
+  Fake_Cluster cluster;
+  cluster[2].stale();
+  Front front(whole_file(configuration.text));
+  start_plainly(front);
+  const auto writer = open_session(write_port, "n1");
+  const auto reader = configuration.reads_fall_back ? open_session(read_port, "n1") : nullptr;
+  cluster[1].not_found();
+  CHECK(writer->ends(20));
+  CHECK((!reader || reader->ends(20)));
+}
+
+std::string without_n3(const std::string& text) {
+  return with_setting(text, "    server n3 10.0.0.3:5432 check\n", "");
+}
+
+// Sends what /haproxy.cfg?add=NODE prints. Returns how many servers HAProxy has added.
+std::size_t add_server(const Front& front, int number) {
+  std::string commands = tolerant_haproxy_addition(number);
+  commands.pop_back();  // Front::ask() ends the line
+  return count(front.ask(commands), "New server registered");
+}
+
+// HAProxy 2.4 cannot add a server with a check, so it keeps the restart.
+bool can_add_servers(const Front& front) {
+  return count(front.ask("show info"), "\nVersion: 2.4") == 0;
+}
+
+void added_standby(const Configuration& configuration) {
+  Fake_Cluster cluster;
+  cluster[3].standby();
+  Front front(whole_file(without_n3(configuration.text)));
+  start_plainly(front);
+  const auto writer = open_session(write_port, "n1"), reader = open_session(read_port, "n2");
+  const bool can_add = can_add_servers(front);
+  {
+    const Clients writers(write_port, 8), readers(read_port, 4);
+    CHECK(add_server(front, 3) == (can_add ? 2 : 0));
+    if (can_add) CHECK(front.has("postgres_write/n3 DOWN"));
+    if (can_add) CHECK(eventually(20, [&] { return readers.on("n3") > 0; }));
+    INFO(writers.seen(), readers.seen(), front.log());
+    CHECK(writers.on("n3") + writers.on("") + readers.on("") == 0);
+  }
+  // The commands for a server that it has already.
+  for (const int number : {1, 2}) CHECK(add_server(front, number) == 0);
+  open_session(write_port, "n1");
+  CHECK(writer->commits());
+  CHECK(reader->commits());
+  if (!can_add) return;
+
+  cluster[2].stale();
+  const auto new_reader = open_session(read_port, "n3");
+  cluster[1].unknown();
+  cluster[3].primary();
+  CHECK(new_reader->ends(20));
+  const auto new_writer = open_session(write_port, "n3");
+  if (configuration.reads_fall_back) open_session(read_port, "n3");
+  cluster[3].unknown();
+  CHECK(new_writer->ends(20));
+}
+
+// The checks of the new server time out, so that it stays unchecked for as long as possible.
+void added_without_primary(const Configuration& configuration) {
+  Fake_Cluster cluster;
+  cluster[3].silent();
+  Front front(whole_file(without_n3(configuration.text)));
+  start_plainly(front);
+  open_session(write_port, "n1");
+  cluster[1].unknown();
+  REQUIRE(front.has("postgres_write/n1 DOWN"));
+  const Clients writers(write_port, 8), readers(read_port, 4);
+  add_server(front, 3);
+  if (can_add_servers(front)) CHECK(front.has("postgres_write/n3 DOWN"));
+  CHECK(cluster[3].connections() == 0);
+}
+
 struct Event {
   const char* outcome;
   void (*play)(const Configuration&);
@@ -359,6 +460,9 @@ constexpr std::array fast_events = {
     Event{"the sessions on a lost server end", lost_servers},
     Event{"an old primary that loses its quorum loses its clients", partition_from_voters},
     Event{"an old primary that cannot be checked loses its clients", partition_from_checks},
+    Event{"a late standby keeps its sessions, until it receives no WAL", late_standby},
+    Event{"a promoted standby loses its readers", promoted_standby},
+    Event{"a 404 keeps no session that can write", primary_answers_404},
 };
 
 constexpr std::array tolerant_events = {
@@ -370,6 +474,8 @@ constexpr std::array tolerant_events = {
     Event{"a connection that reaches an old primary late cannot write", late_connection},
     Event{"idle sessions are kept alive, and freed once closed", forgotten_sessions},
     Event{"a session ends if its client has left a busy server", abandoned_sessions},
+    Event{"a standby is added without a closed session or a rejected client", added_standby},
+    Event{"an added server gets no client before its first check", added_without_primary},
 };
 
 void play_events(std::span<const Event> events, const Configuration& configuration) {

@@ -17,7 +17,7 @@
 
 #include "base/file.hpp"
 #include "base/text.hpp"
-#include "daemon/api/endpoints.hpp"
+#include "daemon/api/haproxy_cfg.hpp"
 #include "tests/lab/lab.hpp"
 #include "tests/lab/nodes.hpp"
 #include "tests/libpq.hpp"
@@ -90,7 +90,7 @@ TEST_CASE("haproxy.cfg: a node is used as soon as DNS knows its name, and from t
   const auto resolve = [](const std::string& host, Time) {
     return host.ends_with(".invalid") ? std::vector<std::string>() : std::vector{host};
   };
-  Front front({{read_file("deploy/haproxy.cfg"), make_haproxy_cfg(nodes, {}, {}, resolve)},
+  Front front({{read_file("deploy/haproxy.cfg"), make_haproxy_cfg(nodes, {}, {}, resolve, "*")},
                // HAProxy would take the address away after 1 s, but for the retries.
                {"    parse-resolv-conf\n", "    nameserver dns 127.0.0.1:53\n    hold nx 1s\n"}});
   front.start();
@@ -130,7 +130,7 @@ class Balancer_Host {
     INFO(made.output);
     REQUIRE(made.status == 0);
     const std::string socket = folder_.path("socket"), check = folder_.path("check");
-    write("cfg", lab.ask("n1", "/haproxy.cfg").body,
+    write("cfg", lab.ask("n1", "/haproxy.cfg?bind=*").body,
           {{"/run/haproxy.sock", socket}, {"/run/haproxy.state", folder_.path("state")}});
     write("check", read_file("deploy/examples/haproxy-check"),
           {{"'/run/haproxy.sock'", "'" + socket + "'"}});

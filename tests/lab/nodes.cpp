@@ -18,7 +18,7 @@
 
 #include "base/file.hpp"
 #include "config/config.hpp"
-#include "daemon/api/endpoints.hpp"
+#include "daemon/api/haproxy_cfg.hpp"
 #include "tests/world.hpp"
 
 namespace {
@@ -230,23 +230,28 @@ std::string Clients::seen() const {
 
 namespace {
 
-std::string with_tolerant_timing(decltype(primgr::make_haproxy_cfg)& make) {
+// `last`: the last argument of `make`.
+auto with_tolerant_timing(const auto& make, const auto& last) {
   std::vector<primgr::Node> nodes = {make_node(1, "n1"), make_node(2, "n2"), make_node(3, "n3")};
   for (primgr::Node& node : nodes) node.host = "10.0.0." + std::to_string(node.id);
   const primgr::Config config = primgr::parse_config(
       "vote_lease = 14s\ncheck_delay = 7s\nswitchover_delay = 1s\n", "primgr.conf");
   const auto resolve = [](const std::string& host, primgr::Time) { return std::vector{host}; };
-  return make(nodes, config, config.peers, resolve);
+  return make(nodes, config, config.peers, resolve, last);
 }
 
 }  // namespace
 
 std::string tolerant_haproxy_cfg() {
-  return with_tolerant_timing(primgr::make_haproxy_cfg);
+  return with_tolerant_timing(primgr::make_haproxy_cfg, "127.0.0.1");
 }
 
 std::string tolerant_haproxy_sections() {
-  return with_tolerant_timing(primgr::make_haproxy_sections);
+  return with_tolerant_timing(primgr::make_haproxy_sections, "127.0.0.1");
+}
+
+std::string tolerant_haproxy_addition(int number) {
+  return with_tolerant_timing(primgr::make_haproxy_addition, number).value();
 }
 
 void Front::configure(const Edits& edits) {

@@ -41,7 +41,10 @@ class Fake_Node {
 
   void primary() { answer(200, 503); }
   void standby() { answer(202, 200); }
-  void late() { answer(202, 503); }
+  void late() { answer(202, 404); }   // in replay
+  void stale() { answer(202, 503); }  // it receives no WAL
+  // Another program has port 5999.
+  void not_found() { answer(404, 404); }
   void unknown() { answer(509, 503); }
   // Port 5999 leaves all further checks unanswered, as behind a firewall.
   void silent() { silent_ = true; }
@@ -138,6 +141,8 @@ void end_child(int pid);
 std::string tolerant_haproxy_cfg();
 // Their answer to /haproxy.cfg?sections.
 std::string tolerant_haproxy_sections();
+// Their answer to /haproxy.cfg?add=NODE.
+std::string tolerant_haproxy_addition(int number);
 
 // A HAProxy that runs deploy/haproxy.cfg as Debian's unit does, except for the edits. An edit is a
 // text and its replacement. Only the first occurrence is replaced.

@@ -20,14 +20,21 @@ play_listeners() {
 
 # HAProxy lacks a node, as after adding one.
 play_list_of_servers() {
-  local node=${standbys[0]}
+  local node=${standbys[0]} port
   recipe $page 'Change the list of servers'
-  edit_haproxy "s/^ +server \\S+ (\\Q$(address_of "$node")\\E|$node):5432 .*\\n//mg"
-  apply_change
+  fetch_configuration
+  delete_server_lines "$node"
+  if is_managed; then apply_change; else add_admin_socket; fi
   await "--check-cluster misses $node" says "$primary" "primgr --check-cluster | tr -s ' \n' ' '" \
     "but no check reaches $node. First check the network"
-  fetch_configuration
+  for port in 5000 5001; do open_session $port; done
+  forget_errors
+  instead[n4]=$node
+  add_server
   await_healthy
+  for port in 5000 5001; do await_answer $port; done
+  expect_no_errors
+  must lb root 'systemctl stop session-5000 session-5001'
 }
 
 play_invalid_change() {
@@ -48,7 +55,7 @@ play_ipv6() {
     recipe $page 'IPv6'
     play
   else
-    edit_haproxy "s/bind \\*:5000/$(quoted $page 'IPv6' bind)/"
+    edit_haproxy "s/bind \\S+:5000/$(quoted $page 'IPv6' bind)/"
     apply_change
   fi
   await 'a client writes over IPv6' writes_to "$primary" 'host=::1 port=5000'
@@ -69,9 +76,8 @@ play_reload() {
   must lb root 'dpkg-reconfigure -f noninteractive haproxy'
   [[ $(on lb root 'systemctl show -P MainPID haproxy') == "$master" ]] || fail 'the package reloads HAProxy, and does not restart it'
   await 'the reload closes the write session' has_lost_session 5000
+  await 'the reload closes the read session' has_lost_session 5001
   await_commits
-  ! is_managed || has_session 5001 || fail 'the reload keeps the read session'
-  must lb root 'systemctl stop session-5001 || true'
 }
 
 play_second_instance() {
@@ -79,7 +85,7 @@ play_second_instance() {
   if is_managed; then
     sed '/^listen old_write/,$d' lab/templates/quickstart/haproxy.cfg | put lb /etc/haproxy/haproxy.cfg
   else
-    edit_haproxy 's/^(listen|backend) postgres_\w+\n( .*\n)+//mg; s/^ +hard-stop-after .*\n//m'
+    edit_haproxy 's/^(listen|backend) postgres_\w+\n( .*\n)+//mg; s/^ +(hard-stop-after|stats socket) .*\n//mg'
   fi
   apply_change
   copy_examples lb haproxy-postgres.service haproxy-reload

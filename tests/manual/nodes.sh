@@ -6,15 +6,34 @@
 . "$(dirname "$0")/player.sh"
 # shellcheck source=tests/manual/library/nodes.sh
 . tests/manual/library/nodes.sh
+# shellcheck source=tests/manual/library/sections.sh
+. tests/manual/library/sections.sh
+# shellcheck source=tests/manual/library/sessions.sh
+. tests/manual/library/sessions.sh
 
+# Opens a session on each port, and forgets the client's earlier errors.
+open_sessions() {
+  local port
+  for port in 5000 5001; do open_session $port; done
+  forget_errors
+}
+
+expect_undisturbed() {
+  local port
+  for port in 5000 5001; do await_answer $port; done
+  expect_no_errors
+  must lb root 'systemctl stop session-5000 session-5001'
+}
+
+# after_change [COMMAND…]: the command updates HAProxy. By default, that is a restart with the registered nodes.
 after_change() {
+  "${@:-change_servers}"
   recipe doc/nodes.md 'After each change'
-  change_servers
   take 'primgr --setup'
   if is_managed; then follow <<<"root@$primary$(printf ',%s' "${nodes[@]}" | sed "s/,$primary//")# ${taken#*# }"; fi
   await_healthy
   await_commits
-  forget_errors
+  (($#)) || forget_errors
 }
 
 # register_again NODE: after a change of its repmgr.conf.
@@ -42,7 +61,9 @@ move_standby() {
 }
 
 LAB_TIMING=$2 cluster_with_past "$1"
+is_managed || add_admin_socket
 start_client
+open_sessions
 
 recipe doc/nodes.md 'Add a node'
 lab/lab add-host n4
@@ -57,7 +78,8 @@ await_votes 4
 expect_timing
 expect_no_errors
 find_primary
-after_change
+after_change add_server
+expect_undisturbed
 
 step "doc/nodes.md: 'Replace a node'"
 must n4 root "systemctl stop repmgrd primgr $unit && rm -r /var/lib/primgr/* $data/* ~postgres/space/*"
@@ -91,6 +113,9 @@ register_again n4
 await_votes 4
 after_change
 
+must n4 root 'primgr --drain to be removed'
+await 'n4 gets no new readers' says lb "echo 'show stat' | socat - /run/haproxy.sock | grep ^postgres_read,n4," NOLB
+open_sessions
 recipe doc/nodes.md 'Remove a node'
 play unregister
 await_votes 3
@@ -100,7 +125,8 @@ await_commits
 expect_no_errors
 unset 'nodes[-1]'
 find_primary
-after_change
+after_change delete_server_lines n4
+expect_undisturbed
 
 step 'a move of the primary, by a switchover'
 moved=$primary

@@ -7,22 +7,15 @@
 
 readonly page=doc/other-load-balancers.md behind='Between HAProxy and PostgreSQL' in_front='In front of HAProxy'
 
-# replace_check PATH LINES: in the section that checks that path.
-# shellcheck disable=SC2016  # for perl
-replace_check() {
-  CHECKED=$1 NEW=$2 edit_haproxy 's/^ +option httpchk OPTIONS \Q$ENV{CHECKED}\E\S*\n +http-check expect .*/$ENV{NEW} =~ s,^,    ,mgr/me'
-}
-
 routes_no_writes() { says "$primary" 'primgr --status' 'no load balancer sends writes to it'; }
 
 LAB_TIMING=$2 cluster_with_past "$1"
 recipe $page "$behind"
 for node in "${nodes[@]}"; do start_pgbouncer "$node" "host=$(address_of "$node")"; done
 lines=$(block $page "$behind" 'option httpchk')
-uri=$(quoted $page "$behind" 'uri /replica')
 edit_haproxy 's/^ +server \S+ \S+:\K5432/6432/mg'
-replace_check /state "$lines"
-replace_check /replica "${lines/uri \/state/"$uri"}"
+# shellcheck disable=SC2016  # for perl
+NEW=$lines edit_haproxy 's/^ +option httpchk OPTIONS \/state\n +http-check expect .*/$ENV{NEW} =~ s,^,    ,mgr/me'
 apply_change
 await 'reads go to a standby' says lb "psql -XAt -h lb -p 5001 -U app postgres -c 'SELECT pg_is_in_recovery()::text'" true
 

@@ -5,6 +5,8 @@
 # play in CI: managed
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"
+# shellcheck source=tests/manual/library/sections.sh
+. tests/manual/library/sections.sh
 
 readonly page=doc/loadbalancer.md heading='Redundant HAProxy with a virtual IP' address=10.99.0.100
 
@@ -28,11 +30,6 @@ refuses_without_socket() {
   must lb1 root "${taken#* } && ! systemctl is-active keepalived"
 }
 
-add_socket() {
-  { block $page "$heading" 'stats socket' && on lb root 'cat /etc/haproxy/haproxy.cfg'; } | put "$1" /etc/haproxy/haproxy.cfg
-  apply_change "$1"
-}
-
 has_address() { [[ $(on "$1" root "ip -o address show to $address") ]]; }
 
 # Prints the host that has the address, unless both or neither have it.
@@ -43,12 +40,13 @@ has_moved_from() { [[ $(print_active) == lb[12] && $(print_active) != "$1" ]]; }
 
 cluster_with_past "$1"
 for host in lb1 lb2; do lab/lab add-host $host plain; done
+fetch_configuration "$(quoted $page "$heading" bind=)"
 must lb root 'systemctl stop haproxy'
 prepare lb1 lb2
 prepare lb2 lb1
 if ! is_managed; then
   refuses_without_socket
-  for host in lb1 lb2; do add_socket $host; done
+  for host in lb1 lb2; do add_admin_socket $host; done
 fi
 for host in lb1 lb2; do await "HAProxy on $host admits clients" writes_to "$primary" "host=$host port=5000"; done
 recipe $page "$heading"

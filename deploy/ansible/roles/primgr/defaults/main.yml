@@ -17,6 +17,8 @@ primgr_setup_arguments: []
 # Where a load balancer gets its configuration, and the file that this replaces.
 primgr_url: "http://{{ hostvars[primgr_nodes[0]].ansible_host | default(primgr_nodes[0]) }}:5999"
 primgr_haproxy_file: /etc/haproxy/haproxy.cfg
+# The IP address at which HAProxy accepts clients, or "*" for all. Empty: the one from which it reaches primgr_url.
+primgr_haproxy_bind: ""
 
 # Whether to run primgr --check-cluster on each node in the end. It takes 12 s.
 primgr_check: true

@@ -10,7 +10,7 @@
 # In check mode, primgr may not run yet.
 - name: Get haproxy.cfg from a node
   ansible.builtin.uri:
-    url: "{{ primgr_url }}/haproxy.cfg"
+    url: "{{ primgr_url }}/haproxy.cfg{{ '?bind=' ~ primgr_haproxy_bind | urlencode if primgr_haproxy_bind else '' }}"
     return_content: true
   register: primgr_haproxy
   until: primgr_haproxy.status == 200 or ansible_check_mode
