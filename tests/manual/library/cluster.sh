@@ -113,7 +113,8 @@ apply_change() { lab/commands doc/loadbalancer.md 'Apply a change' | sed "s/^roo
 # The section of haproxy.cfg from "Remove" in doc/setup.md. `instead` must call the primary n2, at 10.0.0.2.
 route_without_primgr() {
   local section
-  instead+=([10.0.0.9]=lb)
+  # shellcheck disable=SC2079  # `instead` is associative
+  instead[10.0.0.9]=lb
   section=$(block doc/setup.md 'Remove' 'listen postgres_write')
   on lb root 'cat /etc/haproxy/haproxy.cfg' | SECTION=$section awk '
     /^[a-z]/ { is_replaced = /^listen postgres_(write|read)/ }
