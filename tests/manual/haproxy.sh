@@ -15,7 +15,8 @@ readonly page=doc/loadbalancer.md
 play_listeners() {
   recipe $page 'Two sections on one port'
   play
-  [[ $(wc -l <<<"$said") == 1 && $said == *haproxy* ]] || fail "one section listens: $said"
+  # The generated file also binds localhost.
+  [[ $(grep -cv ' 127.0.0.1:' <<<"$said") == 1 && $said == *haproxy* ]] || fail "one section listens: $said"
 }
 
 # HAProxy lacks a node, as after adding one.
