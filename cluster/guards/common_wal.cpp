@@ -28,12 +28,17 @@ Lsn length_to_compare(Lsn begin, Lsn end, std::optional<Lsn> last_record) {
   return (is_in_segment ? std::min(*last_record + record_header, end) : end) - begin;
 }
 
-bool Wal_Comparison::is_same() const {
+bool Wal_Comparison::has_equal_digests() const {
   return std::ranges::find_first_of(own, theirs) != own.end();
 }
 
+bool Wal_Comparison::is_same() const {
+  return has_equal_digests() && !may_be_own_copy;
+}
+
 bool Wal_Comparison::is_different() const {
-  return is_short || is_linked == false || (!own.empty() && !theirs.empty() && !is_same());
+  return is_short || is_linked == false ||
+         (!own.empty() && !theirs.empty() && !has_equal_digests());
 }
 
 bool allows_rewind(const Wal_Comparison& wal, const Control_Data& control) {

@@ -42,10 +42,14 @@ struct Wal_Comparison {
   bool is_short = false;  // this node's WAL ends in an earlier segment
   // A digest of each copy that was found. A copy that was still being received matches no other.
   std::vector<std::string> own = {}, theirs = {};
+  // `theirs` is of a file in the archive that this node may have written, because its own segment
+  // has that name. Equal digests then prove nothing.
+  bool may_be_own_copy = false;
   // Whether the other node's next record names this node's last one as its predecessor. It is read
-  // only if that record begins a segment, and a digest is missing.
+  // only if that record begins a segment, and the digests prove nothing.
   std::optional<bool> is_linked = {};
 
+  bool has_equal_digests() const;
   bool is_same() const;
   bool is_different() const;  // if neither holds, nothing is known
 };
@@ -55,8 +59,9 @@ struct Wal_Comparison {
 // A server that has written WAL needs the proof. That costs no rewind that could succeed: pg_rewind
 // reads this node's segment of the fork, and recovery that of the other node. Only a fork at the
 // end of a segment lets both work after the other node has recycled the WAL before it. The link
-// between the two records at the fork is then all that is left to compare. It is only a position,
-// so the plan calls the WAL unchecked, and a pg_rewind that changes nothing is not trusted.
+// between the two records at the fork is then all that is left to compare, because a restored node
+// can have overwritten the archive's copy. The link is only a position, so the plan calls the WAL
+// unchecked, and a pg_rewind that changes nothing is not trusted.
 bool allows_rewind(const Wal_Comparison& wal, const Control_Data& control);
 
 }  // namespace primgr

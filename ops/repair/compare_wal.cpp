@@ -75,6 +75,11 @@ void add_digest_of_file(const Host& host, const Segment_Part& part, const std::s
   add_digest(part, split(result.output, '\n'), digests);
 }
 
+// Where restore_command puts a segment, relative to the data directory.
+std::string path_of_copy() {
+  return "pg_wal/primgr-segment-" + std::to_string(getpid());
+}
+
 // The field xl_prev of the record with which that segment begins. None: it cannot be read.
 std::optional<Lsn> read_first_link(const Host& host, const Login& login, const std::string& name) {
   // It follows the long page header, and the length and transaction ID of the record.
@@ -86,6 +91,19 @@ std::optional<Lsn> read_first_link(const Host& host, const Login& login, const s
   // Physical replication needs the same byte order on both hosts.
   if (!bytes || std::endian::native == std::endian::big) return bytes;
   return __builtin_bswap64(*bytes);
+}
+
+// The same field of the archive's copy.
+std::optional<Lsn> read_archived_link(const Host& host, const std::string& restore_command,
+                                      const std::string& name) {
+  const Postgres& postgres = host.postgres;
+  Strings command = {"sh", "-c", R"("$@" >/dev/null 2>&1 && od -An -tx8 -j48 -N8 "$0"; rm -f "$0")",
+                     postgres.data_directory + "/" + path_of_copy()};
+  const Strings fetch = server_command(postgres, restore_command, path_of_copy(), name);
+  command.insert(command.end(), fetch.begin(), fetch.end());
+  const Program_Result result =
+      host.run(postgres.owner, command, postgres.environment, digest_limit);
+  return whole_number<Lsn>(one_line(result.output), 16);
 }
 
 }  // namespace
@@ -102,11 +120,11 @@ Wal_Comparison compare_wal(const Repair_Context& context, const Wal_Segments& se
   const Lsn size = segments.back().end - segments.back().begin, length = (end - 1) % size + 1;
   const Server_Evidence& source = *evidence.find(context.advice.other->row.name);
   const Login login = login_to(context, *context.advice.other);
+  const bool ends_segment = length == size;
+  const std::string next_segment =
+      Segment_Part{end, size}.name_on(timelines_with_wal(source, end + 1, end + size).front());
   std::optional<Lsn> link;
-  if (length == size) {
-    const int next_timeline = timelines_with_wal(source, end + 1, end + size).front();
-    link = read_first_link(host, login, Segment_Part{end, size}.name_on(next_timeline));
-  }
+  if (ends_segment) link = read_first_link(host, login, next_segment);
   const Segment_Part part{end - length, size, length_to_compare(end - length, end, link)};
   const auto names_on = [&](const Server_Evidence& server) {
     Strings names;
@@ -116,7 +134,7 @@ Wal_Comparison compare_wal(const Repair_Context& context, const Wal_Segments& se
   };
   const auto complete_from_archive = [&](const Strings& names, Strings& digests) {
     if (!digests.empty() || restore_command.empty()) return;
-    const std::string copy = "pg_wal/primgr-segment-" + std::to_string(getpid());
+    const std::string copy = path_of_copy();
     add_digest_of_file(host, part, copy,
                        server_command(host.postgres, restore_command, copy, names.front()),
                        digests);
@@ -134,9 +152,13 @@ Wal_Comparison compare_wal(const Repair_Context& context, const Wal_Segments& se
   for (const std::string& name : theirs) {
     if (!wal.is_same()) add_digest_on_server(host, login, part, name, wal.theirs);
   }
+  wal.may_be_own_copy = wal.theirs.empty() && std::ranges::count(own, theirs.front()) > 0;
   complete_from_archive(theirs, wal.theirs);
 
-  if (!link || wal.is_same() || wal.is_different()) return wal;
+  if (!ends_segment || wal.is_same() || wal.is_different()) return wal;
+  if (!link && !restore_command.empty())
+    link = read_archived_link(host, restore_command, next_segment);
+  if (!link) return wal;
   const int own_timeline = timelines_with_wal(evidence.self, end, end).front();
   wal.is_linked = is_last_record(host, segments, *link, {own_timeline, end});
   return wal;

@@ -55,4 +55,15 @@ TEST_CASE("WAL that was not compared allows a rewind only of a standby, or with 
   }
 }
 
+TEST_CASE("a file in the archive that this node may have written can only show a difference") {
+  Wal_Comparison wal{.own = {"a"}, .theirs = {"a"}, .may_be_own_copy = true};
+  CHECK_FALSE(wal.is_same());
+  CHECK_FALSE(wal.is_different());
+  CHECK_FALSE(allows_rewind(wal, {}));
+  wal.is_linked = true;
+  CHECK(allows_rewind(wal, {}));
+  wal.own = {"b"};
+  CHECK(wal.is_different());
+}
+
 TEST_SUITE_END();

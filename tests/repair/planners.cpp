@@ -816,7 +816,22 @@ TEST_CASE(
   CHECK_FALSE(must_change());
   scene.source_files->clear();
   CHECK(scene.outcome(Repair::rejoin, "n2").starts_with("clone: "));
-  scene.answers["pg_read_binary_file($1, 48"] = {{"6000000100000000"}};
+  const auto archive_own_segment = [&] {
+    scene.settings["restore_command"] = "fetch %f %p";
+    scene.own_wal = scene.archived_wal["000000010000000000000001"] = 'b';
+    CHECK(scene.outcome(Repair::rejoin, "n2").starts_with("clone: "));
+  };
+  SUBCASE("there is no archive") {
+    scene.answers["pg_read_binary_file($1, 48"] = {{"6000000100000000"}};
+  }
+  SUBCASE("the archive has this node's own segment") {
+    archive_own_segment();
+    scene.answers["pg_read_binary_file($1, 48"] = {{"6000000100000000"}};
+  }
+  SUBCASE("the link is only in the archive too") {
+    archive_own_segment();
+    scene.archive["000000020000000000000002"] = " 0000000001000060\n";
+  }
   std::string last_record = "lsn: 0/01000028,";
   scene.host.run = [&, other = scene.host.run](const auto& user, const ops::Strings& arguments,
                                                const auto& environment, Time limit) {
