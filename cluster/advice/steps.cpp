@@ -30,14 +30,14 @@ bool add_command(Step& step) {
   return false;
 }
 
-// Without --setup, a host has no addresses while its server is stopped. A rejoin or a clone stops
-// the server, and the same command must work again after an interruption. A witness may have lost
-// its copy of repmgr.nodes.
+// While its server is stopped, a host has at most the addresses from its last --setup. A rejoin or
+// a clone stops the server, and the same command must work again after an interruption. A witness
+// may have lost its copy of repmgr.nodes.
 bool may_need_address(const Advice& advice) {
   const bool registers_witness = advice.repair == Repair::register_node &&
                                  advice.on->is_witness() && advice.other != advice.on;
   return (advice.repair == Repair::rejoin || advice.repair == Repair::clone || registers_witness) &&
-         advice.on->lacks_setup && advice.on->repair_takes_address;
+         advice.on->repair_takes_address;
 }
 
 // The address of the target's server. Empty: the repair finds it by the target's name and this
@@ -82,7 +82,8 @@ Step make_step(const Advice& advice) {
   if (may_need_address(advice)) {
     const std::optional<std::string> address = find_needed_address(advice);
     step.address = address.value_or("");
-    if (!address) add_sentence("Add the HOST:PORT of PostgreSQL on {other} after its name.");
+    if (!address && node.lacks_setup)
+      add_sentence("Add the HOST:PORT of PostgreSQL on {other} after its name.");
   }
   step.yes = advice.with_yes;
   step.timeouts_in = advice.timeouts_in;

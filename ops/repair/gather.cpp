@@ -184,6 +184,13 @@ void add_servers_listed_by(const Host& host, Node typed, Evidence& evidence) {
   add_servers(host, server.rows, evidence);
 }
 
+// Whether another server has that node in its repmgr.nodes.
+bool is_listed(const std::string& name, const Evidence& evidence) {
+  return std::ranges::any_of(evidence.others, [&](const Server_Evidence& server) {
+    return find_node(server.rows, name) != nullptr;
+  });
+}
+
 void read_own_history(const Host& host, Server_Evidence& self) {
   const File_State history =
       host.file(host.postgres.owner,
@@ -271,8 +278,11 @@ Evidence gather_evidence(const Host& host, const Node& typed) {
   add_servers(host, nodes, evidence);
   const Server_Evidence* named = evidence.find(typed.name);
   const bool is_reached = named && named->role != Server_Evidence::Role::silent;
-  const bool has_address = !typed.host.empty() || (nodes.empty() && !typed.name.empty());
-  if (has_address && !is_reached) add_servers_listed_by(host, typed, evidence);
+  // The saved addresses can all be outdated, because only --setup renews them.
+  const bool tries_name = !typed.name.empty() && (nodes.empty() || !postgres.database) &&
+                          !is_listed(typed.name, evidence);
+  if ((!typed.host.empty() || tries_name) && !is_reached)
+    add_servers_listed_by(host, typed, evidence);
   // This server comes last, so that a standby which keeps up with it does not seem to be ahead.
   read_own_server(host, evidence.self);
   return evidence;

@@ -981,6 +981,37 @@ TEST_CASE("a stopped node without saved addresses first contacts only what was t
   CHECK(evidence.others.front().node.host == "db2");
 }
 
+TEST_CASE("a stopped node tries the typed name only if no saved address leads to that node") {
+  Repair_Scene scene(1);
+  scene.answers = {{"SELECT pg_is_in_recovery(), system", {{"f", "7", "1", "0/9000", "f", "", ""}}},
+                   {"SELECT node_id", {{"4", "n4", "primary", "a", "host=db4", "t"}}}};
+  std::set<std::string> running = {"n4", "db4"}, asked;
+  scene.host.queries = [&](const std::vector<ops::Query>& queries, Time /*limit*/) {
+    std::vector<ops::Query_Result> results;
+    for (const ops::Query& query : queries) {
+      const std::string& to = query.login.conninfo.at("host");
+      asked.insert(to);
+      results.push_back(running.contains(to) ? scene.answer(query)
+                                             : ops::Query_Result{false, "no route"});
+    }
+    return results;
+  };
+  const auto finds = [&](const Node& typed) {
+    asked.clear();
+    const Evidence evidence = ops::gather_evidence(scene.host, typed);
+    const Server_Evidence* server = evidence.find("n4");
+    return server && server->role == Server_Evidence::Role::writer;
+  };
+  CHECK_FALSE(finds({}));
+  CHECK(asked == std::set<std::string>{"n2", "n3"});
+  CHECK(finds({.name = "n4", .port = 0}));
+  running = {"db4"};
+  CHECK(finds({.name = "n4", .host = "db4", .port = 0}));
+  running = {"n3"};
+  CHECK_FALSE(finds({.name = "n4", .port = 0}));
+  CHECK(asked == std::set<std::string>{"n2", "n3", "db4"});
+}
+
 TEST_CASE("a repair that lacks an address asks for it, and not for root's copy of the nodes") {
   Repair_Scene scene(1);
   scene.servers.erase("n2");

@@ -48,12 +48,13 @@ TEST_CASE("a rejoin has the primary's address where its name would not do") {
     CHECK(step(unusable).command == "primgr --repair rejoin n2");
     CHECK(step(unusable).why.find("Add the HOST:PORT") != std::string::npos);
   }
-  SUBCASE("a managed node has the addresses") {
-    old_primary.lacks_setup = false;
-  }
-  SUBCASE("an older version would refuse the command") {
-    old_primary.repair_takes_address = false;
-  }
+  // The addresses that --setup has saved may be outdated.
+  old_primary.lacks_setup = false;
+  CHECK(step("host=n2").command == "primgr --repair rejoin n2");
+  CHECK(step("host=10.0.0.2").command == "primgr --repair rejoin n2 10.0.0.2:5432");
+  CHECK(step("").why == "Rejoin it.");
+  // An older version would refuse the command.
+  old_primary.repair_takes_address = false;
   CHECK(step("host=10.0.0.2").command == "primgr --repair rejoin n2");
 }
 
