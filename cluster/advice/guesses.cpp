@@ -34,8 +34,8 @@ Advice advise_in_words(const Node_Status& node, std::string text) {
 
 // A daemon cannot tell a file that the sandbox of its unit hides from a missing one.
 constexpr const char* if_hidden_in_home =
-    " If the file is in /home, or a link leads there, first set `ProtectHome=read-only` in a "
-    "drop-in of primgr's unit.";
+    " If the file is in /home, or a link leads there, first set `ProtectHome=read-only` in the "
+    "section [Service] of a drop-in of primgr's unit.";
 
 // A daemon that has ever logged in has found the right server, so then a stopped server is a fact.
 bool may_have_wrong_repmgr_conf(const Node_Status& node) {
@@ -82,9 +82,9 @@ Advices name_user(const Node_Status& node) {
 Advices name_socket(const Node_Status& node) {
   return or_else(
       {{Repair::by_hand, node,
-        "Let primgr on {node} see PostgreSQL's socket. In a drop-in of primgr's unit (systemctl "
-        "edit), set `PrivateTmp=no` for a socket in /tmp, or `ProtectHome=read-only` for one in "
-        "/home. Then restart primgr."}},
+        "Let primgr on {node} see PostgreSQL's socket. In the section [Service] of a drop-in of "
+        "primgr's unit (systemctl edit), set `PrivateTmp=no` for a socket in /tmp, or "
+        "`ProtectHome=read-only` for one in /home. Then restart primgr."}},
       "If the service can see that directory",
       {Advice(Repair::by_hand, node,
               "Set conninfo in {value} on {node}, with that directory as its host, and restart "
@@ -188,8 +188,8 @@ std::string describe_hidden_confs(const std::vector<Node_Status>& nodes) {
       sentences.push_back(
           "On " + node.row.name +
           ", primgr does not find repmgr.conf in /home, so repairs and its calls in "
-          "follow_command fail. Set ProtectHome=read-only in a drop-in of its unit, "
-          "then set repmgr_conf, and restart primgr.");
+          "follow_command fail. Set ProtectHome=read-only in the section [Service] of a drop-in of "
+          "its unit, then set repmgr_conf, and restart primgr.");
     } else {
       names_by_file[config_file_of(node)].push_back(node.row.name);
     }
@@ -231,8 +231,8 @@ Advice name_unreadable_conf(const Node_Status& node) {
   const bool is_unread = !node.conf.automatic.has_value();
   if (is_unread && node.conf_path.starts_with("/home/")) {
     text +=
-        " repmgr.conf is in /home. Set `ProtectHome=read-only` in a drop-in of primgr's unit, and "
-        "restart primgr. Its user must be able to read the file.";
+        " repmgr.conf is in /home. Set `ProtectHome=read-only` in the section [Service] of a "
+        "drop-in of primgr's unit, and restart primgr. Its user must be able to read the file.";
   } else {
     text += " Let its user read repmgr.conf, and check that shared_preload_libraries has repmgr.";
     if (is_unread) text += if_hidden_in_home;

@@ -171,10 +171,11 @@ void require_no_lost_variables(const Host& host, const Plan& plan) {
       return may_carry_credentials(setting) && std::ranges::count(kept, setting) == 0;
     });
     if (lost == settings.end()) continue;
-    throw Input_Error(path + " has " + lost->first +
-                      "=, which would be lost, so nothing was changed. Move each such line into a "
-                      "drop-in, with `systemctl edit " +
-                      unit.filename().string() + "`");
+    throw Input_Error(
+        path + " has " + lost->first +
+        "=, which would be lost, so nothing was changed. Move each such line into the "
+        "section [Service] of a drop-in, with `systemctl edit " +
+        unit.filename().string() + "`");
   }
 }
 

@@ -152,10 +152,10 @@ TEST_CASE("a unit is not replaced while it has variables or credentials of the o
     CAPTURE(line);
     Edited_Host example;
     example.edit_unit("UMask", line);
-    const std::string error = "/etc/systemd/system/primgr.service has " +
-                              line.substr(0, line.find_first_of(" =")) +
-                              "=, which would be lost, so nothing was changed. Move each such line "
-                              "into a drop-in, with `systemctl edit primgr`";
+    const std::string error =
+        "/etc/systemd/system/primgr.service has " + line.substr(0, line.find_first_of(" =")) +
+        "=, which would be lost, so nothing was changed. Move each such line "
+        "into the section [Service] of a drop-in, with `systemctl edit primgr`";
     CHECK_THROWS_WITH_AS(example.plan(), error.c_str(), Input_Error);
     CHECK_NOTHROW(example.plan({edited_unit}));
     example.host.installs_health_check = false;
