@@ -281,6 +281,11 @@ TEST_CASE("a copied value reaches the other server as a parameter that is not lo
   CHECK(untouched.received() == "");
 }
 
+TEST_CASE("the statements that copy a value are shown line by line") {
+  const ops::Copy_Value copy{{{}, "\nSELECT key\nFROM keys"}, {{}, "INSERT\n  $1\n"}};
+  CHECK(ops::summarize(copy).lines == ops::Strings{"SELECT key", "FROM keys", "INSERT", "  $1"});
+}
+
 TEST_CASE("ALTER SYSTEM runs the statement that the server has quoted") {
   const Workplace place;
   const Recording_Server server("the quoted statement");

@@ -98,16 +98,21 @@ Operation_Summary describe(const Remove_Path& remove) {
   return {"remove-path", remove.path, {}, quote_command({"rm", "-r", remove.path})};
 }
 
-Operation_Summary describe(const Run_Sql& run) {
-  Strings lines = split(run.query.sql, '\n');
+// Without empty lines and comments.
+Strings lines_of_sql(const std::string& sql) {
+  Strings lines = split(sql, '\n');
   std::erase_if(lines, [](const std::string& line) {
     return trimmed(line).empty() || trimmed(line).starts_with("--");
   });
-  return {"run-sql", {}, lines};
+  return lines;
+}
+
+Operation_Summary describe(const Run_Sql& run) {
+  return {"run-sql", {}, lines_of_sql(run.query.sql)};
 }
 
 Operation_Summary describe(const Copy_Value& copy) {
-  return {"copy-value", {}, {copy.from.sql, copy.to.sql}};
+  return {"copy-value", {}, lines_of_sql(copy.from.sql + "\n" + copy.to.sql)};
 }
 
 Operation_Summary describe(const Alter_System& alter) {
