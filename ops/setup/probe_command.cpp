@@ -20,6 +20,7 @@ using Verdict = Command_Probe::Verdict;
 struct Judgement {
   Verdict verdict = Verdict::runs;
   std::string reason = {};  // if it is unknown, the sentence begins with the command's key
+  bool lacks_own_program = false;
 };
 
 const char* const runs_other_program = "runs a script or program that primgr does not know";
@@ -133,7 +134,8 @@ Judgement judge_simple_command(const Host& host, Strings words) {
     const bool is_program =
         words[0].starts_with('/') || is_known_program(words[0]) || words[0] == "sudo";
     return {Verdict::fails,
-            (is_program ? words[0] : "its program") + " is missing or not executable"};
+            (is_program ? words[0] : "its program") + " is missing or not executable",
+            words[0] == host.agent.program || words[0] == primgr_name};
   }
   const std::string name = std::filesystem::path(program).filename();
   words[0] = program;
@@ -188,6 +190,7 @@ Command_Probe probe_command(const Host& host, const std::string& key, const std:
     if (!other.empty()) return {key, Verdict::fails, other, true};
     const Judgement judgement = judge_simple_command(host, words);
     if (judgement.verdict != Verdict::runs) probe = {key, judgement.verdict, judgement.reason};
+    probe.lacks_own_program = judgement.lacks_own_program;
     // What follows a keyword of the shell may be an argument, or may never run.
     if (probe.verdict == Verdict::fails || probe.reason == needs_shell) break;
   }

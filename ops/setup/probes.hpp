@@ -55,6 +55,7 @@ struct Command_Probe {
   std::string reason = {};
   bool is_for_other_server = false;  // it fails because of its paths, its version or its unit
   bool is_needed = true;             // a failover depends on it
+  bool lacks_own_program = false;    // it fails because primgr is not installed
 };
 
 // A log of repmgrd that every user can read.

@@ -363,6 +363,7 @@ void compare_commands(const Inputs& inputs, Plan& plan) {
   std::map<std::string, Strings> failed, harmless;  // by reason
   for (const Command_Probe& probe : probes.commands) {
     if (planned_value(plan, probe.key) != host.repmgr.conf.value(probe.key)) continue;
+    if (probe.lacks_own_program && has_action(plan, "program")) continue;
     if (probe.verdict == Command_Probe::Verdict::fails) {
       (probe.is_needed ? failed : harmless)[probe.reason].push_back(probe.key);
     } else if (probe.verdict == Command_Probe::Verdict::unknown && probe.is_needed) {

@@ -100,6 +100,30 @@ TEST_CASE_FIXTURE(Own_Standby, "a command passes only if it consists of plain wo
   CHECK(judge("/missing/repmgr standby promote >>/var/log/promote.log") == Verdict::fails);
 }
 
+TEST_CASE("--setup does not miss the program that it installs") {
+  Example_Host example(2);
+  example.complete_setup();
+  ops::Host& host = example.host;
+  const State_Folder directory;
+  example.files.erase(ops::copied_program);
+  host.agent.program = directory.path("primgr");
+  host.agent.own_program = "/root/primgr";
+  const auto is_missed = [&](const std::string& program) {
+    const std::string key = "child_nodes_disconnect_command";
+    example.set_repmgr_key(key, program + " --look");
+    ops::Host probed = host;
+    probed.postgres.owner = ops::user_with_id(geteuid());
+    probed.repmgrd.environment["PATH"] = directory.folder;
+    example.probes.commands = {ops::probe_command(probed, key, program + " --look")};
+    return count(example.print_plan().all(), program + " is missing or not executable") > 0;
+  };
+  CHECK(is_missed(host.agent.program));
+  host.agent.is_installed = false;
+  CHECK_FALSE(is_missed(host.agent.program));
+  CHECK_FALSE(is_missed("primgr"));
+  CHECK(is_missed("/missing/primgr"));
+}
+
 TEST_CASE_FIXTURE(Own_Standby, "the directories that the trial start replaces are looked at") {
   host.postgres.debian_cluster = "";
   host.postgres.data_directory = directory.folder;
