@@ -31,6 +31,32 @@ is_healthy_or_repair() {
   false
 }
 
+# The manual calls the primary n1, and its standbys n2 and n3.
+name_by_role() { instead[n1]=$primary instead[n2]=${standbys[0]} instead[n3]=${standbys[1]}; }
+
+# change_standbys VALUE: plays the next two commands, which are for n2, on each standby in turn.
+change_standbys() {
+  local node change restart
+  take "max_connections = $1"
+  change=${taken#* }
+  take 'systemctl restart'
+  restart=${taken#* }
+  for node in "${standbys[@]}"; do
+    follow <<<"postgres@$node\$ $change"
+    follow <<<"root@$node# $restart"
+    await "$node is a standby again" answers "$node" 202
+    await_votes 3
+  done
+  await_healthy
+}
+
+expect_max_connections() {
+  local node
+  for node in "${nodes[@]}"; do
+    [[ $(sql "$node" 'SHOW max_connections') == "$1" ]] || fail "$node runs with max_connections = $1"
+  done
+}
+
 cluster_with_past "$1"
 start_client
 
@@ -66,6 +92,20 @@ find_primary "$primary"
 await_healthy
 wait "$drill" || fail "the drill works: $(<"$LAB_DIR/drill")"
 grep 'Lost: 0 of' "$LAB_DIR/drill" || fail "the drill loses no row: $(<"$LAB_DIR/drill")"
+
+name_by_role
+recipe doc/operations.md 'Change a setting that needs a restart'
+change_standbys 200
+play switchover
+find_primary "$primary"
+await_healthy
+expect_max_connections 200
+name_by_role
+play unpause
+await_healthy
+change_standbys 100
+expect_max_connections 100
+await "$primary is still the primary" answers "$primary" 200
 
 # "Minor upgrade of PostgreSQL": the steps of --status must be enough for the failover below.
 for node in "${standbys[@]}"; do
