@@ -50,6 +50,10 @@ again=$(play -e primgr_check=false -e "primgr_timing=$other")
 has_lease "$lease"
 echo "$again"
 [[ $(grep -c ' changed=0 ' <<<"$again") == 4 ]]
+binds() { lab/lab on lb root "ss -Hltn 'sport = :5000'" | awk '{ print $4 }' | sort | xargs; }
+[[ $(binds) == '10.99.0.254:5000 127.0.0.1:5000' ]]
+play --limit lb -e primgr_check=false -e "'primgr_haproxy_bind=*'"
+lab/lab on lb root 'grep -q "bind [*]:5000" /etc/haproxy/haproxy.cfg'
 lab/lab on lb root 'mkdir /etc/haproxy/conf.d && printf "listen old\n    bind :5000\n" >/etc/haproxy/conf.d/old.cfg'
 # A node that is down does not end a play that leaves it out.
 lab/lab on n3 root 'systemctl stop ssh && { pkill -x "sshd|sshd-session" || true; }'
