@@ -260,10 +260,15 @@ void plan_unregister(const Repair_Context& context, Plan& plan) {
 }
 
 void plan_unpause_repmgrd(const Repair_Context& context, Plan& plan) {
-  // `repmgr service unpause` fails as a whole if any node is unreachable.
+  // `repmgr service unpause` fails as a whole if any node is unreachable. A server that reports no
+  // pause may still have stored one, which returns when repmgrd starts, or with a copy of its data.
+  using Role = Server_Evidence::Role;
   for (const Node_Status& node : context.view.all) {
-    if (node.notes.repmgrd_paused != true) continue;
     const bool is_self = &node == context.advice.on;
+    const Server_Evidence* server =
+        is_self ? &context.evidence.self : context.evidence.find(node.row.name);
+    const bool answers = server && (server->role == Role::standby || server->role == Role::writer);
+    if (!answers && node.notes.repmgrd_paused != true) continue;
     const Login login = is_self ? local_login(context.host) : login_to(context, node);
     plan.add(Action{"Unpause repmgrd on " + node.row.name, login.user,
                     Run_Sql{{login, "SELECT repmgr.repmgrd_pause(false)"}}});
