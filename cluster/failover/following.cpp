@@ -32,6 +32,13 @@ const Node_Status* find_relay(const std::vector<Node_Status>& nodes, const Node_
   return relay == nodes.end() ? nullptr : &*relay;
 }
 
+// A daemon keeps the last address of a name, so a brief failure of the name service does not count.
+bool cannot_resolve(const Node_Status& node, const Node_Status& other) {
+  return std::ranges::any_of(node.unanswered, [&](const Missing_Vote& peer) {
+    return names_equal(peer.name, other.row.name) && peer.why.cause() == Cause::unresolved;
+  });
+}
+
 // `source`: the winner, or the voter's relay.
 std::optional<Follow_Obstacle> find_own_obstacle(const std::vector<Node_Status>& nodes,
                                                  const Node_Status& voter,
@@ -54,6 +61,8 @@ std::optional<Follow_Obstacle> find_own_obstacle(const std::vector<Node_Status>&
   if (!follows_by_repmgrd(voter, winner)) return std::nullopt;
   if (const std::string_view fault = find_repmgrd_fault(nodes, voter); !fault.empty())
     return because(repmgrd, "its repmgrd " + std::string(fault));
+  if (cannot_resolve(voter, winner))
+    return because(repmgrd, "it cannot resolve the host name of " + winner.row.name);
   // The repmgrd of a witness follows in spite of these two.
   if (voter.is_witness()) return std::nullopt;
   if (voter.notes.repmgrd_paused == true) return because(repmgrd, "its repmgrd is paused");

@@ -87,6 +87,15 @@ TEST_CASE("a needed voter that would not follow ends the promise, and gets its r
   }
 }
 
+TEST_CASE("a voter that cannot resolve the winner's host would not follow, rehearsed or not") {
+  Followers cluster;
+  cluster.at(3).unanswered = {{"n2", Cause::timed_out}};
+  CHECK(cluster.screen().starts_with("HEALTHY"));
+  cluster.at(3).unanswered = {{"n2", {"the name n2 does not resolve", Cause::unresolved}}};
+  CHECK(cluster.screen().starts_with("DEGRADED"));
+  CHECK(count(cluster.forecast().problems.at(0), "n3: it cannot resolve the host name of n2") == 1);
+}
+
 TEST_CASE("a voter that can be spared lowers the tolerance by one") {
   REQUIRE(Followers(5).forecast().losses == 2U);
   for (const Hindrance& hindrance : hindrances) {
