@@ -171,7 +171,6 @@ TEST_CASE("repair: a rejoin that asks on a terminal and needs no daemon; then a 
   CHECK(hosts.run("n1", "root", "cat " + data + "/server.key").output == "n1");
   cluster.as_postgres("n1", as_repmgrd + "(1)'");
   cluster.as_postgres("n1", "psql -XAtd repmgr -c 'SELECT repmgr.repmgrd_is_paused()' | grep -x t");
-  cluster.as_postgres("n2", "repmgr service unpause");
 
   hosts.must("n1", "root", "systemctl start primgr");
   REQUIRE(lab.answers("n1", 202));
