@@ -148,16 +148,16 @@ const Node_Status* find_better_primary(const Cluster_View& view, const Node_Stat
   if (writer.reigned()) return nullptr;
   const Node_Status* overtaker = find_overtaker(view, writer);
   const Node_Status* former = overtaker ? overtaker : view.former_primary;
-  if (former && can_resume(view, *former, writer)) {
-    if (overtaker) return overtaker;
-    if (!has_all_records_of(view, writer, *former) && !is_timeline_taken_up(view, writer) &&
-        !supersedes(view, writer, *former))
-      return former;
-  }
-  const auto ahead = std::ranges::find_if(view.standbys, [&](const Node_Status* standby) {
+  const auto found = std::ranges::find_if(view.standbys, [&](const Node_Status* standby) {
     return is_ahead_of_promotion(view, *standby, writer) && !supersedes(view, writer, *standby);
   });
-  return ahead == view.standbys.end() ? nullptr : *ahead;
+  const Node_Status* ahead = found == view.standbys.end() ? nullptr : *found;
+  // If the former primary's data are gone for good, that standby has the only copy of its commits.
+  if (!former || !can_resume(view, *former, writer) || (ahead && former->conf.no_data))
+    return ahead;
+  const bool has_more = !has_all_records_of(view, writer, *former) &&
+                        !is_timeline_taken_up(view, writer) && !supersedes(view, writer, *former);
+  return overtaker || has_more ? former : ahead;
 }
 
 Advices two_primaries(const Cluster_View& view) {

@@ -192,6 +192,27 @@ TEST_CASE(
   CHECK(nodes.next() == "root@n3 primgr --repair rejoin n1");
 }
 
+TEST_CASE("a standby that is ahead comes before a former primary whose data are gone") {
+  Nodes nodes;
+  nodes.down(1, "stopped");
+  nodes.at(1)["history"] = Json::array({state_change("Primary", "Down", 110)});
+  nodes.at(1)["lastPosition"] = "0/4000000";
+  nodes.at(1)["repmgr"]["noData"] = true;
+  nodes.promoted(2);
+  nodes.writes(2, "Unknown", 0);
+  nodes.at(2)["history"] = Json::array({state_change("Standby", "Unknown", 100)});
+  nodes.at(2)["promotedAt"] = "0/3000000";
+  nodes.at(3)["position"] = "0/4000000";
+  nodes.at(3)["replication"].update({{"receivedPosition", "0/4000000"},
+                                     {"replayedPosition", "0/4000000"},
+                                     {"hasRestoreCommand", false}});
+  CHECK(nodes.steps().front() == "root@n2 primgr --repair stop");
+  nodes.down(2, "stopped");
+  nodes.at(2)["history"].push_back(state_change("Unknown", "Down", 20));
+  nodes.no_repmgrd();
+  CHECK(nodes.next().ends_with(" Else: root@n3 primgr --repair promote"));
+}
+
 TEST_CASE("a void node may be stopped although a majority of the servers name it") {
   const auto contradiction = [](const Nodes& nodes) {
     const std::vector<Node_Status> told = nodes.told();
