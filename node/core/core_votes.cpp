@@ -508,8 +508,10 @@ std::optional<Stored_Wal> Core::stored_wal(Now at) const {
 void Core_Step::watch_own_wal() {
   const Facts& facts = core_.facts;
   const Replication& r = facts.replication;
-  if (!facts.reachable || facts.in_recovery || !r.stored || !r.timeline) return;
   Core::Own_Wal& own = core_.own_wal;
+  // After a rewind, the next promotion may take the number of the abandoned timeline again.
+  if (facts.reachable && facts.in_recovery) own = {};
+  if (!facts.reachable || facts.in_recovery || !r.stored || !r.timeline) return;
   if (*r.timeline != own.timeline) own = {.timeline = *r.timeline};
   if (*r.stored < std::exchange(own.stored, *r.stored)) {
     const Core_Settings& settings = core_.settings;

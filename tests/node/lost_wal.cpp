@@ -29,6 +29,23 @@ TEST_CASE("lost WAL is recorded even if the point of the promotion is read after
   CHECK(world.logged("the failover lost at least") == 1);
 }
 
+TEST_CASE("a promotion that reuses the number of an abandoned timeline has not lost its WAL") {
+  World world;
+  world.names("n2", "n1");
+  const auto look = [&](bool in_recovery, int timeline, Lsn stored) {
+    Facts facts = make_facts(make_site(3), in_recovery);
+    facts.replication.known = true;
+    facts.replication.timeline = timeline;
+    facts.replication.stored = stored;
+    world.now += 1s;
+    world.look(facts);
+  };
+  look(false, 2, 0x9000);
+  look(true, 1, 0x100);
+  look(false, 2, 0x200);
+  CHECK(world.node.get_state() == State::primary);
+}
+
 TEST_CASE("a partial record that the promotion has dropped is no lost WAL") {
   Server_Notes promoted;
   promoted.promoted_at = 0x1F80;
