@@ -10,6 +10,7 @@
 #include "cluster/advice/succession.hpp"
 #include "cluster/advice/time_limits.hpp"
 #include "cluster/advice/waits.hpp"
+#include "cluster/advice/yielding.hpp"
 
 namespace primgr {
 
@@ -69,7 +70,7 @@ Advices most_urgent(const Cluster_View& view) {
   for (const Situation situation : by_urgency) {
     if (choice.offer(situation(view))) break;
   }
-  return with_recovery_target_cleared(choice.steps());
+  return with_recovery_target_cleared(with_override(view, choice.steps()));
 }
 
 // Whether this repair has failed, and nothing suggests that a second attempt would end otherwise.

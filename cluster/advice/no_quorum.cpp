@@ -6,6 +6,7 @@
 #include "cluster/advice/situations.hpp"
 #include "cluster/advice/succession.hpp"
 #include "cluster/advice/waits.hpp"
+#include "cluster/advice/yielding.hpp"
 #include "cluster/failover/following.hpp"
 #include "cluster/reports/leases.hpp"
 
@@ -152,10 +153,13 @@ Advices keep_overtaken_promotion(const Cluster_View& view, const Node_Status& wr
   const auto voter = std::ranges::find_if(view.up_first, [&](const Node_Status* node) {
     return node->is_up() && holds_void(*node, writer);
   });
-  Advices keep = voter == view.up_first.end()
-                     ? win_quorum(view, writer)
-                     : Advices{{Repair::forget_timeline, **voter, writer,
-                                "Let {node} vote for {other}, although its promotion is void."}};
+  Advices keep =
+      voter == view.up_first.end()
+          ? win_quorum(view, writer)
+          : Advices{{Repair::forget_timeline, **voter, writer,
+                     *voter == &writer
+                         ? "Let {node} become the primary, although its promotion is void."
+                         : "Let {node} vote for {other}, although its promotion is void."}};
   for (Advice& advice : keep) {
     advice.warning = "Any commits that were acknowledged after the promotion of {other} are lost.";
   }
@@ -210,6 +214,10 @@ Advices yield_to_stopped_node(const Cluster_View& view, const Node_Status& write
 }
 
 Advices keep_or_replace(const Cluster_View& view, const Node_Status& writer) {
+  // To stop the writer would lead back to it, or its own daemon is about to decide.
+  if (yields_to_earlier_primary(view, writer) ||
+      writer.decision.reason.cause() == Cause::other_site)
+    return resolve_yielding(view, writer);
   const Node_Status* later = view.former_primary;
   if (later && later != &writer && writer.reigned()) {
     return {stop_in_favour_of(writer, *later,
@@ -227,6 +235,7 @@ Advices keep_or_replace(const Cluster_View& view, const Node_Status& writer) {
   if (is_overtaken(view, writer)) return undo_overtaken_promotion(view, writer);
   const Node_Status* better = find_better_primary(view, writer);
   if (!better) {
+    if (Advices advices = resolve_yielding(view, writer); !advices.empty()) return advices;
     if (Advices advices = yield_to_stopped_node(view, writer); !advices.empty()) return advices;
     return after_voters(view, writer, win_quorum(view, writer));
   }

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cluster/advice/succession.hpp"
+#include "cluster/advice/yielding.hpp"
 
 namespace primgr {
 
@@ -98,10 +99,12 @@ std::optional<Objection> find_objection(const Cluster_View& view, const Advice& 
 
 std::string find_contradiction(const Cluster_View& view, const Advice& advice,
                                const Evidence& evidence) {
-  const bool stops_void_node = advice.repair == Repair::stop &&
-                               evidence.self.role == Server_Role::writer &&
-                               !advice.on->is_primary() && is_overtaken(view, *advice.on);
-  return stops_void_node ? "" : find_contradiction(evidence, advice.repair, advice.other->row.name);
+  const Node_Status& node = *advice.on;
+  const bool is_barred = !node.is_primary() && (is_overtaken(view, node) || is_yielding(node));
+  const bool stops_barred_node =
+      advice.repair == Repair::stop && evidence.self.role == Server_Role::writer && is_barred;
+  return stops_barred_node ? ""
+                           : find_contradiction(evidence, advice.repair, advice.other->row.name);
 }
 
 bool has_wal_past_fork(Lsn replayed, Lsn wal_end, Lsn fork) {

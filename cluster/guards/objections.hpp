@@ -31,9 +31,9 @@ struct Objection {
 std::optional<Objection> find_objection(const Cluster_View& view, const Advice& advice,
                                         const Evidence& evidence);
 
-// find_contradiction() for that advice. The servers cannot show that a promotion is void, and a
-// majority of them may name that node. It may be stopped all the same, because its own daemon says
-// that it is not Primary, so no client loses its server.
+// find_contradiction() for that advice. The servers cannot show that a promotion is void, or that a
+// node yields to another, and a majority of them may name that node. It may be stopped all the
+// same, because its own daemon says that it is not Primary, so no client loses its server.
 std::string find_contradiction(const Cluster_View& view, const Advice& advice,
                                const Evidence& evidence);
 

@@ -254,6 +254,7 @@ void fields(Fields& f, Node_Status& status) {
                                                                                    status.lost);
   });
   f("lostWal", status.lost_wal)("overtaken", status.overtaken)("overtakenBy", status.overtaken_by);
+  f("yieldsTo", status.yields_to);
   f("lastVote", status.last_vote)("unknownLeaseSeconds", status.unknown_lease);
   f("timeline", replication.timeline).position("position", status.position);
   f.position("lastPosition", status.last_position)("primaryPosition", status.primary_position);

@@ -150,6 +150,11 @@ Answer get_reported_primary(Repmgr_Node& node, const Params& params) {
   if (handed_back) node.end_promise(*handed_back);
   if (vote && !vote->candidate.empty()) {
     ballot = node.grant_vote(*vote);
+  } else if (vote && params.contains("voter")) {
+    ballot.names = node.read([](const Core& core, Now now) {
+      const Node* supported = core.supported_primary(now);
+      return supported ? supported->name : std::string();
+    });
   } else if (vote || handed_back) {
     ballot.names = node.get_primary().value_or("");
   }

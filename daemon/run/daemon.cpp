@@ -40,7 +40,6 @@ namespace {
 // there.
 Node_Settings with_instance(const Config& config) {
   Node_Settings settings = config.node;
-  if (!settings.asks_for_votes) return settings;
   std::string place;
   std::getline(std::ifstream("/proc/sys/kernel/random/boot_id"), place);
   struct stat network {};

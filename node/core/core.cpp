@@ -112,7 +112,9 @@ void Core_Step::operator()(const Looked& event) {
   const Facts& facts = core_.facts;
   if (!core_.looks.first_over) {
     core_.looks.first_over = now_.time;
-    if (facts.reachable && names_equal(core_.promise.bound_to(now_.time), core_.settings.node_name))
+    // A node that yields to another one has its own lease too, but was not Primary.
+    if (facts.reachable && core_.voted.last.standing.yields_to == 0 &&
+        names_equal(core_.promise.bound_to(now_.time), core_.settings.node_name))
       core_.overtaking.continues_until = now_.time + core_.settings.peer_timeout;
   }
   if (facts.reachable) core_.looks.answered_at = facts.asked_at;
@@ -236,25 +238,28 @@ Decision Core_Step::decide_by_votes() const {
   }
   std::string why = why_lists_forbid();
   if (why.empty()) why = why_not_itself(core_);
-  return why.empty() ? decision : Decision{State::unknown, Time::max(), Reason(std::move(why))};
+  Reason withheld = why.empty() ? why_it_yields() : Reason(std::move(why));
+  return withheld.empty() ? decision : Decision{State::unknown, Time::max(), std::move(withheld)};
 }
 
 void Core_Step::decide_state() {
   if (!core_.looks.first_over) return;
   core_.looks.decided_on = core_.facts.asked_at;
   if (core_.decision.state == State::primary) core_.last_200 = now_.time;
+  watch_precedence();
   Decision next = decide_by_votes();
   note_return(next);
   Reason waits = why_return_waits();
   core_.complete = !core_.facts.nodes_pending && core_.all_answered(Question_Kind::vote) &&
                    has_asked_itself(core_) && !lists_may_change() &&
-                   waits.cause() != Cause::awaited;
+                   waits.cause() != Cause::awaited && next.reason.cause() != Cause::awaited;
   if (waits.empty()) {
     core_.overtaking.returns_since.reset();
   } else {
     next = {State::unknown, Time::max(), std::move(waits)};
   }
   count_time_as_primary(next);
+  note_service(next);
   core_.decision = std::move(next);
 }
 
@@ -517,6 +522,9 @@ State_Report Core::state_report(Now at) const {
   if (row) report.id = id;
   // The system identifier of a witness's own server is not that of the cluster.
   report.system = row && row->type == "witness" ? voted.last.system : facts.system;
+  report.claim = claim(at);
+  // A server that is starting cannot be asked.
+  if (report.claim.served != 0 && report.system == 0) report.system = voted.last.system;
   const Time max_age = std::max<Time>(2 * settings.refresh_interval, 1s);
   if (r.known && now - r.asked_at <= max_age) {
     if (report.state == State::primary) report.position = r.position;

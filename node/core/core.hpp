@@ -25,6 +25,7 @@
 #include "node/peers/wire.hpp"
 #include "node/rules/model.hpp"
 #include "node/rules/overtaking.hpp"
+#include "node/rules/precedence.hpp"
 #include "node/rules/promise.hpp"
 #include "node/rules/reads.hpp"
 #include "node/rules/voting.hpp"
@@ -58,7 +59,7 @@ struct Core_Settings {
   // or port. A restart does not change it, a reboot does. Empty: the node does not check whether
   // another one has its name.
   std::string instance = {};
-  // false (--once): reads which node the others name, and asks for no votes
+  // false (--once): reads which node the others support, and asks for no votes
   bool asks_for_votes = true;
   // For how long a primary that returns waits for a node that is being promoted. That wait
   // ends as soon as the voters follow the other node, so it does not depend on the lease.
@@ -165,6 +166,9 @@ struct Core {
   const Node* primary_at(Now now) const {
     return state_at(now) == State::down ? nullptr : named_primary(facts.nodes);
   }
+  // The node that this voter names to --once, which holds no lease and must respect those of
+  // others: the holder of its lease, or else the node for which it would vote. Null: there is none.
+  const Node* supported_primary(Now now) const;
   // This node's row of repmgr.nodes, as last read; null if it is not listed.
   const Node* self() const { return find_node(nodes, id); }
   // The same if the node is a candidate: its database is reachable and not in recovery, and the
@@ -187,6 +191,8 @@ struct Core {
   // All other nodes that it asks: those in repmgr.nodes, voters, also of other sites, and lost
   // ones.
   Voter_List others() const;
+  // Whether that node is in another site, and has other voters.
+  bool is_elsewhere(const Node& node) const { return scope.site && node.site != *scope.site; }
   // The node_id of the node with that name, among these and itself; 0: there is none.
   int id_of(std::string_view name) const;
   // The last known address of each.
@@ -241,6 +247,8 @@ struct Core {
   std::optional<Absentees> absentees(Now now) const;
   // Whether it refuses that node its vote, because a promotion of that node is void.
   bool is_overtaken(int node_id) const;
+  // What it reports for the rules of node/rules/precedence.hpp.
+  Claim claim(Now now) const;
 
   // -- Lists of voters (node/rules/lists.hpp).
 
@@ -342,6 +350,10 @@ struct Core {
     std::optional<Time> returns_since;
     Time continues_until{};  // until then, a quorum continues that of the previous process
   } overtaking;
+  struct Precedence {
+    Rival_Evidence evidence;       // as of the last decision
+    Time forgot_at = Time::min();  // the last --forget-timeline
+  } precedence;
 
   // The store.
   Voter_Lists saved;  // what it is sure to hold; `unreadable`: until the node is not forgetful

@@ -20,6 +20,16 @@ Voter_List other_database_nodes(const Core& core) {
   return voters;
 }
 
+// The nodes that a primary asks before it returns. A witness of another site is among them, because
+// it may be the only node there that this one reaches (node/rules/precedence.hpp).
+Voter_List nodes_to_look_at(const Core& core) {
+  Voter_List nodes = other_database_nodes(core);
+  for (const Node& node : core.nodes) {
+    if (core.is_elsewhere(node) && !find_node(nodes, node.id)) nodes.push_back(node);
+  }
+  return nodes;
+}
+
 // The most WAL that a standby of that name has flushed.
 std::optional<Lsn> flushed_by(const Replication& replication, const std::string& name) {
   std::optional<Lsn> flushed;
@@ -91,12 +101,16 @@ lists::Members overtaken_among(const Core& core, const lists::Members& suspects)
   return find_overtaken(suspects, roles, kept_until - grace_period(core.lease()));
 }
 
-// The other voter whose promotion is under way or has finished, and is not void; 0: there is none.
-// It is the node for which rule 6 waits.
+// The other node whose promotion is under way or has finished, and is not void; 0: there is none.
+// It is the node for which rule 6 waits. A node of another site knows itself whether it is void.
 int find_valid_promotion(const Core& core) {
-  const lists::Members overtaken = overtaken_among(core, core.voted.last.overtaken);
   for (const Node& node : other_database_nodes(core)) {
-    if (reports_promotion(core, node.id, core.timeline) && !lists::has(overtaken, node.id))
+    if (reports_promotion(core, node.id, core.timeline) && !is_recorded_as_overtaken(core, node.id))
+      return node.id;
+  }
+  for (const Node& node : core.nodes) {
+    if (core.is_elsewhere(node) && core.members[node.id].report().claim.contends &&
+        reports_promotion(core, node.id, core.timeline))
       return node.id;
   }
   return 0;
@@ -222,6 +236,10 @@ bool Core::is_overtaken(int node_id) const {
   return lists::has(voted.last.overtaken, node_id) || lists::has(overtaking.for_now, node_id);
 }
 
+bool is_recorded_as_overtaken(const Core& core, int id) {
+  return lists::has(overtaken_among(core, core.voted.last.overtaken), id);
+}
+
 // Like the timeline, the record takes effect at once, even if it cannot be stored.
 void Core_Step::watch_overtaking() {
   Core::Overtaking& known = core_.overtaking;
@@ -261,27 +279,30 @@ void Core_Step::log_void_promotions() {
 
 // ---- as a primary that returns: rule 6 ----------------------------------------------------------
 
+bool has_unbroken_quorum(const Core& core, Now now) {
+  return core.decision.state == State::primary ? now.of_votes() < core.decision.until
+                                               : now.time < core.overtaking.continues_until;
+}
+
 // Notes since when this node has had a quorum again without being Primary. `by_votes`: its state if
 // it did not look first. A node that has just been promoted does not look, so that no failover is
 // delayed. Neither does a daemon that has restarted within its leases.
 void Core_Step::note_return(const Decision& by_votes) {
   Core::Overtaking& known = core_.overtaking;
-  const bool is_unbroken = core_.decision.state == State::primary
-                               ? now_.of_votes() < core_.decision.until
-                               : now_.time < known.continues_until;
+  const bool is_unbroken = has_unbroken_quorum(core_, now_);
   const bool returns = by_votes.state == State::primary && core_.settings.asks_for_votes &&
                        core_.settings.promotion_wait > Time::zero() &&
                        ((!is_unbroken && !core_.is_promoting()) || gives_way(core_));
   known.returns_since = returns ? known.returns_since.value_or(now_.time) : std::optional<Time>();
 }
 
-// Asks each other voter that can be promoted afresh. A request that is under way does not count: n2
+// Asks each of nodes_to_look_at() afresh. A request that is under way does not count: n2
 // may have answered it as a standby, and been told to promote before n1 returned.
 void Core_Step::look_before_return() {
   if (!core_.candidate()) return;
   if (core_.state_at(now_) != State::primary) note_return(decide_by_votes());
   const std::optional<Time>& since = core_.overtaking.returns_since;
-  for (const Node& node : since ? other_database_nodes(core_) : Voter_List()) {
+  for (const Node& node : since ? nodes_to_look_at(core_) : Voter_List()) {
     Known_Node& member = core_.members.all[node.id];
     if (was_asked_since(member, *since)) continue;
     member.poll(Question_Kind::state).under_way = 0;
@@ -292,7 +313,7 @@ void Core_Step::look_before_return() {
 bool has_to_look(const Core& core) {
   const std::optional<Time>& since = core.overtaking.returns_since;
   return since && core.candidate() &&
-         std::ranges::any_of(other_database_nodes(core), [&](const Node& node) {
+         std::ranges::any_of(nodes_to_look_at(core), [&](const Node& node) {
            return !was_asked_since(core.members[node.id], *since);
          });
 }
@@ -308,7 +329,7 @@ Reason Core_Step::why_return_waits() const {
   if (waited >= core_.settings.peer_timeout) return {};
   // A node in the record is awaited too. n2 may have rejoined while n1 was down, and then have been
   // promoted: only its answer shows the regular role that clears it.
-  for (const Node& node : other_database_nodes(core_)) {
+  for (const Node& node : nodes_to_look_at(core_)) {
     const Known_Node& member = core_.members[node.id];
     if (std::max(member.something_answered, member.silent) >= since) continue;
     return {"it is asking " + node.name + " whether it has been promoted", Cause::awaited};

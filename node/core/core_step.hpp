@@ -49,6 +49,7 @@ class Core_Step {
   void vote_for_itself(const Turn& turn);
   void vote(Core::Awaited&& asked);
   void verify_candidate(int id);
+  void ask_state_soon(int id);
   void refuse(const Core::Awaited& asked);
   void give_ballot(Ballot&& ballot, const Core::Awaited& asked);
   void own_ballot(const Ballot& ballot, const Core::Awaited& asked);
@@ -56,6 +57,7 @@ class Core_Step {
   void take_vote(const Replied& event);
   void take_state(const Replied& event, const State_Report& report);
   void hand_votes_back();
+  void forget_timeline();
   void take_timeline();
   void watch_own_wal();
   void watch_wal();
@@ -97,6 +99,12 @@ class Core_Step {
   void look_before_return();
   // Why this node is not Primary yet although it has its quorum again; empty: it may be.
   Reason why_return_waits() const;
+  // In node/core/core_precedence.cpp.
+  void watch_precedence();
+  void note_service(const Decision& next);
+  // Why this node leaves the state Primary to another one, although it has a quorum; empty: it may
+  // be Primary.
+  Reason why_it_yields() const;
   // In node/core/core_sites.cpp.
   void watch_sites();
   void ask_sites();
@@ -126,7 +134,13 @@ std::vector<std::pair<lists::Scope, lists::Members>> listed_elsewhere(const Core
 // node, or if such a majority exists.
 std::optional<Time> votes_over_at(const Core& core, Time now);
 
-// Whether this node is a primary that returns, and has yet to ask a voter for its state.
+// Whether this node is Primary, or its previous process was a moment ago.
+bool has_unbroken_quorum(const Core& core, Now now);
+
+// Whether that node is in this node's record of void promotions, and nothing has cleared it since.
+bool is_recorded_as_overtaken(const Core& core, int id);
+
+// Whether this node is a primary that returns, and has yet to ask a node for its state.
 bool has_to_look(const Core& core);
 
 // The time from one question for a vote to the next.

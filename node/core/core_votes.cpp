@@ -28,6 +28,12 @@ bool names_candidate(const Core::Awaited& asked) {
   return !asked.named.empty() && names_equal(asked.named, asked.question.candidate);
 }
 
+// By this voter's record, or by that node's own report if it is in another site.
+bool has_void_promotion(const Core& core, int id) {
+  const auto& reported = core.members[id].reported;
+  return core.is_overtaken(id) || (reported && reported->first.claim.is_void);
+}
+
 // A node that has just started does not know its last lease, and waits until any would have
 // expired. The only voter need not wait, because no other node can have had its vote.
 bool is_bound_to_another(const Promise& promise, const Core::Awaited& asked, Time now) {
@@ -120,13 +126,29 @@ void Core_Step::operator()(const Asked& event) {
   vote(std::move(asked));
 }
 
+const Node* Core::supported_primary(Now now) const {
+  const Node* named = primary_at(now);
+  if (!named) return nullptr;
+  const Node* holder = find_node(nodes, promise.bound_to(now.time));
+  for (const Node* node : {holder, named, find_node(nodes, voted.last.node)}) {
+    const bool is_refused =
+        node && (has_void_promotion(*this, node->id) || node->id == voted.outdated);
+    if (node && !is_refused) return node;
+  }
+  return nullptr;
+}
+
 // The request contradicts what the node last reported at its own address, so that address is asked
 // again at once. The response names nobody, which leaves an earlier vote of this node in force.
 void Core_Step::verify_candidate(int id) {
+  ask_state_soon(id);
+  effects.ballot.emplace();
+}
+
+void Core_Step::ask_state_soon(int id) {
   Known_Node::Poll& poll = core_.members.all[id].poll(Question_Kind::state);
   if (!poll.under_way) poll.asked_at.reset();
   effects.turn = true;
-  effects.ballot.emplace();
 }
 
 // Votes for this node or for another. The promise and the lists of voters are one decision: neither
@@ -261,6 +283,7 @@ void Core_Step::own_ballot(const Ballot& ballot, const Core::Awaited& asked) {
   const lists::Members votes = supporters(core_.scope);
   Reason why = asked.named.empty() ? "knows of no primary" : "is still bound by an earlier lease";
   if (asked.says && ballot.names.empty()) why = "does not know the membership yet";
+  if (ballot.names.empty() && ballot.bound_for > Time::zero()) why = Cause::unknown_lease;
   if (ballot.newer_timeline) {
     why = Reason(Cause::newer_timeline, std::to_string(ballot.newer_timeline));
   }
@@ -446,25 +469,38 @@ void Core_Step::hand_votes_back() {
 // Votes never go back to an older timeline. So this node tracks the timeline, and the cluster, of
 // the Primary that it has voted for.
 
+void Core_Step::forget_timeline() {
+  Primary_Timeline& voted = core_.voted.last;
+  const int yields_to = voted.standing.yields_to;
+  if (yields_to != 0) {
+    log(Log_Level::warning, "--forget-timeline: this node may become Primary once " +
+                                core_.node_of(yields_to).name + " is stopped");
+  }
+  if (voted.number != 0) {
+    log(Log_Level::warning,
+        "--forget-timeline: this node may vote again for a Primary on a timeline before " +
+            std::to_string(voted.number));
+  } else if (yields_to == 0) {
+    log(Log_Level::warning,
+        "--forget-timeline changed nothing: this node has not voted for a Primary yet");
+  }
+  voted = {voted.system};
+  core_.voted.outdated = 0;
+  core_.voted.refused.clear();
+  // The operator gives up the WAL that the standbys have and the primary lacks.
+  core_.voted.wal.received.at = Time::max();
+  core_.voted.wal.doubted = {};
+  core_.precedence.forgot_at = now_.time;
+  core_.precedence.evidence.elsewhere.since.reset();
+}
+
 // Updates the timeline and the cluster of the Primary that this node has voted for, from what that
 // Primary reports at its own address. This takes effect at once, even if it cannot be stored: it
 // can only take votes away, and a failed store is no reason to be without a Primary. REQUIRES:
 // nothing waits for the store.
 void Core_Step::take_timeline() {
   Primary_Timeline& voted = core_.voted.last;
-  if (std::exchange(core_.voted.to_forget, false)) {
-    log(Log_Level::warning,
-        voted.number == 0
-            ? "--forget-timeline changed nothing: this node has not voted for a Primary yet"
-            : "--forget-timeline: this node may vote again for a Primary on a timeline before " +
-                  std::to_string(voted.number));
-    voted = {voted.system};
-    core_.voted.outdated = 0;
-    core_.voted.refused.clear();
-    // The operator gives up the WAL that the standbys have and the primary lacks.
-    core_.voted.wal.received.at = Time::max();
-    core_.voted.wal.doubted = {};
-  }
+  if (std::exchange(core_.voted.to_forget, false)) forget_timeline();
   const Node* self = core_.self();
   if (!self) return;
   // A server knows its own cluster. The server of a witness is not part of the cluster. So a
@@ -584,7 +620,7 @@ std::optional<const Node*> Core_Step::named_for(int candidate) {
   const Node* self = core_.self();
   const Primary_Timeline& voted = core_.voted.last;
   const Node* asks = find_node(core_.nodes, candidate);
-  if (named && asks && asks->id == voted.node && core_.is_overtaken(named->id)) return asks;
+  if (named && asks && asks->id == voted.node && has_void_promotion(core_, named->id)) return asks;
   if (!named || !self || self->type != "witness") return named;
   int& outdated = core_.voted.outdated;
   const auto& reported = core_.members[named->id].reported;

@@ -88,6 +88,18 @@ Last_Vote last_vote_of(const Core& core) {
   return {system, std::max(voted.number - 1, 0)};
 }
 
+// A node that knows its own promotion to be void reports that as its voters would.
+void report_precedence(const Core& core, Report& report) {
+  const Standing& standing = core.voted.last.standing;
+  if (find_precedence(standing, core.timeline, core.precedence.evidence) == Cause::none) return;
+  if (standing.yields_to == 0) return;
+  report.yields_to = core.node_of(standing.yields_to).name;
+  if (!is_void(standing, core.timeline)) return;
+  if (!lists::has(core.voted.last.overtaken, core.id))
+    report.overtaken.push_back(core.settings.node_name);
+  report.overtaken_by = report.yields_to;
+}
+
 }  // namespace
 
 // ---- the database -------------------------------------------------------------------------------
@@ -506,6 +518,7 @@ Report Journal::report(const Core& core, Now at) const {
   for (const int id : core.voted.last.overtaken) report.overtaken.push_back(core.node_of(id).name);
   if (const Node* by = find_node(core.nodes, core.voted.last.node); by && !report.overtaken.empty())
     report.overtaken_by = by->name;
+  report_precedence(core, report);
   report.cannot_store = core.store_again_at.has_value();
   report.namesakes = core.namesakes;
   report.cache_age = now - core.looks.decided_on;

@@ -65,6 +65,11 @@ Json print_addresses(const std::vector<Held>& all, const Addresses& addresses) {
   return json;
 }
 
+Json print_standing(const Standing& standing) {
+  const auto& [served, newer, voided, yields_to] = standing;
+  return {{"served", served}, {"newer", newer}, {"voided", voided}, {"yieldsTo", yields_to}};
+}
+
 // ---- reading: these throw Input_Error
 
 [[noreturn]] void damaged() {
@@ -156,6 +161,11 @@ std::set<int> read_addresses(const Json& json, std::size_t most, Addresses& addr
   return ids;
 }
 
+Standing read_standing(const Json& json) {
+  const auto number = [&](const char* key) { return read_whole<int>(at(json, key)); };
+  return {number("served"), number("newer"), number("voided"), number("yieldsTo")};
+}
+
 // Version 1.0 wrote the confirmed list, the lists that were received since, and the lost voters.
 void read_first(const Json& json, bool whole_cluster, Voter_Lists& lists) {
   const auto read_members = [&](const Json& nodes) {
@@ -213,11 +223,12 @@ std::string print_held(const Voter_Lists& lists) {
     lost.push_back({{"id", node.id}, {"name", url_encoded(node.name)}, {"since", since}});
     print_host(node, lost.back());
   }
-  const auto& [system, timeline, primary, without_wal, overtaken] = lists.voted;
+  const auto& [system, timeline, primary, without_wal, overtaken, standing] = lists.voted;
   Json voted = {{"system", std::to_string(system)}, {"timeline", timeline}, {"node", primary}};
   if (without_wal) voted["lost"] = without_wal;
-  // Version 2.6 and earlier ignore this key, so the format keeps its version.
+  // Earlier versions ignore these keys, so the format keeps its version.
   if (!overtaken.empty()) voted["overtaken"] = overtaken;
+  if (standing != Standing()) voted["standing"] = print_standing(standing);
   return dump({{"version", version},
                {"lists", sets},
                {"addresses", print_addresses(lists.held, lists.addresses)},
@@ -261,6 +272,7 @@ std::optional<Voter_Lists> parse_held(const std::string& text, bool whole_cluste
                    read_whole<int>(at(voted, "node"))};
     if (voted.contains("lost")) lists.voted.lost = read_whole<int>(voted["lost"]);
     if (voted.contains("overtaken")) lists.voted.overtaken = read_ids(voted["overtaken"]);
+    if (voted.contains("standing")) lists.voted.standing = read_standing(voted["standing"]);
   }
   if (json.contains("lease")) {
     lists.vote_lease = std::chrono::milliseconds(read_whole<std::int64_t>(json["lease"], 120'000));

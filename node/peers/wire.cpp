@@ -73,6 +73,18 @@ void read_terms(const Json& body, Ballot& ballot) {
   ballot.handed_back = at(body, "handedBack") == true;
 }
 
+// Why a voter names no node.
+Reason read_refusal(const Json& body) {
+  if (at(body, "lostWal") == true) return Cause::lost_wal;
+  if (const int newer = positive_at(body, "newerTimeline").value_or(0))
+    return {Cause::newer_timeline, std::to_string(newer)};
+  if (at(body, "overtaken") == true) return Cause::overtaken;
+  const std::string state = state_at(body);
+  if (parse_state(state) == State::down) return Cause::no_database;
+  if (body.contains("bound")) return Cause::unknown_lease;
+  return Reason("its state is " + (state.empty() ? "not reported" : state));
+}
+
 // A parameter in ms, limited to an hour; none if it is no number.
 std::optional<Time> milliseconds_param(const Params& params, const std::string& name) {
   const std::string text = param(params, name);
@@ -280,7 +292,7 @@ Answer primary_answer(const Ballot& ballot, bool tokens, bool down) {
     body["lease"] = ballot.lease / 1ms;
     if (!ballot.token.empty()) body["token"] = ballot.token;
   } else if (tokens && ballot.bound_for > Time::zero()) {
-    body["bound"] = ballot.bound_for / 1ms;
+    body["bound"] = without_name["bound"] = ballot.bound_for / 1ms;
   }
   Json more = body;
   if (tokens && ballot.granted && !ballot.before.empty()) {
@@ -321,6 +333,10 @@ Answer state_answer(const State_Report& report) {
     body["followedAge"] = std::chrono::ceil<milliseconds>(role->age) / 1ms;
   }
   if (report.promoting) body["promoting"] = true;
+  if (report.claim.served) body["served"] = report.claim.served;
+  if (report.claim.contends) body["contends"] = true;
+  if (report.claim.holder) body["holder"] = report.claim.holder;
+  if (report.claim.is_void) body["void"] = true;
   // Lists that would make the answer too long are left out, and are then not known.
   std::size_t size = dump(body).size();
   const auto add_if_it_fits = [&](const Json& fields) {
@@ -383,14 +399,7 @@ Ballot http_node_reports_primary(const Http_Reply& reply, Reason& why) {
     ballot.names = !name.empty() && names_equal(node, name) ? node : name;
     if (name.empty()) why = "HTTP status 200, but the response names no primary";
   } else if (reply.status == 503) {
-    const int newer = positive_at(body, "newerTimeline").value_or(0);
-    const std::string state = state_at(body);
-    why = at(body, "lostWal") == true     ? Reason(Cause::lost_wal)
-          : newer                         ? Reason(Cause::newer_timeline, std::to_string(newer))
-          : at(body, "overtaken") == true ? Reason(Cause::overtaken)
-          : parse_state(state) == State::down
-              ? Reason(Cause::no_database)
-              : Reason("its state is " + (state.empty() ? "not reported" : state));
+    why = read_refusal(body);
   } else {
     why = Reason("HTTP status " + std::to_string(reply.status));
   }
@@ -426,6 +435,8 @@ State_Report http_node_reports_state(const Http_Reply& reply) {
     report.regular_role = {*milliseconds_at(body, "followedAge", year), *primary};
   }
   report.promoting = at(body, "promoting") == true;
+  report.claim = {positive_at(body, "served").value_or(0), at(body, "contends") == true,
+                  positive_at(body, "holder").value_or(0), at(body, "void") == true};
   if (*state != State::primary) return report;
   report.position = parse_lsn(string_at(body, "position"));
   const auto absent = members_at(body, "absent"), overtaken = members_at(body, "overtaken");

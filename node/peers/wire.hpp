@@ -20,6 +20,7 @@
 #include "base/json.hpp"
 #include "node/rules/model.hpp"
 #include "node/rules/overtaking.hpp"
+#include "node/rules/precedence.hpp"
 #include "node/rules/reads.hpp"
 #include "node/rules/voting.hpp"
 
@@ -130,6 +131,7 @@ struct State_Report {
   std::optional<Regular_Role_Ago> regular_role = {};
   bool promoting = false;                   // Core::is_promoting()
   std::optional<Absentees> absentees = {};  // of a Primary
+  Claim claim = {};
 };
 
 // ---- questions

@@ -296,6 +296,16 @@ struct Facts {
 
 // ---- voters -------------------------------------------------------------------------------------
 
+// What a node stores about its own claim to be Primary: see node/rules/precedence.hpp. 0: none.
+struct Standing {
+  int served = 0;  // the timeline on which it has been Primary since it last was a standby
+  int newer = 0;   // a newer timeline on which another node has been Primary
+  int voided = 0;  // its own timeline, if the Primary of another site has outlasted its promotion
+  int yields_to = 0;  // the node_id of the last node that has kept it from becoming Primary
+
+  bool operator==(const Standing&) const = default;
+};
+
 // On which timeline of its cluster's WAL a Primary was.
 struct Primary_Timeline {
   std::uint64_t system = 0;  // the cluster's system identifier; 0: not known
@@ -304,6 +314,7 @@ struct Primary_Timeline {
   int lost = 0;  // the node_id of a server that has lost WAL, until it is a standby; 0: none
   // The nodes whose promotion, if they have one, is void: see node/rules/overtaking.hpp.
   lists::Members overtaken = {};
+  Standing standing = {};  // of the node that has this record; no vote depends on it
 
   bool operator==(const Primary_Timeline&) const = default;
 };

@@ -38,6 +38,8 @@ constexpr Words words[] = {
     {Cause::overtaken, "overtaken",
      "refuses its vote, because another node has been Primary since the candidate's promotion", ""},
     {Cause::short_lease, "shortLease", "its vote_lease is too short for the check_delay of ", ""},
+    {Cause::unknown_lease, "unknownLease",
+     "has just started, and waits until any earlier lease has expired", ""},
     {Cause::unauthenticated, "unauthenticated", "does not authenticate itself",
      "an older primgr or another program answers on its port; upgrade primgr there, or see "
      "\"Before a downgrade\" in doc/upgrade.md"},
@@ -70,6 +72,12 @@ constexpr Words words[] = {
     {Cause::no_primary_row, "noPrimaryRow", "", ""},
     {Cause::awaits_promotion, "awaitsPromotion",
      "it has a quorum, but waits for the outcome of the promotion of ", ""},
+    {Cause::superseded, "superseded", "it has a quorum, but a newer timeline has had the primary ",
+     ""},
+    {Cause::other_site, "otherSite",
+     "it has a quorum, but waits while another site has the primary ", ""},
+    {Cause::void_promotion, "voidPromotion",
+     "it has a quorum, but its promotion is void, because another site has kept the primary ", ""},
 };
 
 Words words_of(Cause cause) {

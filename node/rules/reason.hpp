@@ -33,6 +33,7 @@ enum class Cause {
   lost_wal,        // it knows that the candidate has lost WAL
   overtaken,       // it knows that the candidate's promotion is void
   short_lease,     // it votes for the candidate, but see is_lease_too_short()
+  unknown_lease,   // it has just started, see Promise::silence()
   // It did not sign its response with an accepted cluster key:
   unauthenticated,  // it does not know the protocol
   no_key,
@@ -56,6 +57,9 @@ enum class Cause {
   no_primary_row,  // repmgr.nodes has no active primary
   // This node:
   awaits_promotion,  // it has its quorum again, but waits for a node that is being promoted
+  superseded,        // it has a quorum, but another node has been Primary on a newer timeline
+  other_site,        // it has its first quorum, but waits while another site has a Primary
+  void_promotion,    // that Primary has outlasted the wait
 };
 
 // The word for a cause in JSON; empty for `none` and `other`. The cause of a word; `other`: there

@@ -204,6 +204,8 @@ struct Report {
   // that it has voted for, if there are any.
   std::vector<std::string> overtaken;
   std::string overtaken_by;
+  // The node to which it leaves the state Primary, see node/rules/precedence.hpp. Empty: none.
+  std::string yields_to;
   // for a Primary: other nodes of its site that are Primary, too
   std::vector<std::string> other_primaries;
   // The operator's last declaration of lost voters, and whether it is not judged yet because the

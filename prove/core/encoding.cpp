@@ -137,10 +137,13 @@ class Encoder {
     text(site.value_or("")), number(static_cast<std::int64_t>(system));
   }
   void timeline(const Primary_Timeline& voted) {
-    const auto& [system, on, node, lost, overtaken] = voted;
+    const auto& [system, on, node, lost, overtaken, standing] = voted;
     number(static_cast<std::int64_t>(system)), number(on), number(node);
     if (settings_.snapshots) number(lost);
     if (settings_.histories) ids(overtaken);
+    // Without reports of states, no node learns another's.
+    const auto& [served, newer, voided, yields_to] = standing;
+    if (settings_.reads) number(served), number(newer), number(voided), number(yields_to);
   }
   void participant(const lists::Participant& part) {
     const auto& [id, its, forgetful, candidate] = part;
@@ -301,8 +304,10 @@ class Encoder {
     flag(reported.has_value());
     if (reported) {
       const auto& [state, unbound_for, idle_ago, list, position, on, wal, system, commit_wait,
-                   instance, node_id, late, detailed, name, regular_role_ago, promoting,
-                   absentees] = reported->first;
+                   instance, node_id, late, detailed, name, regular_role_ago, promoting, absentees,
+                   claim] = reported->first;
+      const auto& [served, contends, holder, is_void] = claim;
+      number(served), flag(contends), number(holder), flag(is_void);
       flag(promoting), flag(absentees.has_value());
       if (absentees) ids(absentees->absent), ids(absentees->overtaken);
       byte(static_cast<unsigned>(state));
@@ -345,11 +350,11 @@ class Encoder {
   void core(const Core& core) {
     const auto& [settings, id, its_facts, its_nodes, namesakes, ignored_rows, its_timeline, own_wal,
                  looks, reads, members, parts, scope, list_changed_at, sites, lost, voted,
-                 overtaking, saved, store_again_at, storing, its_promise, awaited, bound_until,
-                 freed_at, last_200, decision, complete] = core;
+                 overtaking, precedence, saved, store_again_at, storing, its_promise, awaited,
+                 bound_until, freed_at, last_200, decision, complete] = core;
     const auto& [first_over, answered_at, decided_on] = looks;
-    const auto& [server_started, replay, paused_since, its_staleness, followed_site, wanted_at] =
-        reads;
+    const auto& [server_started, replay, receipt, paused_since, its_staleness, followed_site,
+                 wanted_at] = reads;
     const auto& [lost_voters, declaration, declared_at] = lost;
     const auto& [last, to_forget, outdated, refused, wal] = voted;
     if (settings_.snapshots) {
@@ -367,6 +372,12 @@ class Encoder {
       since(kept_until.value_or(first_over.value_or(now_))), ids(for_now);
       timeline(host_.lists.voted);
     }
+    // Nobody runs --forget-timeline, and each decision finds `newest` afresh.
+    const auto& [evidence, forgot_at] = precedence;
+    const auto& [newest, elsewhere] = evidence;
+    const auto& [sighted, seen_at, waits_since] = elsewhere;
+    number(sighted);
+    if (sighted != 0) since(seen_at), since(waits_since);
     facts(its_facts);
     flag(first_over.has_value());
     if (!its_facts.reachable) nodes(its_nodes);

@@ -38,6 +38,16 @@ void erase_key(std::string& body, const std::string& key) {
   body.erase(begin, to - begin);
 }
 
+void leave_out_of_claim(Left_Out left_out, State_Report& report) {
+  Claim& claim = report.claim;
+  if (left_out == Left_Out::served_told) claim.served = 0;
+  if (left_out == Left_Out::void_told) claim.is_void = false;
+  if (left_out == Left_Out::other_site ||
+      (left_out == Left_Out::holder_told && report.state != State::primary)) {
+    claim.holder = 0;
+  }
+}
+
 Promise remembered(const Core_Settings& settings, const std::optional<Grant>& kept, bool has_file,
                    Time now) {
   const Grant last = kept.value_or(Promise::silence(settings.vote_lease, now));
@@ -58,7 +68,7 @@ Host::Host(const Host_Settings& of, Core_Settings with, const lists::List& list,
       has_file(file),
       kept(file ? std::optional(Grant{}) : std::nullopt) {
   lists::Held held;
-  if (!with.consensus_cluster) held.scope.site = "s";
+  if (!with.consensus_cluster) held.scope.site = first.rows >> (4 + self) & 1 ? "t" : "s";
   held.current = list;
   if (list.number) lists.held.push_back(held);
   core = Core(with, remembered(with, Grant{}, file, start), lists);
@@ -239,6 +249,10 @@ void Host::decide(Store store) {
   in_turn(Turn{Phase::lists}, store);
   core.settings.peer_timeout = peer_timeout;
   if (settings->left_out == Left_Out::refused_for_now) core.overtaking.for_now.clear();
+  for (Standing* standing : {&core.voted.last.standing, &lists.voted.standing}) {
+    if (settings->left_out == Left_Out::newer_kept) standing->newer = 0;
+    if (settings->left_out == Left_Out::void_kept) standing->voided = 0;
+  }
   if (settings->left_out == Left_Out::hand_back_delay) core.last_200.reset();
   const auto members = core.members.all;
   const auto parts = core.parts;
@@ -273,6 +287,7 @@ Http_Reply Host::serve(const std::string& target, const std::string& fresh, Stor
     if (left_out == Left_Out::following_told && report.state != State::standby) {
       report.regular_role.reset();
     }
+    leave_out_of_claim(left_out, report);
     return reply_of(state_answer(report));
   }
   if (target.starts_with("/lists")) {
@@ -390,6 +405,8 @@ void Host::restart() {
     for (lists::Held& held : lists.held) held.pending = {};
   }
   if (left_out == Left_Out::record_kept) lists.voted.overtaken.clear();
+  if (left_out == Left_Out::served_kept) lists.voted.standing.served = 0;
+  if (settings->restored && self == 2) lists.voted = {};
   if (settings->new_disks >> self & 1 || left_out == Left_Out::former_lists) lists = {};
   if (settings->to_cluster >> self & 1) core.settings.consensus_cluster = true;
   core = Core(core.settings, remembered(core.settings, known, has_file, now), lists);

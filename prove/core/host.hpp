@@ -61,6 +61,13 @@ enum class Left_Out {
   following_told,        // a node does not report when it last followed
   confirmations,         // a Primary does not see which standbys confirm WAL
   recent_quorum,         // a Primary reports absent nodes however old its votes are
+  served_told,           // a node does not report the timeline on which it has been Primary
+  served_kept,           // it forgets that timeline in a restart
+  newer_kept,            // a candidate forgets a newer timeline when nobody reports it any more
+  other_site,            // no node reports a Primary to another site
+  holder_told,           // only a Primary itself does
+  void_kept,             // a promotion in another site never becomes void
+  void_told,             // a voter does not learn that a promotion in another site is void
 };
 
 // The result of a store. fails_written: it fails for the caller, but the data is on the disk.
@@ -92,6 +99,7 @@ struct Host_Settings {
   bool at_once = false;    // they are back at once, and their daemons remember what they had
   bool histories = false;  // promotions may be overtaken
   bool witness = false;    // n3 is one
+  bool restored = false;   // n3 comes back from a snapshot with each restart
   int new_disks = 0;       // these nodes lose their state_directory with each restart
   int to_cluster = 0;      // these nodes have consensus = cluster from their restart on
 };

@@ -32,6 +32,25 @@ Core_Scope tolerant_story(const char* name, const char* what, int faults, bool w
   return scope;
 }
 
+// The same with n1 and the witness n3 in one site, and n2 in another.
+Core_Scope story_of_sites(const char* name, const char* what, int faults, int count = 1) {
+  Core_Scope scope = story(name, what, faults, true, count);
+  scope.two_sites = true;
+  scope.units = 7;
+  return scope;
+}
+
+// It begins after n2 has taken over from n1, which has lost power. If they are in one site, its
+// witness n3 forgets its votes when it boots.
+Core_Scope story_of_a_return(const char* name, const char* what, int faults, bool two_sites) {
+  Core_Scope scope = story(name, what, faults, true, 2);
+  scope.has_failed_over = true;
+  scope.two_sites = two_sites;
+  scope.restored = !two_sites;
+  scope.promotion_wait = 1s;
+  return scope;
+}
+
 }  // namespace
 
 const std::vector<Core_Scope>& core_scopes() {
@@ -404,6 +423,19 @@ const std::vector<Core_Scope>& core_scopes() {
                      power_cuts_of_database_nodes | power_cuts_of_the_voter),
       story("history-twice", "n2 is promoted in steps, and any two faults begin and end",
             all_faults, false, 2),
+      story_of_sites("sites-network",
+                     "n2 is promoted in another site; the network splits and heals", partitions),
+      story_of_sites("sites-return", "n2 is promoted in another site; n1's server stops and starts",
+                     stops_of_the_server),
+      story_of_sites("sites-power", "n2 is promoted in another site; n1 or n2 loses power, twice",
+                     power_cuts_of_database_nodes, 2),
+      story_of_sites("sites-twice", "n2 is promoted in another site; any two faults begin and end",
+                     all_faults, 2),
+      story_of_a_return("lost-site", "n2 has taken over in another site; n1 boots; two power cuts",
+                        power_cuts_of_database_nodes, true),
+      story_of_a_return("restored-witness",
+                        "n2 has taken over; n1 boots, n3 boots from a snapshot, n2's daemon stops",
+                        power_cuts_of_the_voter | stops_of_the_daemon, false),
   };
   return all;
 }
@@ -481,6 +513,22 @@ const std::vector<Core_Rule>& core_rules() {
        "a Primary does not see which standbys confirm WAL", "history-daemon"},
       {Left_Out::recent_quorum, "recent-quorum",
        "a Primary that is cut off reports absent nodes until its votes expire", "tolerant-network"},
+      {Left_Out::served_told, "served-told", "a primary returns beside that of another site",
+       "sites-return"},
+      {Left_Out::served_told, "served-in-site", "only the voters remember the newest timeline",
+       "restored-witness"},
+      {Left_Out::served_kept, "served-kept", "a node forgets in a reboot that it has been Primary",
+       "restored-witness"},
+      {Left_Out::newer_kept, "newer-kept", "a candidate does not store the newer timeline",
+       "lost-site"},
+      {Left_Out::other_site, "other-site", "a promoted node does not wait for another site",
+       "sites-network"},
+      {Left_Out::holder_told, "holder-told", "a voter does not report that a Primary has its lease",
+       "sites-network"},
+      {Left_Out::void_told, "void-told",
+       "a voter that follows a void node of another site votes for nobody", "sites-return"},
+      {Left_Out::void_kept, "void-kept", "a promotion in another site never becomes void",
+       "sites-return"},
   };
   return all;
 }

@@ -57,6 +57,10 @@ struct Core_Scope {
   bool histories = false;
   int faults = 0;        // Story_Faults
   bool witness = false;  // n3 is one
+  // With either of these, the rules of node/rules/precedence.hpp are checked instead.
+  bool two_sites = false;        // n2 is in a site of its own
+  bool restored = false;         // n3 boots from a snapshot that is older than the promotion
+  bool has_failed_over = false;  // at the beginning, n1 has lost power and n2 has taken over
   Time promotion_wait = std::chrono::seconds(3);
   // A node that a candidate reaches fetches its lists at once, if there is anything to fetch.
   bool fused = false;
@@ -70,6 +74,8 @@ struct Core_Scope {
   int units = 0;             // the number of steps of time; 0: no limit
   std::size_t live = 50;     // one in so many states is checked for liveness
   std::size_t most = 5'000'000;  // the highest number of states
+
+  bool checks_precedence() const { return two_sites || restored; }
 };
 
 struct Core_Rule {

@@ -303,8 +303,9 @@ Core_Search::State Core_Search::first_state() {
                                    ? (scope_.behind ? made : before)
                                : scope_.behind >> k & 1 ? before
                                                         : lists::List{};
-    Host host(settings_, settings, known, scope_.files >> k & 1,
-              database_of(k, scope_.any_database ? 1 : 3, all));
+    const lists::List of_site = lists::first_list(members(k == 1 ? 2 : 5));
+    Host host(settings_, settings, scope_.two_sites ? of_site : known, scope_.files >> k & 1,
+              database_of(k, scope_.any_database ? 1 : 3, scope_.two_sites ? rows_of_sites : all));
     host.was_primary = false;
     state.host[k] = memory.remember(std::move(host));
     state.ago[k] = check_delay_ms_;
@@ -313,6 +314,7 @@ Core_Search::State Core_Search::first_state() {
   if (scope_.histories) {
     pass(state, -1);
     pass_in_story(state);
+    if (scope_.has_failed_over) fail_over_in_story(state);
     return state;
   }
   look(state, 0, database_of(0, 0, scope_.first));

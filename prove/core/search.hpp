@@ -36,7 +36,8 @@ class Core_Search {
 
  private:
   static constexpr int most_nodes = 4, most_tokens = 14, most_late = 2, tokens_of_text = 2;
-  using Token = std::uint8_t;  // 0: none
+  static constexpr std::uint8_t rows_of_sites = 0x27;  // Database_State::rows with n2 elsewhere
+  using Token = std::uint8_t;                          // 0: none
 
   // A message that was sent and has not arrived.
   struct Late {
@@ -57,7 +58,11 @@ class Core_Search {
     // While n1 is cut off from all: the standbys that confirmed its WAL until then, and whose
     // daemons answered it. Bit 0 is n1.
     std::uint8_t regular_standbys;
-    std::uint8_t unused;
+    // For the rules of precedence:
+    bool n2_served;          // n2 has been Primary
+    bool n1_has_seen;        // n1 has reached it since, while n1 was a candidate without a quorum
+    std::uint8_t n2_waited;  // the steps of time in a row in which n2 could see n1 as Primary
+    std::uint8_t unused[2];
   };
   struct State {
     std::uint32_t host[most_nodes];
@@ -151,9 +156,14 @@ class Core_Search {
   void boot(State& state, int k);
   void take_turns(State& state);
   void pass_in_story(State& state);
+  void fail_over_in_story(State& state);
   int most_lost_units() const;
   void continue_story(State& state, const Action& action);
   void check_history(const State& state, int k);
+  bool reaches(const State& state, int a, int b) const;
+  void check_precedence(State& state, int k, bool was_primary);
+  void count_wait(State& state);
+  int units_until_void() const;
   void check_records(const State& state);
   bool story_ends_well(const State& from, bool without_n1);
 

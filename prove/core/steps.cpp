@@ -35,6 +35,7 @@ Core_Search::Core_Search(const Core_Scope& scope, Left_Out left_out)
   settings_.at_once = scope.at_once;
   settings_.histories = scope.histories;
   settings_.witness = scope.witness;
+  settings_.restored = scope.restored;
   no_reply_ = memory.text("0 ");
   if (left_out == Left_Out::clock_rate) scope_.rates[0] = 700;
 }
@@ -46,7 +47,8 @@ Core_Search::Core_Search(const Core_Scope& scope, Left_Out left_out)
 // may still use that other node.
 void Core_Search::check(const State& state, int k, bool was_primary) {
   if (!was_primary || !result.empty()) return;
-  if (scope_.histories) check_history(state, k);
+  if (scope_.two_sites) return;  // no lease orders the two
+  if (scope_.histories && !scope_.checks_precedence()) check_history(state, k);
   if (state.lost >> k & 1) result = n(k) + " is Primary, and has lost rows that standbys have";
   for (int other = 0; other < scope_.nodes; ++other) {
     if (other == k || known(state, k).host.is_apart(known(state, other).host)) continue;

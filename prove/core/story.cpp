@@ -4,8 +4,12 @@
 // are not: in each step of time, every node takes two turns.
 //
 // Each step of time in which a node is Primary has commits.
+//
+// With two sites, or with a voter that forgets, the rules of node/rules/precedence.hpp are checked.
+// They promise something only as far as the nodes reach each other.
 
 #include <algorithm>
+#include <utility>
 
 #include "prove/core/search.hpp"
 
@@ -62,6 +66,7 @@ Database_State Core_Search::database_in_story(const State& state, int k) const {
     return of == n2 ? story.stage == promoted_n2 : of == n3 && story.n3_follows;
   };
   Database_State says{.up = has_server(state, k), .names = names_n2(k) ? 2 : 1, .rows = 7};
+  if (scope_.two_sites) says.rows = rows_of_sites;
   says.in_recovery = says.names != k + 1 && !is_witness;
   says.timeline = names_n2(k) && !is_witness ? 2 : 1;
   says.promoting = k == n2 && story.stage == requested;
@@ -132,7 +137,10 @@ void Core_Search::take_turns(State& state) {
     for (const int peer : {n1, n2, n3}) {
       fates[peer] = is_split(story.partition, k, peer) ? is_lost : arrives;
     }
-    if (!(state.gone >> k & 1)) turn(state, k, fates, Store::works);
+    if (state.gone >> k & 1) continue;
+    const bool was_primary = primary(state, k);
+    turn(state, k, fates, Store::works);
+    if (scope_.checks_precedence()) check_precedence(state, k, was_primary);
     rename_tokens(state);
   }
   check_records(state);
@@ -154,7 +162,16 @@ void Core_Search::pass_in_story(State& state) {
       ++lacks;
     }
   }
+  if (scope_.two_sites) count_wait(state);
   pass(state, -1);
+}
+
+void Core_Search::fail_over_in_story(State& state) {
+  state.gone |= 1U << n1;
+  state.story.stage = promoted_n2;
+  state.story.n3_follows = !scope_.two_sites;
+  state.story.forgot = true;
+  for (int unit = 0; unit <= longest_units_ + 1; ++unit) pass_in_story(state);
 }
 
 int Core_Search::most_lost_units() const {
@@ -209,6 +226,7 @@ void Core_Search::continue_story(State& state, const Action& action) {
       say(n(k) + " loses power");
       state.gone |= static_cast<std::uint8_t>(1U << k);
       story.forgot = true;
+      if (k == n3 && scope_.restored) story.n3_follows = false;
       return;
     case daemon_stops:
       say("primgr on n2 is stopped");
@@ -229,6 +247,46 @@ void Core_Search::check_history(const State& state, int k) {
         "n2 is Primary, and lacks what n1 acknowledged after it had returned within reach of "
         "the promotion";
   }
+}
+
+bool Core_Search::reaches(const State& state, int a, int b) const {
+  return !(state.gone >> a & 1) && !(state.gone >> b & 1) && !is_split(state.story.partition, a, b);
+}
+
+// With one step for the report to arrive.
+int Core_Search::units_until_void() const {
+  return static_cast<int>(time_until_void({scope_.vote_lease, scope_.check_delay}) / scope_.unit) +
+         1;
+}
+
+void Core_Search::count_wait(State& state) {
+  Story& story = state.story;
+  if (story.n2_waited >= units_until_void()) return;
+  const bool sees_n1 = story.stage == promoted_n2 && !story.n2_served && primary(state, n1) &&
+                       reaches(state, n1, n2);
+  story.n2_waited = sees_n1 ? static_cast<std::uint8_t>(story.n2_waited + 1) : std::uint8_t{};
+}
+
+// After a turn of node k. `was_primary`: before it.
+void Core_Search::check_precedence(State& state, int k, bool was_primary) {
+  Story& story = state.story;
+  const bool becomes_primary = !was_primary && primary(state, k);
+  if (k == n1 && !was_primary && has_server(state, n1) && reaches(state, n1, n2)) {
+    const bool is_overtaken = known(state, n1).host.core.is_overtaken(n2 + 1);
+    story.n1_has_seen = story.n1_has_seen || (story.n2_served && !is_overtaken);
+  }
+  if (k == n1 && becomes_primary && story.n1_has_seen)
+    result =
+        "n1 becomes Primary, although it has seen that n2 has been Primary on a newer timeline";
+  if (k != n2 || !becomes_primary || std::exchange(story.n2_served, true)) return;
+  const Host& witness = known(state, n3).host;
+  const bool is_told = reaches(state, n2, n3) && reaches(state, n3, n1) &&
+                       witness.core.promise.bound_to(witness.now) == n(n1) &&
+                       witness.core.members[n1 + 1].state() == primgr::State::primary;
+  if (scope_.two_sites && primary(state, n1) && (reaches(state, n2, n1) || is_told))
+    result = "n2 becomes Primary, although it can see that n1 is";
+  if (story.n2_waited >= units_until_void())
+    result = "n2 becomes Primary, although n1 has outlasted its promotion";
 }
 
 // A partition that leaves a quorum on the other side is an ordinary failover. A voter that recorded

@@ -361,7 +361,7 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
     told.guesses = {true, {"/var/lib/pgsql/repmgr.conf"}, target, false, 5999};
     told.overtaken = {"n3"};
     told.notes.end.earlier_crashes = {8s};
-    told.overtaken_by = target;
+    told.overtaken_by = told.yields_to = target;
     told.history.emplace_back().lost = {"n2", 4096};
     told.history.back().from = told.history.back().to = State::standby;
     told.primary_position = {"n2", 0x100, 1s, Commit_Wait{target}};
@@ -376,10 +376,11 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
     Json written;
     Fields writer(written);
     fields(writer, told);
-    for (const char* key : {"repair", "replication", "repmgr", "discarded", "archiveGap", "history",
-                            "primaryPosition", "rehearsal", "problemDetails", "overtaken",
-                            "overtakenBy", "earlierCrashSeconds", "guesses", "startingSeconds",
-                            "abandonedHistory", "certificateSeconds", "unknownLeaseSeconds"})
+    for (const char* key :
+         {"repair", "replication", "repmgr", "discarded", "archiveGap", "history",
+          "primaryPosition", "rehearsal", "problemDetails", "overtaken", "overtakenBy", "yieldsTo",
+          "earlierCrashSeconds", "guesses", "startingSeconds", "abandonedHistory",
+          "certificateSeconds", "unknownLeaseSeconds"})
       after_failure[key] = written[key];
     reference.check("/node", after_failure);
   }
@@ -422,6 +423,9 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
                   true);
   reference.check("/state", Json::parse(get_reported_state(refuses.node, {{"node", "n2"}}).body),
                   true);
+  State_Report claims;
+  claims.claim = {.served = 1, .contends = true, .holder = 1, .is_void = true};
+  reference.check("/state", Json::parse(state_answer(claims).body), true);
   Voter_Lists unreadable;
   unreadable.unreadable = "damaged";
   World forgetful{World::named("n2"), {[] { return Grant{}; }, nullptr}, {}, unreadable};

@@ -378,8 +378,8 @@ TEST_CASE("two claimants: --once real-primary exits with 2 and names both in JSO
   REQUIRE(lab.answers("n1", 200));
   lab.run("cut n1 n2");
   lab.run("promote n2");
-  lab.run("heal");
   CHECK(lab.answers("n2", 200));
+  lab.run("heal");
   // The daemon of n1 has yet to hear of it.
   Ran ran{};
   CHECK(eventually(20, [&] {

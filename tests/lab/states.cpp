@@ -488,6 +488,7 @@ TEST_CASE("two sites: only the primary's site votes, a witness too; two claimant
   lab.run("partition n1,n2," + witness + " / n3,n4");
   lab.run("promote n3");
   lab.run("follow n4");
+  CHECK(eventually(30, [&] { return lab.run_primgr("n3", "--once").output == "Primary"; }));
   lab.run("heal");
   CHECK(lab.answers("n3", 200));
   CHECK(lab.answers("n1", 200));
@@ -496,6 +497,13 @@ TEST_CASE("two sites: only the primary's site votes, a witness too; two claimant
     CHECK(lab.answers(node, 509, "/realPrimary"));
     CHECK(lab.ask(node, "/realPrimary").body == R"({"realPrimary":null,"claimants":["n1","n3"]})");
   }
+
+  // Once n1 has lost its quorum, it yields to the newer timeline.
+  lab.run("stop n1");
+  REQUIRE(lab.answers("n1", 503));
+  lab.run("start n1");
+  CHECK(eventually(30, [&] { return at(lab.node_document("n1"), "cause") == "superseded"; }));
+  CHECK(lab.answers("n3", 200, "/realPrimary"));
 }
 
 TEST_CASE("reads go to standbys whose lag and delay are within what the check allows") {

@@ -81,6 +81,10 @@ TEST_CASE("a witness whose database goes back to the old primary deposes nobody"
   const Ran told = lab.run_primgr("w3", "--forget-timeline");
   CHECK_MESSAGE(told.status == 0, told.output);
   CHECK(lab.logs("w3", "this node may vote again for a Primary on a timeline before 2"));
+  // n1 has seen for itself that n2 was Primary.
+  CHECK(eventually(20, [&] { return at(lab.node_document("n1"), "cause") == "superseded"; }));
+  CHECK_FALSE(n1.ever(200));
+  CHECK(lab.run_primgr("n1", "--forget-timeline").status == 0);
   CHECK(lab.answers("n1", 200));
 }
 

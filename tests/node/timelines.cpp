@@ -229,10 +229,10 @@ TEST_CASE("a voter that has voted for a Primary votes for none on an older timel
 
 TEST_CASE("a node that was Primary itself is none on an older timeline") {
   Pair nodes;
-  CHECK(nodes.stored("n1").voted == Primary_Timeline{7, 1, 1});
+  CHECK(nodes.stored("n1").voted == Primary_Timeline{7, 1, 1, 0, {}, {.served = 1}});
   nodes.servers["n1"].timeline = 4;
   nodes.turn(4);
-  CHECK(nodes.stored("n1").voted == Primary_Timeline{7, 4, 1});
+  CHECK(nodes.stored("n1").voted == Primary_Timeline{7, 4, 1, 0, {}, {.served = 4}});
   nodes.servers["n1"].timeline = 3;  // it is rebuilt from a backup
   nodes.turn(20);
   CHECK(nodes.state("n1") == State::unknown);
@@ -464,7 +464,7 @@ TEST_CASE("lists that were held without a system identifier are those of this cl
       REQUIRE(stored.held.size() == 1);
       CHECK(stored.held[0].scope == lists::Scope{"default", 7});
       CHECK(stored.held[0].current.members == lists::Members{1, 2, 3});
-      CHECK(stored.voted == Primary_Timeline{7, 1, 1});
+      CHECK(stored.voted == Primary_Timeline{7, 1, 1, 0, {}, stored.voted.standing});
     }
   }
 }
@@ -486,7 +486,7 @@ TEST_CASE("a new cluster on the same hosts has nothing to do with the old one") 
     REQUIRE(stored.held.size() == 1);
     CHECK(stored.held[0].scope == lists::Scope{"default", 8});
     CHECK(stored.held[0].current.members == lists::Members{1, 2, 3});
-    CHECK(stored.voted == Primary_Timeline{8, 1, 1});
+    CHECK(stored.voted == Primary_Timeline{8, 1, 1, 0, {}, stored.voted.standing});
     CHECK(nodes[name].logged("the system identifier of the cluster is now 8; it was 7") == 1);
     nodes.reboot(name);
   }

@@ -13,7 +13,7 @@ void Simulation::start(std::size_t i) {
     settings.check_delay = 0s;
   }
   // The other rules must hold by themselves, and a primary that waits would hide their absence.
-  if (broken_ != Broken::nothing && broken_ != Broken::nobody_overtaken)
+  if (broken_ != Broken::nothing && broken_ != Broken::nobody_overtaken && !changes_site_)
     settings.promotion_wait = 0s;
   Grant_Store store;
   if (host.file) {
@@ -204,9 +204,12 @@ void Simulation::serve_state(std::size_t i, std::size_t j, std::uint64_t id, con
     body["idleUntil"] = 0;
     said.body = dump(body);
   }
-  if (broken_ == Broken::nobody_overtaken) {
+  for (const auto& [broken, key] :
+       {std::pair(Broken::nobody_overtaken, "absent"), std::pair(Broken::served_not_told, "served"),
+        std::pair(Broken::holder_not_told, "holder")}) {
+    if (broken_ != broken) continue;
     Json body = Json::parse(said.body);
-    body.erase("absent");
+    body.erase(key);
     said.body = dump(body);
   }
   states_[{i, j}] = {said.status, said.body, "", sent_at};

@@ -36,6 +36,8 @@ void Simulation::promote_in_steps(std::size_t successor) {
     hosts_[successor].names = successor;
     set_recovery(successor, false);
     for (std::size_t i = 1; i < hosts_.size(); ++i) {
+      // The old primary's site has often been lost with it, and then follows nobody.
+      if (hosts_[i].site != hosts_[successor].site && chance(0.8)) continue;
       const double delay = chance(0.2) ? 15 : 4;
       step_after(uniform() * delay,
                  [=, this] { when(is_up, [=, this] { hosts_[i].names = successor; }); });
@@ -74,7 +76,7 @@ void Simulation::begin_failover() {
 }
 
 std::string Simulation::lost_too_much(std::size_t i, const std::deque<Commit>& lost) const {
-  if (!plays_failover_ || lost.empty()) return {};
+  if (!plays_failover_ || changes_site_ || lost.empty()) return {};
   const std::string lacks = "n" + std::to_string(i + 1) + " is Primary at " + std::to_string(now_) +
                             " s, and lacks the commits of ";
   const Commit& last = lost.back();
@@ -89,11 +91,34 @@ std::string Simulation::lost_too_much(std::size_t i, const std::deque<Commit>& l
   return lacks + std::to_string(seconds) + " s after its promotion";
 }
 
+// The promise of node/rules/precedence.hpp. It holds once there has been time for a report, whose
+// predecessor may have had to time out.
+std::string Simulation::ignores_other_site() {
+  constexpr double report_time = 2.5;
+  if (!cut_.empty()) cut_until_ = now_;
+  for (std::size_t i = 0; i < hosts_.size(); ++i) {
+    Host& host = hosts_[i];
+    if (!is_primary(i)) host.primary_since.reset();
+    if (!is_primary(i) || host.primary_since) continue;
+    host.primary_since = now_;
+    const bool has_served = std::exchange(host.served_on, host.timeline) == host.timeline;
+    for (const Host& other : hosts_) {
+      const bool is_visible =
+          other.primary_since && now_ - std::max(*other.primary_since, cut_until_) > report_time;
+      if (other.site == host.site || !is_visible) continue;
+      if (has_served && other.timeline <= host.timeline) continue;
+      return host.name + " becomes Primary at " + std::to_string(now_) + " s beside " +
+             (has_served ? "the newer timeline of " : "the running primary ") + other.name;
+    }
+  }
+  return {};
+}
+
 bool Simulation::run_failover() {
   step_after(6, [this] { begin_failover(); });
   const auto ends_well = [this] {
     // An even number of voters can be split in half, as doc/guarantees.md says.
-    return is_primary(0) || is_primary(1) || hosts_.size() % 2 == 0;
+    return is_primary(0) || is_primary(1) || (!changes_site_ && hosts_.size() % 2 == 0);
   };
   while (now_ < faults_end_ + (ends_well() ? settle_bound() : 40)) {
     if (!step()) return false;
@@ -109,7 +134,7 @@ TEST_CASE("a second event inside a failover loses the commits of a few seconds a
   const std::uint64_t seeds = getenv("SIM_SEED") ? 1 : from_environment("SIM_SEEDS", 500) / 20 + 1;
   std::uint64_t overtaken = 0;
   for (std::uint64_t seed = first; seed < first + seeds; ++seed) {
-    Simulation simulation(seed, Simulation::Broken::nothing, true);
+    Simulation simulation(seed, Simulation::Broken::nothing, Simulation::Play::failover);
     const bool held = simulation.run_failover();
     INFO("replay with SIM_SEED=" << seed << ": " << simulation.what());
     REQUIRE(held);
@@ -126,7 +151,40 @@ TEST_CASE("each rule is needed: without it a second event inside a failover lose
   for (const auto& [broken, words] : rules) {
     std::string found;
     for (std::uint64_t seed = 1; seed <= 200 && found.find(words) == found.npos; ++seed) {
-      Simulation simulation(seed, broken, true);
+      Simulation simulation(seed, broken, Simulation::Play::failover);
+      simulation.run_failover();
+      found = "seed " + std::to_string(seed) + ": " + simulation.what();
+    }
+    CHECK(found.find(words) != found.npos);
+    MESSAGE(found);
+  }
+}
+
+TEST_CASE("no node becomes Primary beside a better one that it can see in another site") {
+  const std::uint64_t first = from_environment("SIM_SEED", 1);
+  const std::uint64_t seeds = getenv("SIM_SEED") ? 1 : from_environment("SIM_SEEDS", 500) / 20 + 1;
+  std::uint64_t superseded = 0, voided = 0;
+  for (std::uint64_t seed = first; seed < first + seeds; ++seed) {
+    Simulation simulation(seed, Simulation::Broken::nothing,
+                          Simulation::Play::failover_to_other_site);
+    const bool held = simulation.run_failover();
+    INFO("replay with SIM_SEED=" << seed << ": " << simulation.what());
+    REQUIRE(held);
+    superseded += simulation.standing(0).newer != 0;
+    voided += simulation.standing(1).voided != 0;
+  }
+  MESSAGE(seeds, " failovers: ", superseded, " old primaries yielded, ", voided, " were void");
+  if (seeds > 20) CHECK((superseded > 0 && voided > 0));
+}
+
+TEST_CASE("each rule is needed: without it a node becomes Primary beside that of another site") {
+  const std::pair<Simulation::Broken, const char*> rules[] = {
+      {Simulation::Broken::served_not_told, "beside the newer timeline"},
+      {Simulation::Broken::holder_not_told, "beside the running primary"}};
+  for (const auto& [broken, words] : rules) {
+    std::string found;
+    for (std::uint64_t seed = 1; seed <= 200 && found.find(words) == found.npos; ++seed) {
+      Simulation simulation(seed, broken, Simulation::Play::failover_to_other_site);
       simulation.run_failover();
       found = "seed " + std::to_string(seed) + ": " + simulation.what();
     }

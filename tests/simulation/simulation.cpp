@@ -5,20 +5,21 @@
 #include <cstdio>
 #include <future>
 
-Simulation::Simulation(std::uint64_t seed, Broken broken, bool plays_failover)
+Simulation::Simulation(std::uint64_t seed, Broken broken, Play play)
     : random_(seed),
       broken_(broken),
-      plays_failover_(plays_failover),
-      reads_standbys_(plays_failover || (broken == Broken::nothing && seed % 2 == 0)),
-      cluster_(chance(0.25)),
+      plays_failover_(play != Play::faults),
+      changes_site_(play == Play::failover_to_other_site),
+      reads_standbys_(plays_failover_ || (broken == Broken::nothing && seed % 2 == 0)),
+      cluster_(chance(0.25) && !changes_site_),
       tempo_(0.3 + 3 * uniform()) {
-  members_ = broken_ == Broken::nothing && !plays_failover ? chance(0.5) : needs_members();
-  const int sites = chance(0.5) || breaks_reads() || plays_failover ? 1 : 2;
-  const int size = plays_failover                      ? 3 + static_cast<int>(random_() % 3)
+  members_ = broken_ == Broken::nothing && !plays_failover_ ? chance(0.5) : needs_members();
+  const int sites = (chance(0.5) || breaks_reads() || plays_failover_) && !changes_site_ ? 1 : 2;
+  const int size = plays_failover_                     ? 3 + static_cast<int>(random_() % 3)
                    : needs_members() || breaks_reads() ? 3 + static_cast<int>(random_() % 5)
                                                        : 1 + static_cast<int>(random_() % 7);
   hosts_.resize(static_cast<std::size_t>(size));
-  const bool mixed = chance(0.5) && !plays_failover;
+  const bool mixed = chance(0.5) && !plays_failover_;
   nothing_promised_ = chance(0.7);
   check_delay_ = chance(0.5) || broken_ == Broken::no_check_delay ? 1s : 100ms;
   for (int i = 0; i < size; ++i) {
@@ -30,7 +31,7 @@ Simulation::Simulation(std::uint64_t seed, Broken broken, bool plays_failover)
     host.lease = 3s + check_delay_;
     if (mixed) host.lease += std::chrono::milliseconds(random_() % 3000);
     rows_.push_back(make_node(i + 1, "n" + std::to_string(i + 1), "standby", host.site));
-    if (i == size - 1 && size > 2 && chance(plays_failover ? 0.4 : 0.1))
+    if (i == size - 1 && size > 2 && chance(plays_failover_ ? 0.4 : 0.1))
       rows_.back().type = "witness";
   }
   history_.push_back({0, rows_, 0});
@@ -218,6 +219,7 @@ bool Simulation::step() {
     }
   }
   if (what_.empty()) what_ = two_up();
+  if (what_.empty() && changes_site_) what_ = ignores_other_site();
   for (const auto& [site, i] : primary) {
     if (what_.empty()) what_ = older_timeline(i);
   }

@@ -53,15 +53,20 @@ class Simulation {
     // Of one history, as in version 2.6.
     nobody_overtaken,
     returns_without_looking,
+    // Of precedence between two sites.
+    served_not_told,
+    holder_not_told,
     // Of the staleness of standbys.
     nobody_answers_primary,
     staleness_stands_still,
     report_counts_for_ever
   };
 
-  // `plays_failover`: for run_failover() instead of run().
+  // The first is for run(), the others are for run_failover().
+  enum class Play { faults, failover, failover_to_other_site };
+
   explicit Simulation(std::uint64_t seed, Broken broken = Broken::nothing,
-                      bool plays_failover = false);
+                      Play play = Play::faults);
   ~Simulation() {
     for (std::size_t i = 0; i < hosts_.size(); ++i) crash(i);
   }
@@ -74,6 +79,7 @@ class Simulation {
   bool run_failover();
 
   std::size_t last_primary() const { return last_primary_; }
+  const Standing& standing(std::size_t i) const { return hosts_[i].lists.voted.standing; }
   long steps() const { return steps_; }
   long primaries() const { return primaries_; }
   long outlived() const { return outlived_; }
@@ -118,9 +124,11 @@ class Simulation {
     // In a simulation with members_: what its database holds, and which server it replicates from.
     std::size_t version = 0, upstream = 0;
     bool replicates = true;
-    std::string name;         // of primgr's configuration
-    Voter_Lists lists;        // what its state_directory holds
-    std::string site_served;  // its site when it was last Primary
+    std::string name;                      // of primgr's configuration
+    Voter_Lists lists;                     // what its state_directory holds
+    std::string site_served;               // its site when it was last Primary
+    std::optional<double> primary_since;   // none: it is not Primary
+    std::optional<std::size_t> served_on;  // the last timeline on which it was
     Time look_began{};
     bool look_forced = false, looking = false;
     std::uint64_t turn = 0;  // the one turn that is scheduled
@@ -235,6 +243,8 @@ class Simulation {
   void begin_failover();
   // How the commits that the Primary i lacks exceed the guarantee; empty: they do not.
   std::string lost_too_much(std::size_t i, const std::deque<Commit>& lost) const;
+  // Which node has just become Primary beside a better one of the other site; empty: none has.
+  std::string ignores_other_site();
 
   // In simulation_hosts.cpp.
 
@@ -378,6 +388,8 @@ class Simulation {
   std::mt19937_64 random_;
   const Broken broken_;
   const bool plays_failover_;
+  const bool changes_site_;    // the successor is in another site than the primary
+  double cut_until_ = 0;       // the last time at which a link was cut
   const bool reads_standbys_;  // the daemons see pg_stat_replication, so promotions can be void
   // Commit::primary_time when the old primary returned, if it could know of the promotion.
   std::optional<double> returned_at_;

@@ -1,0 +1,118 @@
+// The advice for a server that has a quorum, but leaves the state Primary to another node.
+
+#include <doctest/doctest.h>
+
+#include "cluster/guards/objections.hpp"
+#include "tests/nodes.hpp"
+
+TEST_SUITE_BEGIN("yielding");
+
+namespace {
+
+using Commands = std::vector<std::string>;
+
+Json change_ago(const char* from, const char* to, int seconds) {
+  return {{"from", from}, {"to", to}, {"agoSeconds", seconds}};
+}
+
+void yield_to(Nodes& nodes, int id, const char* other, Cause cause) {
+  nodes.at(id).update({{"reason", Reason(cause, other)},
+                       {"cause", std::string(to_string(cause))},
+                       {"yieldsTo", other}});
+}
+
+// n2 has been promoted in a site of its own.
+Nodes promotion_in_west() {
+  Nodes nodes;
+  nodes.promoted(2);
+  for (Json& document : nodes.documents) document["nodes"][1]["site"] = "west";
+  nodes.writes(2, "Unknown", 3);
+  nodes.at(2)["history"] = Json::array({change_ago("Standby", "Unknown", 100)});
+  nodes.at(2)["promotedAt"] = "0/3000000";
+  return nodes;
+}
+
+// It has taken over, and n1 is back with the vote of n3.
+Nodes east_has_returned() {
+  Nodes nodes = promotion_in_west();
+  nodes.writes(2, "Primary", 3);
+  nodes.at(2)["history"].push_back(change_ago("Unknown", "Primary", 99));
+  nodes.writes(1, "Unknown", 3);
+  nodes.at(1)["history"] = Json::array({change_ago("Primary", "Unknown", 200)});
+  yield_to(nodes, 1, "n2", Cause::superseded);
+  return nodes;
+}
+
+void stop_west(Nodes& nodes, int seconds_ago) {
+  nodes.down(2, "stopped");
+  nodes.at(2)["history"].push_back(change_ago("Primary", "Down", seconds_ago));
+}
+
+}  // namespace
+
+TEST_CASE("an old primary that yields is stopped, unless the operator prefers it") {
+  Nodes nodes = east_has_returned();
+  CHECK(nodes.steps() == Commands{"root@n1 primgr --repair stop", "root@n2 primgr --repair stop"});
+  stop_west(nodes, 20);
+  CHECK(nodes.steps() ==
+        Commands{"root@n1 primgr --repair stop", "root@n1 primgr --forget-timeline"});
+  nodes.gone(2);
+  CHECK(nodes.next().starts_with("Start the host of n2"));
+  CHECK(nodes.alternative() == "root@n1 primgr --forget-timeline");
+}
+
+TEST_CASE("an old primary without a quorum is not offered in place of the primary") {
+  Nodes nodes = east_has_returned();
+  nodes.at(1).update({{"reason", "it has no quorum"}, {"cause", nullptr}});
+  CHECK(nodes.steps() == Commands{"root@n1 primgr --repair stop"});
+}
+
+TEST_CASE("a node that yields may be stopped although a majority of its site names it") {
+  Nodes nodes = east_has_returned();
+  stop_west(nodes, 20);
+  const std::vector<Node_Status> told = nodes.told();
+  const Node n1{1, "n1", "default", "primary", true}, n3{3, "n3", "default", "standby", true};
+  const Evidence evidence{
+      .self = {.node = n1, .role = Server_Evidence::Role::writer, .rows = {n1, n3}},
+      .others = {{.node = n3, .role = Server_Evidence::Role::standby, .rows = {n1, n3}}}};
+  CHECK(find_contradiction(Cluster_View(told), {Repair::stop, told[0], told[1], ""}, evidence) ==
+        "");
+}
+
+TEST_CASE("a newer timeline that has been given up is forgotten first") {
+  Nodes nodes = east_has_returned();
+  SUBCASE("its primary has rejoined") {
+    nodes.follows(2, "n1");
+    nodes.at(2).update({{"timeline", 1}, {"nodes", nodes.at(1)["nodes"]}});
+    nodes.at(2)["history"].push_back(change_ago("Down", "Standby", 50));
+  }
+  SUBCASE("its primary was stopped while the other one still served") {
+    stop_west(nodes, 90);
+    nodes.at(1)["history"] = Json::array({change_ago("Primary", "Unknown", 80)});
+  }
+  CHECK(nodes.steps() == Commands{"root@n1 primgr --forget-timeline"});
+}
+
+TEST_CASE("a promotion beside the primary of another site is undone, unless it is preferred") {
+  Nodes nodes = promotion_in_west();
+  yield_to(nodes, 2, "n1", Cause::void_promotion);
+  nodes.at(2).update({{"overtaken", {"n2"}}, {"overtakenBy", "n1"}});
+  CHECK(nodes.steps() == Commands{"root@n2 primgr --repair stop", "root@n1 primgr --repair stop"});
+  nodes.down(1, "stopped");
+  nodes.at(1)["history"] = Json::array({change_ago("Primary", "Down", 20)});
+  CHECK(nodes.steps() ==
+        Commands{"root@n2 primgr --repair stop", "root@n2 primgr --forget-timeline"});
+  nodes.gone(1);
+  CHECK(nodes.next().starts_with("Bring n1 back"));
+  CHECK(nodes.alternative() == "root@n2 primgr --forget-timeline");
+}
+
+TEST_CASE("a promoted node that waits for an unreachable primary is waited for") {
+  Nodes nodes = promotion_in_west();
+  yield_to(nodes, 2, "n1", Cause::other_site);
+  nodes.at(2)["stateSeconds"] = 7;
+  nodes.gone(1);
+  CHECK(nodes.next().starts_with("Wait: n2 has been promoted, but n1 is still the primary"));
+}
+
+TEST_SUITE_END();
