@@ -140,8 +140,8 @@ constexpr const char* installation_options =
   -K, --keep FILE         do not change this file, but print the lines that it
                           needs. A path, or a name such as repmgr.conf. May be
                           repeated
-  -R, --remove            take primgr off this host. repmgr's settings stay, and
-                          so does automatic failover
+  -R, --remove            take primgr off this host, and turn automatic failover
+                          off. repmgr's other settings stay
   -N, --dry-run           only show the steps
   -j, --json              print the steps as JSON
 )";

@@ -1,7 +1,6 @@
 // --remove: takes primgr off this host. What repmgr needs stays.
 
 #include <algorithm>
-#include <map>
 
 #include "base/text.hpp"
 #include "config/repmgrd_times.hpp"
@@ -100,37 +99,29 @@ void note_hook(const Host& host, Plan& plan) {
       "primary now, as \"Remove the fence\" in the manual describes.");
 }
 
-std::string describe_short_timeouts(const Host& host, Time fault) {
-  if (host.row() && host.row()->type == "witness")
-    return "This witness needs the same timeouts as the other nodes.";
-  return "Without primgr's veto, a restart of the primary can now cause a failover" +
-         (fault < 1s ? ", however short it is" : " if it takes " + print_duration(fault)) +
-         ", and clients may continue to commit on the old primary.";
-}
-
-// Only the veto has made the timeouts of --outage safe. The values before them are not known.
-void note_short_timeouts(const Host& host, Plan& plan) {
+// Without the votes, a promoted standby is a second writer beside a primary that returns. And only
+// the veto has made the timeouts of --outage safe. The values before them are not known.
+void turn_failover_off(const Host& host, Plan& plan) {
   const Repmgr_Conf& conf = host.repmgr.conf;
+  if (conf.value("failover") != "automatic") return;
+  plan.begin("failover-settings");
+  if (plan.set_repmgr_keys("Turn automatic failover off", {{"failover", "manual"}})) {
+    plan.note(
+        "To turn automatic failover on again, also after a new --setup, set failover = automatic "
+        "in " +
+        conf.files.at("failover") + " and restart repmgrd.");
+  }
   const Repmgrd_Times times = read_times(conf.settings), defaults;
-  if (conf.value("failover") != "automatic" || times.shortest_fault() >= defaults.shortest_fault())
-    return;
-  std::map<std::string, Strings> lines;  // by file
+  if (times.shortest_fault() >= defaults.shortest_fault()) return;
+  std::vector<std::pair<std::string, std::string>> settings;
   const auto restore = [&](const std::string& key, int present, int usual) {
-    if (present != usual) lines[conf.files.at(key)].push_back(key + " = " + std::to_string(usual));
+    if (present != usual) settings.emplace_back(key, std::to_string(usual));
   };
   restore("reconnect_attempts", times.attempts, defaults.attempts);
   restore("reconnect_interval", times.interval, defaults.interval);
   restore("monitor_interval_secs", times.monitor, defaults.monitor);
-  for (const auto& [file, settings] : lines) {
-    Task task{.description = describe_short_timeouts(host, times.shortest_fault()) +
-                             " Set these lines, which restore repmgr's default timeouts, and "
-                             "restart repmgrd.",
-              .file = file,
-              .lines = settings};
-    if (host.repmgrd.unit.exists && !host.repmgrd.is_stray)
-      task.commands = {{"root", quote_command({"systemctl", "restart", host.repmgrd.unit.name})}};
-    plan.add(std::move(task));
-  }
+  plan.begin("outage");
+  plan.set_repmgr_keys("Restore repmgr's default timeouts", settings);
 }
 
 void note_what_is_left(const Host& host, Plan& plan) {
@@ -152,11 +143,11 @@ void note_what_stays(const Host& host, Plan& plan) {
                  host,
                  "DROP SCHEMA IF EXISTS primgr CASCADE; DROP OWNED BY primgr; DROP ROLE primgr")}});
   }
-  plan.note("These changes for repmgr stay in place: the settings in " + host.repmgr.conf_path +
-            " (including automatic failover), the timeouts in repmgr.nodes, the repmgrd service, "
-            "the rule in /etc/sudoers.d/repmgr, "
-            "wal_keep_size, synchronous_standby_names, and the postgresql.conf for pg_rewind in "
-            "the data directory.");
+  plan.note(
+      "These changes for repmgr stay in place: the other settings in " + host.repmgr.conf_path +
+      ", the timeouts in repmgr.nodes, the repmgrd service, the rule in /etc/sudoers.d/repmgr, "
+      "wal_keep_size, synchronous_standby_names, and the postgresql.conf for pg_rewind in "
+      "the data directory.");
 }
 
 void remove_follow_fallback(const Host& host, Plan& plan) {
@@ -185,15 +176,15 @@ void remove_managed_node(const Host& host, Plan& plan) {
   plan.begin("saved-nodes");
   plan.add(Action{
       "Remove the saved addresses of the nodes", {}, Remove_Path{saved_nodes_path(host.agent)}});
+  turn_failover_off(host, plan);
   plan.begin(host.loss_limit() ? "max-loss" : "validation-command");
   plan_veto_removal(host, plan);
   remove_follow_fallback(host, plan);
   plan.begin("event-command");
   remove_event_command(host, plan);
-  // repmgrd would run the program that is about to be removed.
-  if (plan.is_due(Follow_Up::restart_repmgrd) && host.repmgrd.pid) {
-    plan.restart_repmgrd(host.repmgrd.unit.exists && !host.repmgrd.is_stray);
-  }
+  // repmgrd would still fail over, and run the program that is about to be removed.
+  if (!host.repmgrd.unit.exists || host.repmgrd.is_stray) plan.reload_repmgrd();
+  if (plan.is_due(Follow_Up::restart_repmgrd) && host.repmgrd.pid) plan.restart_repmgrd(true);
   plan.begin("service");
   remove_service(host, plan);
   plan.begin("peer-rule");
@@ -215,7 +206,6 @@ void plan_removal(const Host& host, Plan& plan) {
   }
   plan.begin("removal");
   note_hook(host, plan);
-  if (!host.installs_health_check) note_short_timeouts(host, plan);
   note_what_is_left(host, plan);
   if (!host.installs_health_check) note_what_stays(host, plan);
   if (!host.agent.other_units.empty())

@@ -72,7 +72,10 @@ move_to_package() {
   for node in "${nodes[@]}"; do must "$node" root 'apt-get install ./primgr_*.deb && primgr --setup'; done
 }
 
+watches_primary() { [[ $(sql "$1" 'SELECT repmgr.repmgrd_is_running() AND repmgr.get_upstream_last_seen() BETWEEN 0 AND 1' "$repmgr_database") == t ]]; }
+
 remove() {
+  local node
   instead=([n1]=$old_primary [n2]=$primary [10.0.0.2]=$(address_of "$primary"))
   route_without_primgr
   if is_managed; then
@@ -88,7 +91,14 @@ remove() {
   expect_no_errors
   must lb root "psql -X -h lb -p 5001 -U app -d postgres -c 'SELECT 1'"
   count_commits
-  step 'repmgrd still fails over'
+  if is_managed; then
+    step 'the failover is turned on again'
+    for node in "${nodes[@]}"; do
+      must "$node" root "grep \"^failover = 'manual'\" $conf && printf '%s\\n' failover=automatic reconnect_interval=1 >>$conf && systemctl restart repmgrd"
+    done
+    for node in "${standbys[@]}"; do await "repmgrd on $node watches the primary" watches_primary "$node"; done
+  fi
+  step 'repmgrd fails over'
   lab/lab kill "$primary"
   await 'a standby is promoted' has_promoted_standby
 }

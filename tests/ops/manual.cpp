@@ -110,8 +110,7 @@ TEST_CASE("doc/requirements.md says of each file whether --remove undoes the cha
     };
     CAPTURE(action.requirement);
     const bool is_undone = std::ranges::any_of(removal.actions(), undoes);
-    CHECK(documented_row(action.requirement).removal ==
-          std::string(is_undone ? "removes it" : "leaves it"));
+    CHECK((documented_row(action.requirement).removal != "leaves it") == is_undone);
   }
 }
 

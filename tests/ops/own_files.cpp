@@ -235,36 +235,32 @@ TEST_CASE("only a script's commands pass for the fallback of follow_command") {
   CHECK_FALSE(is_accepted("/opt/file /etc/repmgr.conf %n", ""));
 }
 
-TEST_CASE("the removal warns of timeouts that only the veto made safe, and prints the defaults") {
+TEST_CASE("the removal turns the failover off before the veto goes, and restores short timeouts") {
   Example_Host example(2);
-  example.complete_setup();
-  CHECK(count(example.print_removal().tasks, "default timeouts") == 0);
   example.inputs.outage = 2min;
   example.complete_setup();
-  CHECK(count(example.print_removal().tasks, "default timeouts") == 0);
+  CHECK(count(example.print_removal().actions, "failover = 'manual'") == 1);
+  CHECK(count(example.print_removal().actions, "reconnect_attempts") == 0);
   example.inputs.outage = 15s;
   example.complete_setup();
-  const std::string tasks = example.print_removal().tasks;
-  for (const char* part :
-       {"a restart of the primary can now cause a failover if it takes 2s",
-        "    /etc/repmgr.conf:\n      reconnect_attempts = 6\n      reconnect_interval = 10\n"
-        "      monitor_interval_secs = 2\n    root@n2# systemctl restart repmgrd\n"}) {
-    CHECK_MESSAGE(count(tasks, part) == 1, tasks);
+  const Printed_Plan plan = example.print_removal();
+  std::size_t at = 0;
+  for (const char* step :
+       {"failover = 'manual'", "reconnect_attempts = '6'", "reconnect_interval = '10'",
+        "monitor_interval_secs = '2'", "failover_validation_command", "restart repmgrd"}) {
+    at = plan.actions.find(step, at);
+    REQUIRE_MESSAGE(at != std::string::npos, step, plan.actions);
   }
+  CHECK(count(plan.remarks, "set failover = automatic in /etc/repmgr.conf") == 1);
 
-  SUBCASE("a key is in an included file") {
-    example.host.repmgr.conf.files["reconnect_attempts"] = "/etc/a.conf";
-    CHECK(count(example.print_removal().tasks, "/etc/a.conf:\n      reconnect_attempts = 6\n") ==
-          1);
-  }
-  SUBCASE("a witness promotes nobody") {
-    example.make_witness();
-    CHECK(count(example.print_removal().tasks, "cause a failover") == 0);
-    CHECK(count(example.print_removal().tasks, "reconnect_attempts = 6") == 1);
+  SUBCASE("no service manages repmgrd") {
+    example.host.repmgrd.is_stray = true;
+    CHECK(count(example.print_removal().actions, "kill -HUP") == 1);
   }
   SUBCASE("failover is manual") {
     example.set_repmgr_key("failover", "manual");
-    CHECK(count(example.print_removal().tasks, "default timeouts") == 0);
+    CHECK(count(example.print_removal().actions, "reconnect_attempts") == 0);
+    CHECK(count(example.print_removal().remarks, "automatic") == 0);
   }
 }
 
