@@ -24,9 +24,12 @@ struct Write_Routes {
   bool may_reach_primary = false;
 };
 
+bool has_settled_primary(const Cluster_View& view) {
+  return view.primary && view.primary->answered && view.primary->time_in_state >= time_to_route;
+}
+
+// REQUIRES: has_settled_primary().
 Write_Routes find_write_routes(const Cluster_View& view) {
-  if (!view.primary || !view.primary->answered || view.primary->time_in_state < time_to_route)
-    return {};
   const Node_Status& primary = *view.primary;
   Write_Routes routes;
   // To the primary, a section that rejects its 200 looks like one for reads, and one that accepts
@@ -83,11 +86,35 @@ bool has_recent_check(const Node_Status& node) {
   return std::ranges::any_of(node.balancers, &Load_Balancer::is_recent);
 }
 
+// Empty unless sections for writes have reported to the primary's electorate, and all have stopped.
+Advices start_load_balancer(const Cluster_View& view) {
+  const Node_Status& primary = *view.primary;
+  std::optional<Time> silence;
+  for (const Node_Status& node : view.all) {
+    if (!have_same_voters(view.all, primary, node)) continue;
+    // Its checks may be further apart than time_to_route.
+    const auto checks_writes = [](const Load_Balancer& check) {
+      return check.state && check.for_writes && check.is_recent();
+    };
+    if (std::ranges::any_of(node.balancers, checks_writes)) return {};
+    if (const std::optional<Time>& time = node.writes_reported)
+      silence = std::min(silence.value_or(*time), *time);
+  }
+  if (!silence || *silence < time_to_route) return {};
+  return {Advice(Repair::by_hand, primary,
+                 "Start HAProxy, or repair the network to it: its checks for writes ended {value} "
+                 "ago, so clients cannot reach {node} through it. If you have removed it on "
+                 "purpose, restart primgr on one node at a time, or wait for an hour.")
+              .with_value(describe_duration(*silence))};
+}
+
 }  // namespace
 
 Advices writes_are_not_routed(const Cluster_View& view) {
+  if (!has_settled_primary(view)) return {};
   const Write_Routes routes = find_write_routes(view);
-  if (routes.may_reach_primary || routes.failing.empty()) return {};
+  if (routes.may_reach_primary) return {};
+  if (routes.failing.empty()) return start_load_balancer(view);
   const Node_Status* best = view.best_standby();
   if (!best || has_recent_check(*view.primary)) return check_routes(view, routes);
   return {{has_recent_check(*best) ? Repair::switchover : Repair::by_hand, *best, *view.primary,
@@ -97,7 +124,7 @@ Advices writes_are_not_routed(const Cluster_View& view) {
 }
 
 Advices one_route_fails(const Cluster_View& view) {
-  return check_routes(view, find_write_routes(view));
+  return has_settled_primary(view) ? check_routes(view, find_write_routes(view)) : Advices();
 }
 
 }  // namespace primgr::situations

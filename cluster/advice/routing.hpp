@@ -7,9 +7,10 @@
 
 namespace primgr::situations {
 
-// A load balancer reports that it has no server for writes, and no other one may have one.
+// A load balancer reports that it has no server for writes, or those that had one have stopped; and
+// no other one may have one.
 Advices writes_are_not_routed(const Cluster_View& view);
-// The same, whatever the other load balancers do.
+// A load balancer reports that it has no server for writes, whatever the other ones do.
 Advices one_route_fails(const Cluster_View& view);
 
 }  // namespace primgr::situations

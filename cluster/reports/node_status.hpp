@@ -39,6 +39,9 @@ struct Conf_Notes {
   bool has_fallback_around_script = false;
   // build_timeouts_command() is right for this file, whose path is not from repmgr.nodes.
   bool has_plain_conninfo = false;
+
+  // Whether repmgrd asks primgr before it promotes.
+  bool has_veto() const { return times.asks_primgr || max_loss; }
 };
 
 // The last `primgr --repair` on its host, if that has failed recently.
@@ -107,6 +110,8 @@ struct Node_Status : Report {
   // Since the last check of any load balancer, listed or not; `uptime` if there was none. None: the
   // node is of an older version.
   std::optional<Time> unchecked;
+  // Since a load balancer last reported a section for writes. None: not within the last hour.
+  std::optional<Time> writes_reported;
   std::string state_file, state_directory, consensus, version;
   std::size_t most_connections = 0;
   std::string role;       // as which primgr logs in to the server

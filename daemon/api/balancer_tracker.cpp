@@ -47,6 +47,9 @@ std::optional<Load_Balancer> Load_Balancers::checked(const Request& check, Check
   std::optional<Load_Balancer> changed;
   if (state && take_state(entry, std::move(*state), now)) changed = entry;
   entry.last_check = now;
+  const bool has_had_writes = last_write_report_ > now - kept;
+  if (entry.state && entry.for_writes && (has_had_writes || counts(entry, now)))
+    last_write_report_ = now;
   if (has_dropped) changed.emplace(entry).dropped = {Time::zero()};
   return has_dropped || counts(entry, now) ? changed : std::nullopt;
 }
@@ -156,6 +159,12 @@ std::vector<Load_Balancer> Load_Balancers::list(Time now) const {
 std::optional<Time> Load_Balancers::last_check() const {
   const Mutex_Lock lock(mutex_);
   return last_check_;
+}
+
+std::optional<Time> Load_Balancers::time_since_write_report(Time now) const {
+  const Mutex_Lock lock(mutex_);
+  if (!last_write_report_ || now - *last_write_report_ >= kept) return std::nullopt;
+  return std::max<Time>(now - *last_write_report_, 0s);
 }
 
 }  // namespace primgr

@@ -17,6 +17,8 @@
 //   history.
 // - With a single check, he keeps --status from saying for some seconds that no load balancer
 //   checks.
+// - He can pose as a section for writes, and stop. A cluster without a load balancer is then
+//   DEGRADED for an hour.
 //
 // What a client says that waits no longer is old, and does not count (Request::abandoned): HAProxy
 // gives a check up after its timeout, and this process may have been stopped meanwhile.
@@ -61,6 +63,10 @@ class Load_Balancers {
   // The time of the last check, also of a client that is not listed yet. None: there was none.
   std::optional<Time> last_check() const;
 
+  // The time since a section for writes last reported its state. Once one has been listed, the
+  // first check of any other counts, as after a restart of HAProxy. None: not within the last hour.
+  std::optional<Time> time_since_write_report(Time now) const;
+
  private:
   // The address; and the names of the balancer and the server, or the request if there are none.
   using Key = std::pair<std::string, std::string>;
@@ -84,6 +90,7 @@ class Load_Balancers {
   mutable Mutex mutex_;
   std::map<Key, Entry> entries_ GUARDED_BY(mutex_);
   std::optional<Time> last_check_ GUARDED_BY(mutex_);
+  std::optional<Time> last_write_report_ GUARDED_BY(mutex_);
 };
 
 }  // namespace primgr
