@@ -26,8 +26,8 @@ using Result = Validation::Result;
 constexpr unsigned longest_seconds = 30;
 constexpr Time validation_interval = 200ms;
 
-// Empty: the daemon cannot be asked. It also logs a veto of --max-loss, and raises its metric, when
-// it assesses the cluster.
+// Empty: the daemon cannot be asked. It also logs a veto for a loss, and raises its metric, when it
+// assesses the cluster.
 std::vector<Node_Status> ask_for_reports(const Config& config, std::string& problem) try {
   Cluster_Request request = cluster_request(config);
   request.limit = 5s;
@@ -41,13 +41,14 @@ std::vector<Node_Status> ask_for_reports(const Config& config, std::string& prob
 
 // Only the daemons know how far the primary had come. `problem`: why there are no reports. Throws
 // std::runtime_error.
-std::string judge_loss(const ops::Host& host, Lsn limit, const std::vector<Node_Status>& reports,
-                       const std::string& problem) {
+std::string judge_loss(const ops::Host& host, const Loss_Limit& limit,
+                       const std::vector<Node_Status>& reports, const std::string& problem) {
   const Node_Status* own = find_status(reports, host.name());
-  if (limit > 0 && !own)
+  if (!limit && !(own && own->is_standby())) return {};
+  if (limit > 0U && !own)
     throw std::runtime_error(problem.empty() ? "primgr does not report this node" : problem);
   Wal_Account account = own ? reported_account(reports, *own) : Wal_Account();
-  if (limit == 0) account = ops::gather_account(host, account.primary, reports);
+  if (limit == 0U) account = ops::gather_account(host, account, reports);
   const Standby_Wal* self = account.find(host.name());
   if (!self) throw std::runtime_error("this node is no running standby");
   return find_veto(limit, account, *self);
@@ -71,8 +72,8 @@ Validation judge_once(const ops::Host& host, const Loss_Limit& limit, Election_J
   const Election_Evidence evidence =
       ops::gather_election(host, ask_for_reports(host.agent.config, problem));
   Validation validation = judge.judge(evidence, boottime());
-  if (validation.result != Result::approved || !limit) return validation;
-  std::string veto = judge_loss(host, *limit, evidence.reports, problem);
+  if (validation.result != Result::approved) return validation;
+  std::string veto = judge_loss(host, limit, evidence.reports, problem);
   if (veto.empty()) return validation;
   return {.result = Result::vetoed,
           .reason = std::move(veto),

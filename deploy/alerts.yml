@@ -266,7 +266,7 @@ groups:
           runbook: /usr/share/doc/primgr/doc/runbook.md#a-failover-is-vetoed
           summary: primgr vetoes a failover{{ with $labels.cluster }} in cluster {{ . }}{{ end }}
           description: >-
-            The promotion would lose more than `--max-loss` allows, so clients cannot write until you act. `primgr
+            The promotion would lose too many commits, so clients cannot write until you act. `primgr
             --status` on a database host shows the amount. Bring the old primary back, or accept the loss with
             `primgr --repair promote --yes`.
 

@@ -98,10 +98,8 @@ std::string_view describe_failover_after_stop(const Promotion& promotion,
     return "Stop PostgreSQL on {node} in immediate mode. Do not wait for repmgrd, but promote a "
            "standby with the command that primgr --status then shows.";
   }
-  if (!standby.conf.max_loss)
-    return "Stop PostgreSQL on {node} in immediate mode. repmgrd can then promote a standby.";
   return "Stop PostgreSQL on {node} in immediate mode. repmgrd can then promote a standby, unless "
-         "that has come to lose more than --max-loss allows.";
+         "that has come to lack too many commits.";
 }
 
 bool renews_vote_unreached(const Node_Status& primary, const Node_Status& voter) {
@@ -132,7 +130,7 @@ Advices lift_veto(const Cluster_View& view, const Node_Status& winner) {
 
 // What --validate-failover finds on the winner while view.last has no quorum, as a sentence. Empty:
 // no veto stands or is about to begin, or its end would change nothing, because of another
-// promotion, a pause or --max-loss.
+// promotion, a pause or a veto for the loss.
 std::string describe_veto_for_last_primary(const Cluster_View& view) {
   if (!view.last || !view.primaries.empty() || !view.promotion.veto.empty()) return {};
   const auto takes_over = [&](const Node_Status& node) {

@@ -1,4 +1,4 @@
-// The promise of --max-loss: a failover is vetoed, or the nodes could not keep the promise.
+// The limits on data loss: a promotion would exceed one, or the nodes could not keep --max-loss.
 
 #include <algorithm>
 #include <functional>
@@ -57,6 +57,17 @@ Advices commits_do_not_wait(const Cluster_View& view) {
 
 }  // namespace
 
+Advice with_consent_if_needed(const Cluster_View& view, Advice promote) {
+  const Node_Status& standby = *promote.on;
+  if (find_excessive_loss(view.all, standby).empty() && !standby.is_vetoed_for(Veto_Cause::loss))
+    return promote;
+  const Wal_Account account = reported_account(view.all, standby);
+  promote.with_yes = true;
+  return std::move(promote)
+      .with_value(describe_lacking_wal(account, *account.find(standby.row.name)))
+      .with_warning("Acknowledged commits can be lost: {value}.");
+}
+
 Advices failover_is_vetoed(const Cluster_View& view, const Advices& start,
                            const Node_Status& best) {
   const Node_Status& last = *view.last;
@@ -74,6 +85,8 @@ Advices failover_is_vetoed(const Cluster_View& view, const Advices& start,
                         .with_warning("{other} must then not be started before it has rejoined.")},
                    "If {node} can be started", start);
   }
+  // Its return would not bring the missing WAL back.
+  if (last.is_standby() || &last == view.lacks_wal) return {};
   Advice recover(Repair::by_hand, last,
                  "primgr vetoes the failover: {value}. Start the host of {node}, the last primary, "
                  "or repair the network to it.");
@@ -82,13 +95,8 @@ Advices failover_is_vetoed(const Cluster_View& view, const Advices& start,
     recover.why = "primgr vetoes the failover: {value}. Bring PostgreSQL on {node} back.";
   }
   recover.value = find_reported_veto(view.all, best);
-  const Wal_Account account = reported_account(view.all, best);
-  Advice accept = Advice(Repair::promote, best, last,
-                         "Promote {node}. {other} must then not be started before it has rejoined.")
-                      .with_value(describe_lacking_wal(account, *account.find(best.row.name)))
-                      .with_warning("Acknowledged commits can be lost: {value}.");
-  accept.with_yes = true;
-  return or_else({recover}, "Only if that loss is acceptable", {accept});
+  return or_else({recover}, "Only if that loss is acceptable",
+                 {with_consent_if_needed(view, {Repair::promote, best, last, promote_instead})});
 }
 
 Advices loss_limit_is_not_kept(const Cluster_View& view) {

@@ -137,6 +137,24 @@ bool is_proven_lossless(const Cluster_View& view, const Node_Status& standby) {
          find_gap_in_proof(account, *account.find(standby.row.name)).empty();
 }
 
+Advice start_host_of(const Node_Status& last) {
+  return {Repair::by_hand, last,
+          "Start the host of {node}, the last primary, or repair the network to it."};
+}
+
+// Says what the awaited promotion is known to lose, and how to prevent that.
+Advices with_known_loss(const Cluster_View& view, Advice wait, const Advices& start) {
+  const Node_Status &winner = *wait.on, &last = *view.last;
+  const Wal_Account account = reported_account(view.all, winner);
+  const Standby_Wal& wal = *account.find(winner.row.name);
+  if (!lacks_commits(account, wal) || is_proven_lossless(view, winner)) return {wait};
+  wait.remark = describe_lacking_wal(account, wal) + ".";
+  wait.warning = "The commits in that WAL are lost when {node} is promoted.";
+  constexpr std::string_view to_keep = "To keep those commits, before that promotion";
+  if (!last.answered) return or_else({wait}, to_keep, {start_host_of(last)});
+  return or_else({wait}, to_keep, !start.empty() && start.front().on == &last ? start : Advices());
+}
+
 Advices no_standby_runs(const Cluster_View& view, Advices start) {
   if (start.empty()) {
     return {{Repair::by_hand, *view.last,
@@ -190,6 +208,7 @@ Advices start_or_promote(const Cluster_View& view, const Advices& start, const N
                       "standby, so repmgrd holds no election.")
                    .with_warning("If {node} was restored, its commits since the backup are lost.")};
   }
+  promote = {with_consent_if_needed(view, promote.front())};
 
   constexpr std::string_view if_no_partition =
       "If it cannot start, and no primary is running behind a network partition";
@@ -204,11 +223,9 @@ Advices start_or_promote(const Cluster_View& view, const Advices& start, const N
         may_run ? if_no_partition : "If its log says that WAL is missing", promote);
   }
   // A standby that has never streamed has just booted, and the primary's host may boot next.
-  if (!last.is_standby() && (may_run || !best.streamed)) {
-    return or_else({{Repair::by_hand, last,
-                     "Start the host of {node}, the last primary, or repair the network to it."}},
-                   if_gone_for_good, promote);
-  }
+  const bool may_bring_wal = !last.answered && promote.front().with_yes;
+  if (!last.is_standby() && (may_run || !best.streamed || may_bring_wal))
+    return or_else({start_host_of(last)}, if_gone_for_good, promote);
   // The last primary may be a standby because it has been replaced.
   if (const Node_Status* other = last.is_standby() ? find_possible_successor(view) : nullptr) {
     return or_else({{Repair::by_hand, *other, last,
@@ -226,7 +243,8 @@ Advices replace_or_start(const Cluster_View& view, const Advices& start) {
   if (Advices vetoed = failover_is_vetoed(view, start, *best); !vetoed.empty()) return vetoed;
   if (Advices kept = start_or_overrule_veto(view, start, *best); !kept.empty()) return kept;
   const Advices wait = await_repmgrd(view);
-  return wait.empty() || is_overdue(wait) ? start_or_promote(view, start, *best, wait) : wait;
+  if (wait.empty() || is_overdue(wait)) return start_or_promote(view, start, *best, wait);
+  return with_known_loss(view, wait.front(), start);
 }
 
 // Whether the voter follows the writer, but may have granted another lease within `time`: before
@@ -314,8 +332,8 @@ Advices failover_under_way(const Cluster_View& view) {
         {Repair::wait, *view.starting, "Wait: PostgreSQL on {node} is starting."})};
     const Node_Status* best = is_overdue(wait) ? view.best_standby() : nullptr;
     if (!best || !view.last) return wait;
-    return or_else(wait, if_clients_cannot_wait,
-                   {{Repair::promote, *best, *view.last, promote_instead}});
+    const Advice promote(Repair::promote, *best, *view.last, promote_instead);
+    return or_else(wait, if_clients_cannot_wait, {with_consent_if_needed(view, promote)});
   }
   const Node_Status* last = view.last;
   if (last && last->server == Server::stopping && !last->hangs() && last != view.lacks_wal &&

@@ -119,8 +119,10 @@ Advices commits_would_wait(const Cluster_View& view);
 Advices missing_prerequisite(const Cluster_View& view);
 Advices repmgrd_is_waking(const Cluster_View& view);
 
-// ---- loss_promise.cpp: --max-loss
+// ---- loss_promise.cpp: the limits on data loss
 
+// Gives a promotion --yes and the amount, if it would lose more than is allowed.
+Advice with_consent_if_needed(const Cluster_View& view, Advice promote);
 // `start`: the step that brings a server back; empty: there is none. REQUIRES: no server accepts
 // writes, and there is a view.last.
 Advices failover_is_vetoed(const Cluster_View& view, const Advices& start, const Node_Status& best);

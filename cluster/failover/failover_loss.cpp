@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.hpp"
+#include "cluster/reports/leases.hpp"
 #include "cluster/reports/promotion_times.hpp"
 #include "node/rules/voting.hpp"
 
@@ -73,6 +74,7 @@ Primary_Wal last_report_of(const std::vector<Node_Status>& nodes, const std::str
   const Node_Status* status = find_status(nodes, name);
   primary.is_current = status && last->age <= time_since_running(nodes, *status) + usual_delay &&
                        !may_have_run_unseen(nodes, *status, last->age);
+  if (status && status->last_position >= primary.end) primary.transactions = status->transactions;
   if (last->commit_wait) {
     primary.waited_for = parse_synchronous(last->commit_wait->standby_names);
     primary.waited_since = last->commit_wait->since;
@@ -82,7 +84,8 @@ Primary_Wal last_report_of(const std::vector<Node_Status>& nodes, const std::str
 
 // ---- the standbys
 
-Standby_Wal reported_wal(const std::vector<Node_Status>& nodes, const Node_Status& standby) {
+Standby_Wal reported_wal(const std::vector<Node_Status>& nodes, const Node_Status& standby,
+                         Time longest_age) {
   const auto upstream = std::ranges::find(nodes, standby.row.upstream,
                                           [](const Node_Status& node) { return node.row.id; });
   return {.name = standby.row.name,
@@ -92,7 +95,8 @@ Standby_Wal reported_wal(const std::vector<Node_Status>& nodes, const Node_Statu
           .is_cascading = upstream != nodes.end() && upstream->is_standby(),
           .timeline = standby.replication.timeline.value_or(0),
           .priority = standby.row.priority,
-          .id = standby.row.id};
+          .id = standby.row.id,
+          .freshness = {standby.lag.stale, longest_age, standby.transactions}};
 }
 
 const Attached_Standby* find_attached(const Node_Status& primary, const std::string& name) {
@@ -172,25 +176,27 @@ std::string describe_late_loss(const Node_Status& old, const Node_Status& primar
 
 Wal_Account reported_account(const std::vector<Node_Status>& nodes, const Node_Status& judge) {
   Wal_Account account{last_report_of(nodes, judge.primary), {}, synchronous_of(judge)};
+  const Node_Status* primary = find_status(nodes, judge.primary);
+  const Time longest_age = default_read_delay(wait_for_leases(nodes, primary ? *primary : judge));
   for (const Node_Status& node : nodes) {
-    if (node.is_standby()) account.standbys.push_back(reported_wal(nodes, node));
+    if (node.is_standby()) account.standbys.push_back(reported_wal(nodes, node, longest_age));
     // The settings of roles and databases are replicated.
     if (!node.is_witness() && account.primary.opted_out.empty())
       account.primary.opted_out = node.notes.opted_out;
   }
-  const Node_Status* primary = find_status(nodes, judge.primary);
   if (primary && primary->writes()) assume_failure_now(nodes, *primary, account);
   return account;
 }
 
+std::string find_excessive_loss(const std::vector<Node_Status>& nodes,
+                                const Node_Status& candidate) {
+  const Wal_Account account = reported_account(nodes, candidate);
+  return find_veto(candidate.conf.max_loss, account, *account.find(candidate.row.name));
+}
+
 std::string find_reported_veto(const std::vector<Node_Status>& nodes,
                                const Node_Status& candidate) {
-  const Loss_Limit& limit = candidate.conf.max_loss;
-  std::string veto;
-  if (limit) {
-    const Wal_Account account = reported_account(nodes, candidate);
-    veto = find_veto(*limit, account, *account.find(candidate.row.name));
-  }
+  const std::string veto = candidate.conf.has_veto() ? find_excessive_loss(nodes, candidate) : "";
   return veto.empty() && candidate.is_vetoed_for(Veto_Cause::loss) ? candidate.veto->reason : veto;
 }
 

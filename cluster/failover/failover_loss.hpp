@@ -17,8 +17,13 @@ namespace primgr {
 // its upstream.
 Wal_Account reported_account(const std::vector<Node_Status>& nodes, const Node_Status& judge);
 
-// find_veto() for that account, under the candidate's own limit; or else the veto that stands there
-// by what the servers have shown. REQUIRES: it is a standby.
+// find_veto() for that account, under the candidate's own limit: why `--repair promote` would need
+// consent. REQUIRES: it is a standby.
+std::string find_excessive_loss(const std::vector<Node_Status>& nodes,
+                                const Node_Status& candidate);
+
+// The same, if the candidate's repmgrd asks primgr; or else the veto that stands there by what the
+// servers have shown. REQUIRES: it is a standby.
 std::string find_reported_veto(const std::vector<Node_Status>& nodes, const Node_Status& candidate);
 
 // The smallest --max-loss of any node that has data.

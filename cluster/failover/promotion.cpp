@@ -206,6 +206,12 @@ bool have_elections_ended(const std::vector<Node_Status>& nodes, const Node& pri
                              with_limits_of(primary, chosen.conf.times).longest_failover();
 }
 
+bool lacks_more_than_size_limit(const std::vector<Node_Status>& nodes, const Node_Status& standby) {
+  const Loss_Limit& limit = standby.conf.max_loss;
+  const Wal_Account account = reported_account(nodes, standby);
+  return limit > 0U && find_lacking_wal(account, *account.find(standby.row.name)) > limit;
+}
+
 // What keeps repmgrd from promoting the winner of its election.
 std::optional<Promotion_Obstacle> find_election_obstacle(const std::vector<Node_Status>& nodes,
                                                          const Node& primary,
@@ -293,10 +299,10 @@ Promotion foresee_promotion(const std::vector<Node_Status>& nodes, const Node& p
     if (has_failed(nodes, primary)) {
       promotion.veto = veto;
       promotion.obstacle = {Kind::is_vetoed, promotion.by};
-    } else if (chosen.conf.max_loss == 0U) {
-      promotion.obstacle = {Kind::would_be_vetoed, veto};
-    } else {
+    } else if (lacks_more_than_size_limit(nodes, chosen)) {
       promotion.obstacle = {Kind::lacks_too_much, promotion.by};
+    } else {
+      promotion.obstacle = {Kind::would_be_vetoed, veto};
     }
     return promotion;
   }

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/text.hpp"
-#include "config/loss_limit.hpp"
 
 namespace primgr {
 
@@ -11,6 +10,17 @@ namespace {
 
 std::string describe_wal(Lsn bytes) {
   return describe_size(static_cast<double>(bytes));
+}
+
+std::string veto_for_staleness(const Wal_Account& account, const Standby_Wal& candidate) {
+  if (!is_too_stale(account, candidate)) return {};
+  const Freshness& freshness = candidate.freshness;
+  const std::string lack = candidate.name + " lacks " +
+                           describe_wal(find_lacking_wal(account, candidate).value_or(0)) +
+                           " of WAL, and ";
+  if (!freshness.age) return lack + "the age of its data is not known";
+  return lack + "its data is " + describe_duration(*freshness.age) + " old, more than " +
+         describe_duration(freshness.longest_age);
 }
 
 std::string veto_for_size(Lsn limit, const Wal_Account& account, const Standby_Wal& candidate) {
@@ -53,10 +63,14 @@ std::string veto_for_zero(const Wal_Account& account, const Standby_Wal& candida
 
 }  // namespace
 
-std::string find_veto(Lsn limit, const Wal_Account& account, const Standby_Wal& candidate) {
-  const std::string veto =
-      limit > 0 ? veto_for_size(limit, account, candidate) : veto_for_zero(account, candidate);
-  return veto.empty() ? "" : veto + ", and --max-loss is " + print_loss_limit(limit);
+std::string find_veto(const Loss_Limit& limit, const Wal_Account& account,
+                      const Standby_Wal& candidate) {
+  if (limit) {
+    const std::string veto =
+        *limit > 0 ? veto_for_size(*limit, account, candidate) : veto_for_zero(account, candidate);
+    if (!veto.empty()) return veto + ", and --max-loss is " + print_loss_limit(limit);
+  }
+  return veto_for_staleness(account, candidate);
 }
 
 std::string find_gap_in_proof(const Wal_Account& account, const Standby_Wal& candidate) {

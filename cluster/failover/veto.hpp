@@ -1,15 +1,19 @@
-// Whether a promotion would lose more than --max-loss allows. Pure functions, which prove/loss.cpp
-// model-checks.
+// Whether a promotion would lose more than is allowed, by default or by --max-loss. Pure functions,
+// which prove/loss.cpp model-checks.
 
 #pragma once
 
 #include <string>
 
 #include "cluster/failover/wal_account.hpp"
+#include "config/loss_limit.hpp"
 
 namespace primgr {
 
 // Why the candidate must not be promoted, as a clause; empty: it may be.
+//
+// With any limit or none, it must not be too stale (is_too_stale()). That rule needs a known lack,
+// so without a limit, ignorance approves.
 //
 // With a size as the limit, the candidate may lack that much of the WAL that the primary is last
 // known to have had. That position must be current, so that only seconds of WAL are not counted.
@@ -21,7 +25,8 @@ namespace primgr {
 //
 // The primary may still come back between this approval and the promotion. Commit_Quorum covers
 // that: the candidate then gets no quorum.
-std::string find_veto(Lsn limit, const Wal_Account& account, const Standby_Wal& candidate);
+std::string find_veto(const Loss_Limit& limit, const Wal_Account& account,
+                      const Standby_Wal& candidate);
 
 // Why it is not proven that the candidate has every acknowledged commit, as a clause; empty: it is.
 // An approval under the limit 0 is not enough, because it covers only commits that have waited.

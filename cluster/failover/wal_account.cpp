@@ -57,6 +57,23 @@ std::string describe_lacking_wal(const Wal_Account& account, const Standby_Wal& 
               : ", but " + candidate.primary + " may have written any amount since then");
 }
 
+bool lacks_commits(const Wal_Account& account, const Standby_Wal& candidate) {
+  const std::optional<Transactions>& ended = account.primary.transactions;
+  const std::optional<Transactions>& replayed = candidate.freshness.transactions;
+  if (ended && replayed && !ended->has_more_than(*replayed)) return false;
+  return find_lacking_wal(account, candidate) > 0U;
+}
+
+bool is_too_stale(const Wal_Account& account, const Standby_Wal& candidate) {
+  const auto shows_it_recent = [&](const Standby_Wal& other) {
+    const Freshness& freshness = other.freshness;
+    return freshness.age && *freshness.age <= freshness.longest_age &&
+           other.end() <= candidate.end() && names_equal(other.primary, candidate.primary);
+  };
+  return std::ranges::none_of(account.standbys, shows_it_recent) &&
+         lacks_commits(account, candidate);
+}
+
 bool is_protected(Lsn limit, const Synchronous& synchronous, const std::string& name, Lsn end,
                   Lsn fork) {
   return end > fork && end - fork > limit && (limit > 0 || synchronous.has(name));
@@ -90,8 +107,9 @@ bool is_outranked(Lsn limit, const Wal_Account& account, const Standby_Wal& cand
   }
   if (limit == 0 && account.configured.needed > 0)
     return !find_holders(account, account.configured, candidate).ahead.empty();
+  const Lsn lead = is_too_stale(account, candidate) ? 0 : limit;
   return std::ranges::any_of(account.standbys, [&](const Standby_Wal& other) {
-    return other.timeline == candidate.timeline && other.end() > candidate.end() + limit;
+    return other.timeline == candidate.timeline && other.end() > candidate.end() + lead;
   });
 }
 

@@ -13,6 +13,13 @@
 
 namespace primgr {
 
+// How current the data of a standby is. Only its daemon knows that.
+struct Freshness {
+  std::optional<Time> age = {};  // Lag::stale; none: not known
+  Time longest_age{};            // that a read check allows by default
+  std::optional<Transactions> transactions = {};
+};
+
 // The WAL that a running standby has, whether or not it has replayed it.
 struct Standby_Wal {
   std::string name = {};
@@ -25,6 +32,7 @@ struct Standby_Wal {
   bool is_cascading = false;    // its upstream is another standby
   int timeline = 0;             // of its newest WAL; 0: not known
   int priority = 100, id = 0;   // of its row in repmgr.nodes
+  Freshness freshness = {};
 
   // Where its WAL ends, at the least.
   Lsn end() const { return std::max(received.value_or(0), replayed); }
@@ -42,6 +50,8 @@ struct Primary_Wal {
   std::optional<Synchronous> waited_for = {};
   Lsn waited_since = 0;
   std::string opted_out = {};  // as Server_Notes::opted_out
+  // Those that had ended when its WAL reached `end`. None: its own daemon does not report them.
+  std::optional<Transactions> transactions = {};
 };
 
 struct Wal_Account {
@@ -62,6 +72,22 @@ const Standby_Wal* find_winner(const Wal_Account& account, const std::vector<std
 std::optional<Lsn> find_lacking_wal(const Wal_Account& account, const Standby_Wal& candidate);
 // The same as a clause, with the age of the primary's position.
 std::string describe_lacking_wal(const Wal_Account& account, const Standby_Wal& candidate);
+
+// Whether the candidate is known to lack WAL, and is not known to have all transactions in it.
+bool lacks_commits(const Wal_Account& account, const Standby_Wal& candidate);
+
+// Whether it lacks commits, and its data is not known to be recent enough to be read. Such a
+// standby is not promoted without consent, whatever the limit is.
+//
+// The age of a standby's data does not grow while no node can be Primary, and a read check allows
+// for the time until the leases of a lost host have ended. So a standby that kept up until the
+// failure stays recent however long the failover takes, and one that did not never becomes so. A
+// size could not tell them apart: a broken link can hide an hour of commits in 1 MB, and a bulk
+// load lags by 100 MB for a moment.
+//
+// The data is at least as recent as that of any standby with no more WAL. So a winner whose daemon
+// has restarted is vouched for by the others.
+bool is_too_stale(const Wal_Account& account, const Standby_Wal& candidate);
 
 // Whether a limit protects the WAL that a node has up to `end`, and a successor only up to `fork`.
 // With 0, that is any WAL of a node that commits wait for. Other nodes confirm no commit, so WAL
@@ -90,7 +116,7 @@ Holders find_holders(const Wal_Account& account, const Synchronous& synchronous,
                      const Standby_Wal& candidate);
 
 // Whether another standby has WAL that the candidate lacks and the limit protects, so that it is
-// the better one to promote.
+// the better one to promote. If the candidate is too stale, any WAL counts.
 bool is_outranked(Lsn limit, const Wal_Account& account, const Standby_Wal& candidate);
 
 }  // namespace primgr

@@ -82,9 +82,11 @@ std::string describe_lack_of_successor(const std::vector<Node_Status>& nodes,
                                        const Node_Status* primary) {
   const Node_Status* cut_off = primary ? find_cut_off_standby(nodes, *primary) : nullptr;
   if (cut_off && cut_off->row.priority > 0) {
+    const bool has_veto =
+        std::ranges::any_of(nodes, [](const Node_Status& node) { return node.conf.has_veto(); });
     return cut_off->row.name + " may take over, although " + primary->row.name +
            " cannot reach it. That failover would lose every commit since the link broke" +
-           (strictest_loss_limit(nodes) ? ", unless --max-loss vetoes it." : ".");
+           (has_veto ? ", unless primgr vetoes it." : ".");
   }
   const bool has_silent_standby = std::ranges::any_of(
       nodes, [](const Node_Status& node) { return !node.answered && node.row.type == "standby"; });

@@ -101,10 +101,10 @@ void check_loss(const Repair_Context& context, Plan& plan) {
   const Host& host = context.host;
   const Loss_Limit limit = host.loss_limit();
   Wal_Account account = reported_account(context.view.all, *context.advice.on);
-  if (limit == 0U) account = gather_account(host, account.primary, context.view.all);
+  if (limit == 0U) account = gather_account(host, account, context.view.all);
   const Standby_Wal* self = account.find(host.name());
   if (!self) throw Plan_Error("primgr does not report " + host.name() + " as a standby.");
-  if (const std::string veto = limit ? find_veto(*limit, account, *self) : ""; !veto.empty()) {
+  if (const std::string veto = find_veto(limit, account, *self); !veto.empty()) {
     plan.loss = Loss::beyond_limit;
     plan.general_risk = "This can lose acknowledged commits: " + veto + ".";
   } else if (limit == 0U) {

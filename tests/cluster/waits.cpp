@@ -181,7 +181,7 @@ TEST_CASE("the way out of a veto does not promise a promotion that --max-loss wo
     const std::vector<Node_Status> told = nodes.told();
     return make_step(diagnose(Cluster_View(told)).at(1)).why;
   };
-  CHECK(way_out().ends_with("repmgrd can then promote a standby."));
+  CHECK(way_out().ends_with("promote a standby, unless that has come to lack too many commits."));
   nodes.at(2)["repmgr"]["paused"] = true;
   CHECK(count(way_out(), "repmgrd is paused") == 1);
   for (Json& node : nodes.documents) node["repmgr"]["maxLossBytes"] = 1 << 20;

@@ -199,6 +199,12 @@ const std::vector<std::pair<prove::Loss_Scope, std::vector<Rule>>> loss_scopes =
       Rule::report_is_current}},
     {{3, 0, 1, {}, {}, prove::opt_out}, {Rule::opt_out_is_named}},
     {{3, 0, 3, {}, {}, prove::stale_reports, 1}, {Rule::report_is_current}},
+    {{3, 0, 2, {}, {}, prove::ageing | prove::stale_reports, std::nullopt},
+     {Rule::stale_standby_is_refused, Rule::unknown_age_is_stale, Rule::only_less_wal_vouches,
+      Rule::recent_standby_is_approved, Rule::other_standby_vouches,
+      Rule::wal_without_commits_is_no_loss}},
+    {{3, 0, 2, {}, {}, prove::ageing, 2}, {Rule::stale_standby_is_refused}},
+    {{3, 0, 2, {}, {}, prove::ageing | prove::opt_out, 0}, {Rule::stale_standby_is_refused}},
     {{3, 0, 1, {}, {}, prove::second_failover | prove::restarts},
      {Rule::timeline_is_that_of_the_wal}},
     {{4, 0, 1, {}, {}, prove::second_failover}, {Rule::older_timeline_holds_nothing}},
@@ -206,7 +212,7 @@ const std::vector<std::pair<prove::Loss_Scope, std::vector<Rule>>> loss_scopes =
 
 }  // namespace
 
-TEST_CASE("with --max-loss, no order of events makes an assurance false or a veto last") {
+TEST_CASE("with any limit or none, no order of events makes an assurance false or a veto last") {
   for (const auto& entry : loss_scopes) {
     const prove::Loss_Scope& scope = entry.first;
     const prove::Loss_Search found = prove::search_loss(scope);
@@ -216,7 +222,7 @@ TEST_CASE("with --max-loss, no order of events makes an assurance false or a vet
   }
 }
 
-TEST_CASE("without any one rule of --max-loss, an assurance is false or a veto lasts") {
+TEST_CASE("without any one rule of the veto, an assurance is false or a veto lasts") {
   std::set<Rule> shown = {Rule::none};
   for (auto [scope, rules] : loss_scopes) {
     for (const Rule rule : rules) {

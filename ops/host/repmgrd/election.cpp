@@ -107,7 +107,7 @@ Primary_Answer ask_primary(const Host& host, const Registered_Node& primary,
 
 }  // namespace
 
-Wal_Account gather_account(const Host& host, const Primary_Wal& primary,
+Wal_Account gather_account(const Host& host, const Wal_Account& reported,
                            const std::vector<Node_Status>& reports) {
   const Login own_login = login_by(host, host.repmgr.conf.conninfo);
   const std::string sql = standby_wal_sql(2 * read_times(host.repmgr.conf.settings).monitor);
@@ -128,10 +128,12 @@ Wal_Account gather_account(const Host& host, const Primary_Wal& primary,
   }
   const std::vector<Query_Result> results = host.queries(queries, standby_limit);
 
-  Wal_Account account{primary};
+  Wal_Account account{reported.primary};
   for (std::size_t i = 0; i < names.size(); ++i) {
-    if (const auto standby = read_standby_wal(names[i], results.at(i).rows, addresses))
-      account.standbys.push_back(*standby);
+    std::optional<Standby_Wal> standby = read_standby_wal(names[i], results.at(i).rows, addresses);
+    if (!standby) continue;
+    if (const Standby_Wal* known = reported.find(names[i])) standby->freshness = known->freshness;
+    account.standbys.push_back(*standby);
   }
   const Query_Result& own = results.at(0);
   if (!account.find(host.name())) {

@@ -10,10 +10,10 @@
 namespace primgr::ops {
 
 // The standbys of the account, among them this node. The primary is not asked, because its host may
-// be lost: `primary` is what the daemons last heard from it, which can only add to a veto. It needs
-// only inspect_configuration(). Throws std::runtime_error unless this node's server is a running
-// standby.
-Wal_Account gather_account(const Host& host, const Primary_Wal& primary,
+// be lost. What is known of it, and the freshness of the standbys, are taken from the daemons'
+// account, `reported`, and can only add to a veto. It needs only inspect_configuration(). Throws
+// std::runtime_error unless this node's server is a running standby.
+Wal_Account gather_account(const Host& host, const Wal_Account& reported,
                            const std::vector<Node_Status>& reports);
 
 // Asks no server whose host is silent according to the daemons' `reports`, which may be empty. It
