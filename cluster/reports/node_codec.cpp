@@ -279,7 +279,7 @@ void fields(Fields& f, Node_Status& status) {
   });
   f.known("standbys", replication.known, replication.standbys);
   f("loadBalancers", status.balancers)("uncheckedSeconds", status.unchecked);
-  f("cacheAgeSeconds", status.cache_age);
+  f("writeSectionSeconds", status.writes_reported)("cacheAgeSeconds", status.cache_age);
   f("nodesAgeSeconds", status.nodes_age).reason("nodesProblem", "nodesCause", status.nodes_problem);
   f("primaryRows", status.primary_rows).object("connections", [&](Fields& c) {
     c("open", status.connections)("most", status.most_connections)("user", status.role);
