@@ -112,6 +112,8 @@ std::vector<Core_Search::Action> Core_Search::story_steps(const State& state) co
 void Core_Search::boot(State& state, int k) {
   state.gone &= static_cast<std::uint8_t>(~(1U << k));
   if (k == n2) state.story.only_daemon_stopped = false;
+  // Only the result of the wait is stored, so a new daemon begins to count afresh.
+  if (k == n2 && state.story.n2_waited < units_until_void()) state.story.n2_waited = 0;
   look(state, k, database_in_story(state, k));
   apply(state, k, {.kind = Operation::restarts}, nullptr, 0, nullptr);
 }
