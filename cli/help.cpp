@@ -186,9 +186,10 @@ Exit status: 64 NODE is not a voter, 69 NODE still responds.
 constexpr const char* forget_timeline_help = R"(usage: primgr --forget-timeline
 
 Allows this node to vote for a primary on an older timeline, or for one whose
-promotion is void. Run it on each voter after you have restored the cluster from
-a backup, or to choose the overtaken node. First stop every server with newer
-data. The commits that only those servers have are lost.
+promotion is void, and to become such a primary. Run it on each voter after you
+have restored the cluster from a backup, or to choose the overtaken node. First
+stop every server with newer data. The commits that only those servers have are
+lost.
 )";
 
 constexpr const char* look_help = R"(usage: primgr --look [--watch]

@@ -229,6 +229,7 @@ TEST_CASE("no prompt failover is promised after a shutdown that will begin a vet
   nodes.at(1)["transactions"] = {{"xmin", 705}, {"xmax", 705}};
   nodes.at(2)["transactions"] = {{"xmin", 700}, {"xmax", 700}};
   nodes.at(2)["repmgr"]["primarySeenSeconds"] = 5;
+  nodes.at(2)["replication"]["staleSeconds"] = 2;
   const auto first_step = [&] {
     std::vector<Node_Status> told = nodes.told();
     told.at(1).conf.times.asks_primgr = true;

@@ -429,11 +429,12 @@ TEST_CASE("a node that asks another by its name learns what its staleness rests 
   world.look(facts);
   // It has voted for itself, but is not Primary.
   const std::string list = R"("list":")" + digest({1, 2, 3}) + "\"";
-  CHECK(state("?node=n1") ==
-        R"({"state":"Unknown","unbound":null,)" + list + R"(,"timeline":7,"id":1})");
+  CHECK(state("?node=n1") == R"({"state":"Unknown","unbound":null,)" + list +
+                                 R"(,"timeline":7,"id":1,"contends":true})");
   world.names("n2", "n1");
   world.pass(1s);
-  const std::string history = R"("followed":1,"followedAge":0,"absent":[2,3],"overtaken":[]})";
+  const std::string history =
+      R"("followed":1,"followedAge":0,"served":7,"holder":1,"absent":[2,3],"overtaken":[]})";
   CHECK(state("?node=N1") == R"({"state":"Primary","unbound":null,)" + list +
                                  R"(,"position":"1600/ABCD","timeline":7,"id":1,)" + history);
   // To HAProxy it reports its state alone; to a node that means another, who it is besides.

@@ -246,10 +246,10 @@ TEST_CASE("the removal turns the failover off before the veto goes, and restores
   const Printed_Plan plan = example.print_removal();
   std::size_t at = 0;
   for (const char* step :
-       {"failover = 'manual'", "reconnect_attempts = '6'", "reconnect_interval = '10'",
-        "monitor_interval_secs = '2'", "failover_validation_command", "restart repmgrd"}) {
+       {"failover = 'manual'", "reconnect_attempts = 6", "reconnect_interval = 10",
+        "monitor_interval_secs = 2", "failover_validation_command", "restart repmgrd"}) {
     at = plan.actions.find(step, at);
-    REQUIRE_MESSAGE(at != std::string::npos, step, plan.actions);
+    REQUIRE_MESSAGE(at != std::string::npos, plan.actions);
   }
   CHECK(count(plan.remarks, "set failover = automatic in /etc/repmgr.conf") == 1);
 

@@ -18,7 +18,10 @@ constexpr Lsn megabyte = 1 << 20;
 // n2 is to replace n1, and both standbys have all of its WAL.
 Wal_Account level_account() {
   const Synchronous any_one{1, {"n1", "n2", "n3"}};
-  return {{100, 3s, true, any_one}, {{"n2", 100, 100, "n1"}, {"n3", 100, 100, "n1"}}, any_one};
+  Wal_Account account{
+      {100, 3s, true, any_one}, {{"n2", 100, 100, "n1"}, {"n3", 100, 100, "n1"}}, any_one};
+  for (Standby_Wal& standby : account.standbys) standby.freshness = {1s, 10s};
+  return account;
 }
 
 std::string veto_of_n2(Lsn limit, const Wal_Account& account) {
@@ -53,6 +56,7 @@ void crash_after_report(Nodes& nodes, const char* position, int age, int seen) {
   for (const int id : {2, 3}) {
     nodes.at(id)["primaryPosition"] = {{"name", "n1"}, {"position", position}, {"ageSeconds", age}};
     nodes.at(id)["repmgr"]["primarySeenSeconds"] = seen;
+    nodes.at(id)["replication"]["staleSeconds"] = 5;
   }
 }
 
