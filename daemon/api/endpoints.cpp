@@ -390,7 +390,8 @@ Answer Endpoints::metrics(const Request&) {
   const Report report = node_.get_report();
   write_node_metrics(metrics, report, process_, node_.get_history());
   if (const auto verdict = cluster_.poll_verdict()) write_verdict_metrics(metrics, *verdict);
-  metrics.gauge("failover_vetoed", "1 while primgr vetoes a failover because of the commits that it would lose.",
+  metrics.gauge("failover_vetoed",
+                "1 while primgr vetoes a failover because of the commits that it would lose.",
                 report.claimants.empty() && cluster_.is_failover_vetoed());
   metrics.gauge("tls_certificate_expiry_timestamp_seconds",
                 "Expiry time of tls_cert, in seconds since the Unix epoch.", process_.tls.expiry());
