@@ -278,9 +278,9 @@ Evidence gather_evidence(const Host& host, const Node& typed) {
   add_servers(host, nodes, evidence);
   const Server_Evidence* named = evidence.find(typed.name);
   const bool is_reached = named && named->role != Server_Evidence::Role::silent;
-  // The saved addresses can all be outdated, because only --setup renews them.
+  // The saved list lacks the nodes that were added since the last --setup.
   const bool tries_name = !typed.name.empty() && (nodes.empty() || !postgres.database) &&
-                          !is_listed(typed.name, evidence);
+                          !find_node(nodes, typed.name) && !is_listed(typed.name, evidence);
   if ((!typed.host.empty() || tries_name) && !is_reached)
     add_servers_listed_by(host, typed, evidence);
   // This server comes last, so that a standby which keeps up with it does not seem to be ahead.

@@ -14,7 +14,8 @@ namespace primgr::ops {
 //
 // `typed`: the node that the operator has named, if any. If it is not reached in that way, the
 // server at its host is asked for the nodes. Without a host, its name is tried as one, but only if
-// no server lists that node. The port 0 stands for that of this node's conninfo.
+// neither this host nor a server lists that node. The port 0 stands for that of this node's
+// conninfo.
 Evidence gather_evidence(const Host& host, const Node& typed = {});
 
 // The same, once repmgr has registered the promotion of the only server that accepts writes, and

@@ -1014,6 +1014,11 @@ TEST_CASE("a stopped node tries the typed name only if no saved address leads to
   running = {"n3"};
   CHECK_FALSE(finds({.name = "n4", .port = 0}));
   CHECK(asked == std::set<std::string>{"n2", "n3", "db4"});
+  // A saved node that refuses the login is not looked for under its name.
+  running = {};
+  scene.example.files["/var/lib/primgr-nodes"] = R"({"id":2,"name":"n2","host":"db2"})";
+  CHECK_FALSE(finds({.name = "n2", .port = 0}));
+  CHECK(asked == std::set<std::string>{"db2"});
 }
 
 TEST_CASE("a repair that lacks an address asks for it, and not for root's copy of the nodes") {
