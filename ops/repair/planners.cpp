@@ -267,7 +267,10 @@ void plan_unpause_repmgrd(const Repair_Context& context, Plan& plan) {
     const bool is_self = &node == context.advice.on;
     const Server_Evidence* server =
         is_self ? &context.evidence.self : context.evidence.find(node.row.name);
-    const bool answers = server && (server->role == Role::standby || server->role == Role::writer);
+    // A witness that was emptied has no rows, and may lack repmgr's functions.
+    const bool answers = server &&
+                         (server->role == Role::standby || server->role == Role::writer) &&
+                         !(node.is_witness() && server->rows.empty());
     if (!answers && node.notes.repmgrd_paused != true) continue;
     const Login login = is_self ? local_login(context.host) : login_to(context, node);
     plan.add(Action{"Unpause repmgrd on " + node.row.name, login.user,

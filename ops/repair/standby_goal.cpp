@@ -129,7 +129,8 @@ void ensure_own_files(const Standby_Goal& goal, Plan& plan) {
 void ensure_same_pause(const Standby_Goal& goal, Plan& plan) {
   if (keeps_running(goal)) return;
   plan.add(Action{"Pause or unpause repmgrd here, as it is on " + goal.upstream.name,
-                  goal.context.host.postgres.owner, Adopt_Repmgrd_Pause{goal.upstream.login}});
+                  goal.context.host.postgres.owner,
+                  Adopt_Repmgrd_Pause{goal.upstream.login, is_repmgrd_paused(goal.context.view)}});
 }
 
 // repmgr writes no replication settings for a node that has no row.

@@ -254,6 +254,8 @@ struct Restore_Own_Files {};
 // Stores that server's pause of repmgrd as this node's own.
 struct Adopt_Repmgrd_Pause {
   Login primary;
+  // Decides until that server has read its stored pause, which it does when its repmgrd connects.
+  bool is_paused_elsewhere = false;
 };
 
 // Empties pg_wal before Delete_Old_Data, on a disk that may have no room for copies. The diverged

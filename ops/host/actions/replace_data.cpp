@@ -208,8 +208,11 @@ void perform(const Host& host, const Restore_Own_Files& /*restore*/) {
 // has the ID of another node. repmgr.repmgrd_pause() would not do: it writes no valid ID until
 // then.
 void perform(const Host& host, const Adopt_Repmgrd_Pause& adopt) {
-  const bool is_paused =
-      run_query({adopt.primary, "SELECT repmgr.repmgrd_is_paused()"}) == Rows{{"t"}};
+  const Query query{adopt.primary,
+                    "SELECT repmgr.repmgrd_is_paused() OR ($1::boolean AND "
+                    "coalesce(repmgr.get_local_node_id(), -1) < 0)",
+                    {adopt.is_paused_elsewhere ? "t" : "f"}};
+  const bool is_paused = run_query(query) == Rows{{"t"}};
   const Write_File state{host.postgres.data_directory + "/pg_stat/repmgrd_state.txt",
                          std::to_string(host.repmgr.conf.node_id) + (is_paused ? ":1" : ":0")};
   constexpr mode_t mode = 0640;  // the data directory decides whether the group has access
