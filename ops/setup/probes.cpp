@@ -113,12 +113,14 @@ Login repmgr_login(const Host& host, const Registered_Node& node) {
 }
 
 // `repmgr standby follow` uses neither the password in conninfo for this login, nor the key
-// passfile of repmgr.conf.
+// passfile of repmgr.conf. primgr's fallback in follow_command does use that key.
 Login follower_login(const Host& host, const Registered_Node& node, const Environment& assigned) {
   Login login = as_repmgrd(host, replication_login(host, node.conninfo, node.replication_user));
   login.conninfo.erase("password");
-  login.conninfo.erase("passfile");
-  login.conninfo.insert(conninfo_values(node.conninfo).extract("passfile"));
+  if (!has_follow_fallback(host.repmgr.conf.value("follow_command"))) {
+    login.conninfo.erase("passfile");
+    login.conninfo.insert(conninfo_values(node.conninfo).extract("passfile"));
+  }
   for (const auto& [name, value] : assigned) login.environment[name] = value;
   return login;
 }

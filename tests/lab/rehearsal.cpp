@@ -130,6 +130,11 @@ void check_passfile(const Repair_Lab& cluster) {
   hosts.must("n2", "root", "echo \"passfile='" + file + "'\" >>/etc/repmgr.conf");
   CHECK_MESSAGE(says("has passed"), rehearsed.output);
   hosts.must("n1", "root", as_superuser(update + "split_part(conninfo, ' passfile=', 1)"));
+  CHECK_MESSAGE(says("has passed"), rehearsed.output);
+  // Without primgr's fallback, repmgr's own login decides.
+  hosts.must("n2", "root",
+             "echo \"follow_command='repmgr standby follow -f /etc/repmgr.conf "
+             "--upstream-node-id=%n'\" >>/etc/repmgr.conf");
   CHECK_MESSAGE(says("could not follow n3"), rehearsed.output);
   hosts.must("n2", "root", "cat /root/saved >/etc/repmgr.conf");
   cluster.as_postgres("n2", "mv " + file + " .pgpass");
