@@ -111,6 +111,13 @@ Advices win_quorum(const Cluster_View& view, const Node_Status& writer) {
   }
   if (!silent.empty()) choice.offer(voters_are_unreachable(view, writer, silent, newer));
   if (!choice.steps().empty()) return choice.steps();
+  // The primary of another site is no voter, so it is not among the silent ones.
+  if (const Node_Status* other = view.find(writer.yields_to); other && !other->answered) {
+    return {{Repair::by_hand, *other, writer,
+             "Start the host of {node}, or repair the network to it: it has been the primary, and "
+             "has commits that {other} lacks. Only if it is gone for good, run primgr "
+             "--forget-timeline on {other} and on each of its voters."}};
+  }
   if (writer.time_in_state < wait_for_leases(view.all, writer) + 16s) {
     return {{Repair::wait, writer, "Wait: {node} is asking the other nodes for their votes."}};
   }

@@ -99,6 +99,9 @@ TEST_CASE("repair: the only copy of a site's commits is not discarded without --
   CHECK(lab.sql("n2", "SELECT to_regclass('only_in_east')") == "only_in_east");
 
   lab.run("kill n3");
+  // n1 would yield to n3 if it still had a report of that server running.
+  REQUIRE(lab.answers("n3", 503));
+  REQUIRE(lab.answers("n1", 503, "/realPrimary"));
   lab.run("start n1");
 
   const Command rejoin = cluster.suggested("n3", "rejoin n1");
