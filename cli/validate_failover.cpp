@@ -74,6 +74,8 @@ Validation judge_once(const ops::Host& host, const Loss_Limit& limit, Election_J
   Validation validation = judge.judge(evidence, boottime());
   if (validation.result != Result::approved) return validation;
   std::string veto = judge_loss(host, limit, evidence.reports, problem);
+  // A limit has its own rules for what the daemons do not know.
+  if (veto.empty() && !limit) veto = find_forgotten_loss(evidence);
   if (veto.empty()) return validation;
   return {.result = Result::vetoed,
           .reason = std::move(veto),

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "cluster/failover/failover_loss.hpp"
 #include "cluster/reports/leases.hpp"
 
 namespace primgr {
@@ -226,6 +227,15 @@ bool shutdown_begins_veto(const Election_Evidence& evidence, const Repmgrd_Times
   // A veto whose deadline lies beyond the patience of this shutdown is its one veto.
   const std::optional<Time> since_use = time_since_use(evidence);
   return !since_use || *since_use >= *since_shutdown + default_wal_sender_timeout;
+}
+
+std::string find_forgotten_loss(const Election_Evidence& evidence) {
+  const std::optional<Veto_Record>& veto = evidence.loss_veto;
+  if (!veto || veto->ago >= evidence.self.time_without_upstream()) return {};
+  const Node_Status* own = find_status(evidence.reports, evidence.self.name);
+  const bool is_known =
+      own && own->is_standby() && reported_account(evidence.reports, *own).primary.is_current;
+  return is_known ? "" : veto->reason;
 }
 
 bool Election_Judge::awaits_restart(const Election_Evidence& evidence, Time now) {

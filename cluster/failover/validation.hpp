@@ -46,6 +46,8 @@ struct Election_Evidence {
   bool has_wal_backlog = false;
   // How long ago this host last recorded a veto for a sign of use. None: not recently.
   std::optional<Time> since_in_use = {};
+  // Its last veto for a loss. None: it has recorded none recently, or another veto since.
+  std::optional<Veto_Record> loss_veto = {};
 
   bool has_promoted_sibling() const {
     return std::ranges::any_of(siblings, &Repmgrd_State::writes);
@@ -78,6 +80,11 @@ std::optional<Standing_Veto> find_standing_veto(const Election_Evidence& evidenc
 
 // Whether the primary's shutdown begins a veto once the patience has ended.
 bool shutdown_begins_veto(const Election_Evidence& evidence, const Repmgrd_Times& times);
+
+// The reason of the winner's last veto for a loss, if the daemons no longer know how far the
+// primary had come. They keep that only in memory, and their restart must not end a veto. Empty:
+// they know, or repmgrd has seen the primary since.
+std::string find_forgotten_loss(const Election_Evidence& evidence);
 
 // For one election.
 class Election_Judge {

@@ -3,6 +3,7 @@
 #include <doctest/doctest.h>
 
 #include "cluster/failover/failover_loss.hpp"
+#include "cluster/failover/validation.hpp"
 #include "cluster/status/outlook.hpp"
 #include "tests/nodes.hpp"
 
@@ -94,6 +95,23 @@ TEST_CASE("transactions that the primary has read before its last known WAL excu
   for (const int id : {1, 2}) nodes.at(id)["transactions"] = {{"xmin", 700}, {"xmax", 700}};
   nodes.at(1)["lastPosition"] = "0/3000100";
   CHECK(nodes.veto_of_n2() != "");
+}
+
+TEST_CASE("a veto stands although the daemons have forgotten the primary's position") {
+  Lagging_Nodes nodes(true);
+  nodes.gone(1);
+  Election_Evidence evidence{.self = {.name = "n2", .primary = "n1", .unseen = 1min},
+                             .reports = nodes.told(),
+                             .loss_veto = Veto_Record{"n2 lacks 48 MB", Veto_Cause::loss, 2s}};
+  CHECK(find_forgotten_loss(evidence) == "");
+  nodes.at(3).erase("primaryPosition");
+  nodes.at(3)["uptimeSeconds"] = 1;
+  evidence.reports = nodes.told();
+  CHECK(find_forgotten_loss(evidence) == "n2 lacks 48 MB");
+  evidence.reports.clear();
+  CHECK(find_forgotten_loss(evidence) == "n2 lacks 48 MB");
+  evidence.self.unseen = 1s;
+  CHECK(find_forgotten_loss(evidence) == "");
 }
 
 TEST_CASE("a standby with priority 0 is promoted for a few bytes if the others are too stale") {

@@ -163,6 +163,7 @@ Election_Evidence gather_election(const Host& host, std::vector<Node_Status> rep
     read_wal_arrival(host, own, evidence);
   const auto veto = read_veto(veto_path(host.name(), host.agent.config.listen.port));
   if (veto && veto->cause == Veto_Cause::primary_in_use) evidence.since_in_use = veto->ago;
+  if (veto && veto->cause == Veto_Cause::loss) evidence.loss_veto = veto;
   evidence.reports = std::move(reports);
   return evidence;
 }
