@@ -61,6 +61,23 @@ TEST_CASE("an old primary that yields is stopped, unless the operator prefers it
   CHECK(nodes.alternative() == "root@n1 primgr --forget-timeline");
 }
 
+TEST_CASE("a lost primary of another site is named although it is no voter") {
+  Nodes nodes = east_has_returned();
+  for (Json& document : nodes.documents) document["nodes"][2]["type"] = "witness";
+  nodes.gone(2);
+  const Json refusal = {
+      {"name", "n3"}, {"counts", false}, {"error", "2"}, {"cause", "newerTimeline"}};
+  nodes.at(1)["votes"] = {{"counted", 1},
+                          {"needed", 2},
+                          {"of", 2},
+                          {"voters", {{{"name", "n1"}, {"counts", true}}, refusal}}};
+  nodes.at(1).update({{"reason", "it has no quorum"}, {"cause", nullptr}});
+  nodes.at(3).update({{"state", "Unknown"}, {"replication", nullptr}});
+  CHECK(nodes.next().starts_with("Start the host of n2"));
+  CHECK(nodes.next().find("--forget-timeline on n1 and on each of its voters") !=
+        std::string::npos);
+}
+
 TEST_CASE("an old primary without a quorum is not offered in place of the primary") {
   Nodes nodes = east_has_returned();
   nodes.at(1).update({{"reason", "it has no quorum"}, {"cause", nullptr}});

@@ -331,8 +331,7 @@ class Player {
       }
     }
     for (const primgr::Site_Status& site : status.sites) {
-      if (has_limit() && !site.failover.veto.empty())
-        return "of --max-loss (" + site.failover.veto + ")";
+      if (!site.failover.veto.empty()) return "of the veto (" + site.failover.veto + ")";
     }
     if (round_.setup.empty()) return "--setup was not run";
     if (is_primary_kept()) return "n1 has its quorum, and the veto stands";
