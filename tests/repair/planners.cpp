@@ -1016,7 +1016,7 @@ TEST_CASE("a stopped node tries the typed name only if no saved address leads to
   CHECK(asked == std::set<std::string>{"n2", "n3", "db4"});
   // A saved node that refuses the login is not looked for under its name.
   running = {};
-  scene.example.files["/var/lib/primgr-nodes"] = R"({"id":2,"name":"n2","host":"db2"})";
+  scene.example.files["/var/lib/primgr-nodes"].text = R"({"id":2,"name":"n2","host":"db2"})";
   CHECK_FALSE(finds({.name = "n2", .port = 0}));
   CHECK(asked == std::set<std::string>{"db2"});
 }
