@@ -58,9 +58,8 @@ fail_with_lag() {
   lab/lab kill "$old"
   lab/lab throttle "$old" off
   await 'repmgrd is vetoed' vetoes_for_loss
-  await '--status offers the start' advice_for "$old"
-  [[ $said == *'--repair start' ]] || fail "the step is to start $old: $said"
-  follow <<<"root@${said##*root@}"
+  await '--status offers the start first' says "$old" "primgr --status | grep -m 1 '^    root@'" "root@$old# primgr --repair start"
+  must "$old" root 'primgr --repair start'
   await_commits
   find_primary
   [[ $primary == "$old" ]] || fail "$old is still the primary"
