@@ -125,6 +125,8 @@ class Reference {
   }
   void walk(const std::string& path, const Json& value, const std::string& name, bool partial) {
     if (!name.empty()) note(path, value, name);
+    // It repeats the fields of `steps`, which tests/daemon/endpoints.cpp compares with it.
+    if (name == "nextStep") return;
     if (value.is_array()) {
       for (const Json& element : value) walk(path, element, name + "[]", partial);
     } else if (value.is_object()) {
