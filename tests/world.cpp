@@ -81,6 +81,18 @@ Time max_age_of(const Repmgr_Node& node) {
   return node.read([](const Core& core, Now) { return core.max_peer_age(); });
 }
 
+Vote_Question request_to(const Repmgr_Node& voter, const std::string& candidate,
+                         const std::string& token, const std::string& instance) {
+  const Candidacy lists = voter.read([&](const Core& core, Now) {
+    return Candidacy{core.scope, {core.id_of(candidate), core.list_number(), 0, {}}};
+  });
+  return {.candidate = candidate, .token = token, .lists = lists, .instance = instance};
+}
+
+std::string request_target(const Repmgr_Node& voter, const std::string& candidate) {
+  return print_question({make_node(0, voter.name()), request_to(voter, candidate)});
+}
+
 Ask_Peer as_text(Http_Get get, const std::map<std::string, std::string>* found_at) {
   return [get = std::move(get), found_at](const Question& question, Time timeout,
                                           std::function<void(Replied)> done) {
@@ -151,6 +163,17 @@ Http_Reply World::reply(const std::string& peer, const std::string& target, Time
 
 void World::names(const std::string& voter, const std::string& primary) {
   primaries[voter] = {200, R"({"Primary":")" + primary + R"("})", {}};
+}
+
+Ballot World::vote_for(const std::string& candidate) {
+  Ballot ballot = vote_for(candidate, tokens[candidate]);
+  if (ballot.granted) tokens[candidate] = ballot.token;
+  return ballot;
+}
+
+Ballot World::vote_for(const std::string& candidate, const std::string& token,
+                       const std::string& instance) {
+  return node.grant_vote(request_to(node, candidate, token, instance));
 }
 
 void World::primary_reports(Lsn position) {

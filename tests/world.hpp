@@ -44,6 +44,12 @@ Addresses addresses_of(const Repmgr_Node& node);
 State_Report report_of(const Repmgr_Node& node);
 Time max_age_of(const Repmgr_Node& node);
 
+// A candidate's request for the vote of that node, under the membership that the node holds.
+Vote_Question request_to(const Repmgr_Node& voter, const std::string& candidate,
+                         const std::string& token = "", const std::string& instance = "");
+// The same without a token, as the target of an HTTP request.
+std::string request_target(const Repmgr_Node& voter, const std::string& candidate);
+
 // The phases of a turn, in their order.
 inline constexpr Phase turn_phases[] = {Phase::clock,    Phase::own_vote, Phase::votes,
                                         Phase::states,   Phase::decision, Phase::lists,
@@ -77,7 +83,13 @@ struct World {
   }
 
   Http_Reply reply(const std::string& peer, const std::string& target, Time sent_at) const;
+  // That voter answers with a bare name, as the Python service does.
   void names(const std::string& voter, const std::string& primary);
+  // That candidate asks the node for its vote, and shows the token of the last vote that it got.
+  Ballot vote_for(const std::string& candidate);
+  // That process asks for the vote, and shows this token.
+  Ballot vote_for(const std::string& candidate, const std::string& token,
+                  const std::string& instance = "");
   // n1 answers that it is Primary, and that its WAL has reached `position` on the timeline of
   // standby_facts().
   void primary_reports(Lsn position);
@@ -105,6 +117,7 @@ struct World {
     std::function<void(Http_Reply)> done;
   };
   std::vector<Held> held;
+  std::map<std::string, std::string> tokens;  // by candidate
   std::vector<std::string> log;
   Voter_Lists stored;        // the lists that it would have after a restart
   bool store_fails = false;  // `stored` cannot be written

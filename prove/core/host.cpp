@@ -305,10 +305,12 @@ Http_Reply Host::serve_vote(const std::string& target, const std::string& fresh,
   const auto asked_for = read_primary_question(params, core.settings.node_name);
   const auto* handed_back = std::get_if<Handed_Back>(&asked_for);
   Vote_Question question = handed_back ? Vote_Question() : std::get<Vote_Question>(asked_for);
+  // The request is treated as if it named the voter's own membership.
+  std::optional<lists::Number> another_list;
   if (left_out == Left_Out::lists_compared && question.lists) {
     const lists::Participant* part = core.part(question.lists->scope);
     if (part && part->held.current.number != question.lists->numbers.current) {
-      question.lists.reset();
+      another_list = std::exchange(question.lists->numbers.current, part->held.current.number);
     }
   }
   if (left_out == Left_Out::lost_wal && question.lists) question.lists->wal.reset();
@@ -347,6 +349,7 @@ Http_Reply Host::serve_vote(const std::string& target, const std::string& fresh,
     if (left_out == Left_Out::instance_kept && ballot.granted) {
       at(Promise_Grant{}, core.promise).instance = question.instance;
     }
+    if (another_list) ballot.lists = {.current = *another_list, .vote = ballot.granted};
     ballot.before.clear();  // only for users, like the next one
     ballot.newer_timeline = 0;
     ballot.lost_wal = ballot.overtaken = false;

@@ -513,11 +513,12 @@ void Core_Search::act(State& state, const Action& action) {
       say("somebody asks " + n(action.b) + " for its vote in the name of " + n(k) +
           ", and hands that back");
       const std::string name = n(k), voter = n(action.b);
-      const auto lease = std::to_string((scope_.vote_lease - scope_.check_delay) / 1ms);
+      const Core& asked = known(state, action.b).host.core;
+      const Candidacy lists{asked.scope, {k + 1, asked.list_number(), 0, {}}};
+      const Vote_Question request{.candidate = name, .token = "", .lists = lists};
       Open question{Question_Kind::vote,
                     action.b,
-                    memory.text("/primary?candidate=" + name + "&lease=" + lease +
-                                "&accepts=less&voter=" + voter),
+                    memory.text(print_question({{.name = voter}, request})),
                     {}};
       const Late answer = serve(state, k, action.b, question, Store::works);
       if (!answer.tokens[0]) break;

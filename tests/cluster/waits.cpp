@@ -285,7 +285,7 @@ TEST_CASE("a voter reports a primary that it does not reach only while that one 
   const auto pass = [&](int seconds, bool renews) {
     for (int second = 0; second < seconds; ++second) {
       world.look(make_facts(make_site(3), true));
-      if (renews) world.node.grant_vote({"n1", 3s, ""});
+      if (renews) world.vote_for("n1");
       world.pass(1s);
     }
     return world.node.get_report().votes_for_unreachable;

@@ -175,8 +175,9 @@ TEST_CASE("clients that wait for a vote do not delay health checks while state_f
   Config config;
   config.max_clients = 32;
   const Served served(world, config);
-  Load_Generator load("127.0.0.2", served.port,
-                      "GET /primary?candidate=n1 HTTP/1.1\r\nConnection: close\r\n\r\n", 60);
+  Load_Generator load(
+      "127.0.0.2", served.port,
+      "GET " + request_target(world.node, "n1") + " HTTP/1.1\r\nConnection: close\r\n\r\n", 60);
   CHECK(eventually(20, [&] { return load.answers("HTTP/1.1 503 ") >= 100; }));
   check_health_checks(served.port);
   CHECK(saving == 1);

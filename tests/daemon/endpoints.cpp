@@ -49,27 +49,25 @@ TEST_CASE("/primary") {
   auto nodes = make_site(3);
   world.look(make_facts(nodes, true));
   CHECK(served.ask("GET", "/primary").status == 200);
-  CHECK(served.ask("GET", "/primary?candidate=n3").body == R"({"Primary":"n1"})");
-  CHECK(served.ask("GET", "/primary?candidate=n1&lease=4001").body == R"({"state":"Unknown"})");
-  CHECK(served.ask("GET", "/primary?candidate=n1&lease=99999999999999999999").body ==
-        R"({"state":"Unknown"})");
-  CHECK(served.ask("GET", "/primary?candidate=n1&lease=3000").body == R"({"Primary":"n1"})");
-  // Who heeds the lease in the answer may ask for more.
-  const std::string told = R"({"Primary":"n1","lease":4000,"token":")";
-  for (const char* lease : {"", "&lease=2000", "&lease=4001", "&lease=99999999999999999999"}) {
-    CHECK(served.ask("GET", "/primary?candidate=n1&accepts=less" + std::string(lease))
-              .body.starts_with(told));
-  }
-  CHECK(served.ask("GET", "/primary?candidate=n3&accepts=less").body ==
-        R"({"Primary":"n1","bound":4000})");
-  CHECK(served.ask("GET", "/primary?candidate=n1&lease=4001&accepts=more").status == 503);
-  CHECK(served.ask("GET", "/primary?accepts=less").body == R"({"Primary":"n1"})");
-  CHECK(served.ask("GET", "/primary?candidate=%00&lease=-9e99x").body == R"({"Primary":"n1"})");
+  const auto vote = [&](const std::string& candidate) {
+    return Json::parse(served.ask("GET", request_target(world.node, candidate)).body);
+  };
+  CHECK(vote("n3")["Primary"] == "n1");
+  CHECK_FALSE(vote("n3").contains("lease"));
+  const Json granted = vote("n1");
+  CHECK(granted["Primary"] == "n1");
+  CHECK(granted["lease"] == 4000);
+  CHECK(granted.contains("token"));
+  CHECK(vote("n3")["bound"] == 4000);
+  CHECK(vote(std::string(1, '\0'))["Primary"] == "n1");
   // A question that was meant for another node gets no name and no grant.
   CHECK(served.ask("GET", "/primary?voter=N2").body == R"({"Primary":"n1"})");
   CHECK(served.ask("GET", "/primary?voter=n3").body == R"({"state":"Unknown"})");
-  CHECK(served.ask("GET", "/primary?candidate=n1&voter=N2").body == R"({"Primary":"n1"})");
-  CHECK(served.ask("GET", "/primary?candidate=n1&voter=n3").body == R"({"state":"Unknown"})");
+  const auto vote_of = [&](const std::string& voter) {
+    return served.ask("GET", print_question({make_node(0, voter), request_to(world.node, "n1")}));
+  };
+  CHECK(vote_of("N2").body.starts_with(R"({"Primary":"n1",)"));
+  CHECK(vote_of("n3").body == R"({"state":"Unknown"})");
   nodes[0].active = false;
   world.look(make_facts(nodes, true));
   CHECK(served.ask("GET", "/primary").body == R"({"Primary":"n1"})");  // the last that one named
@@ -215,13 +213,12 @@ TEST_CASE("OPTIONS and HEAD /primary grant no vote, and end no promise") {
   auto nodes = make_site(3);
   world.look(make_facts(nodes, true));
   for (const char* method : {"HEAD", "OPTIONS"}) {
-    CHECK(served.ask(method, "/primary?candidate=n1&accepts=less").status == 503);
+    CHECK(served.ask(method, request_target(world.node, "n1")).status == 503);
   }
   nodes[0].active = false;
   nodes[2].type = "primary";
   world.look(make_facts(nodes, true));
-  const Json vote =
-      Json::parse(served.ask("GET", "/primary?candidate=n3&accepts=less&token=").body);
+  const Json vote = Json::parse(served.ask("GET", request_target(world.node, "n3")).body);
   CHECK(vote["Primary"] == "n3");  // had n1 been promised anything, it would still be n1
   REQUIRE(vote.contains("token"));
   const std::string token = vote["token"];
@@ -231,8 +228,7 @@ TEST_CASE("OPTIONS and HEAD /primary grant no vote, and end no promise") {
   nodes[0].active = true;
   nodes[2].type = "standby";
   world.look(make_facts(nodes, true));
-  CHECK(Json::parse(served.ask("GET", "/primary?candidate=n1&accepts=less").body)["Primary"] ==
-        "n3");
+  CHECK(Json::parse(served.ask("GET", request_target(world.node, "n1")).body)["Primary"] == "n3");
 }
 
 TEST_CASE("/realPrimary") {
@@ -269,9 +265,11 @@ TEST_CASE("/primary and /realPrimary write a name as a host name, with the node'
   CHECK(body("/primary?voter=DB-2") == R"({"Primary":"db-1","node":"DB_1"})");
   CHECK(body("/realPrimary") == R"({"realPrimary":"db-1","node":"DB_1"})");
   // So in a vote, with all that a candidate needs.
-  CHECK(body("/primary?candidate=db-1&accepts=less&lease=1")
-            .starts_with(R"({"Primary":"db-1","node":"DB_1","lease":4000,"token":")"));
-  CHECK(body("/primary?candidate=db-3").starts_with(R"({"Primary":"db-1","node":)"));
+  const Json vote = Json::parse(body(request_target(world.node, "db-1")));
+  CHECK(vote["Primary"] == "db-1");
+  CHECK(vote["node"] == "DB_1");
+  CHECK(vote["lease"] == 4000);
+  CHECK(body(request_target(world.node, "db-3")).starts_with(R"({"Primary":"db-1","node":)"));
   world.states["db-3"] = world.states["DB_1"];
   world.pass(1s);
   CHECK(body("/realPrimary") == R"({"realPrimary":null,"claimants":["DB_1","db-3"]})");

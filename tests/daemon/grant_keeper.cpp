@@ -71,9 +71,7 @@ struct Kept_World {
               {[this, patience] { return keeper.load(patience); },
                [this](const Grant& grant, Deadline until) { return keeper.save(grant, until); }}) {}
   bool votes_for(const std::string& candidate) {
-    return eventually(20, [&] {
-      return world.node.grant_vote({candidate, 3s}).names == candidate;
-    });
+    return eventually(20, [&] { return world.vote_for(candidate).names == candidate; });
   }
   std::vector<std::string> lines() {
     const std::lock_guard lock(mutex);
@@ -81,7 +79,7 @@ struct Kept_World {
   }
   bool tells(const std::string& line) {
     return eventually(20, [&] {
-      world.node.grant_vote({"n1", 3s});
+      world.vote_for("n1");
       const auto told = lines();
       return !told.empty() && told.back() == line;
     });
@@ -132,7 +130,7 @@ TEST_CASE("a state file that hangs: no vote, the reason is logged, and nothing s
   world.now += 10s;  // what was written ahead has expired
   // It goes on although the store hangs, however often it is asked.
   for (int i = 0; i < 20; ++i) world.look(make_facts(make_site(3)));
-  CHECK(world.node.grant_vote({"n1", 3s}).names.empty());
+  CHECK(world.vote_for("n1").names.empty());
   CHECK(store.writes() == writes);
   CHECK(world.node.get_state() == State::unknown);
   INFO(votes_of(world.node));
@@ -162,14 +160,14 @@ TEST_CASE(
   const std::size_t before = store.writes();
   store.hang(true);
   world.look(make_facts(nodes, true));
-  CHECK(world.node.grant_vote({"n3", 3s}).names.empty());
+  CHECK(world.vote_for("n3").names.empty());
   // It follows n1 again, before the grant to n3 is written. What was written ahead for n1 no longer
   // counts.
   nodes[0].active = true;
   nodes[2].type = "standby";
   world.look(make_facts(nodes, true));
   world.now -= 3900ms;
-  CHECK(world.node.grant_vote({"n1", 3s}).names.empty());
+  CHECK(world.vote_for("n1").names.empty());
   world.now += 3900ms;
   store.hang(false);
   CHECK(kept.votes_for("n1"));
@@ -182,12 +180,12 @@ TEST_CASE(
     store.error = "disk full";
   }
   world.now += 3500ms;
-  CHECK(world.node.grant_vote({"n1", 3s}).names.empty());
+  CHECK(world.vote_for("n1").names.empty());
   CHECK(
       kept.tells("state_file: disk full: this node does not vote until primgr can write the file"));
   // The failed write may have destroyed what was there, so that covers no vote any more.
   world.now -= 3500ms;
-  CHECK(world.node.grant_vote({"n1", 3s}).names.empty());
+  CHECK(world.vote_for("n1").names.empty());
   {
     const std::lock_guard lock(store.mutex);
     store.error.clear();
@@ -196,12 +194,13 @@ TEST_CASE(
   CHECK(kept.lines().back() == "state_file can be written again");
 }
 
-TEST_CASE("a state file that is always late is written ahead, and votes are given") {
+TEST_CASE("a state file that is always late is written ahead, and votes are renewed") {
   const auto shared = std::make_shared<Hanging_Store>();
   Hanging_Store& store = *shared;
   Kept_World kept(store);
   World& world = kept.world;
   world.look(make_facts(make_site(3), true));
+  REQUIRE(kept.votes_for("n1"));  // a new token cannot be written ahead
   for (int i = 0; i < 3; ++i) {
     CAPTURE(i);
     world.now += 5s;
@@ -209,7 +208,7 @@ TEST_CASE("a state file that is always late is written ahead, and votes are give
     store.hang(true);
     const std::size_t entered = store.entries();
     CHECK(eventually(20, [&] {
-      CHECK(world.node.grant_vote({"n1", 3s}).names.empty());
+      CHECK(world.vote_for("n1").names.empty());
       return store.entries() > entered;
     }));
     const std::size_t late = store.writes();
@@ -233,17 +232,17 @@ TEST_CASE("a state file that hangs at startup: no votes, and shutdown does not w
   {
     Kept_World kept(store, "n2", 10ms);
     kept.world.look(make_facts(make_site(3), true));
-    CHECK(kept.world.node.grant_vote({"n1", 3s}).names.empty());
+    CHECK(kept.world.vote_for("n1").names.empty());
     CHECK(kept.world.node.get_primary() == "n1");
     CHECK(kept.lines() == std::vector<std::string>{no_answer});
     kept.world.now += 4s;
-    CHECK(kept.world.node.grant_vote({"n1", 3s}).names.empty());  // it could not be kept
+    CHECK(kept.world.vote_for("n1").names.empty());  // it could not be kept
     store.hang(false);
     CHECK(kept.votes_for("n1"));
     writes = store.writes();
     store.hang(true);
     kept.world.now += 10s;
-    CHECK(kept.world.node.grant_vote({"n1", 3s}).names.empty());
+    CHECK(kept.world.vote_for("n1").names.empty());
   }  // it does not wait for the store
   store.hang(false);
   CHECK(eventually(20, [&] { return store.writes() > writes; }));
@@ -258,9 +257,7 @@ TEST_CASE("a state file that hangs: many candidates at once are all refused") {
   std::vector<std::thread> candidates;
   std::atomic<int> refused = 0;
   for (int i = 0; i < 8; ++i) {
-    candidates.emplace_back([&] {
-      refused += kept.world.node.grant_vote({"n1", 3s}).names.empty();
-    });
+    candidates.emplace_back([&] { refused += kept.world.vote_for("n1", "").names.empty(); });
   }
   for (auto& candidate : candidates) candidate.join();
   CHECK(refused == 8);

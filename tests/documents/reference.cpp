@@ -223,7 +223,7 @@ struct Situations {
     world.standbys["n2"] = {200, R"({"sync":"async","ageSeconds":0.5})", ""};
     world.node.request_synchrony();  // so that it asks n2
     world.pass(5s);
-    world.node.grant_vote({"n2", 3s});
+    world.vote_for("n2");
   }
   // This node's own answer to /node, as that of another.
   std::string as(const std::string& name, const std::string& state) {

@@ -243,7 +243,8 @@ TEST_CASE("200 clients at full speed cost the database nothing") {
   }
 
   // A voter asked for a candidate that its cache does not name.
-  rounds.check_hurried_by([&] { lab.ask_at(address, "/primary?candidate=n2"); });
+  rounds.check_hurried_by(
+      [&] { lab.ask_at(address, "/primary?candidate=n2&id=2&round=1&current=1.0.0"); });
   const pid_t pid = std::stoi(lab.conf("n1", "primgr_pid"));
   rounds.check_hurried_by([&] { kill(pid, SIGUSR1); });
 }

@@ -393,7 +393,7 @@ TEST_CASE("threads vote in turn while a slow store works, and whoever reads does
   };
   for (int i = 0; i < 3; ++i) {
     run([&] {
-      const Ballot ballot = node.grant_vote({"n1", 0s, ""});  // each time under a new token
+      const Ballot ballot = node.grant_vote(request_to(node, "n1"));  // each time under a new token
       if (ballot.granted) ++given;
       node.end_promise({"n1", ballot.token});
     });
@@ -443,12 +443,12 @@ TEST_CASE("a vote that is handed back while the store works makes the node look 
        .store_voters = nullptr});
   node.learn(make_facts(make_site(3), true, now));
   node.refresh();
-  const Ballot ballot = node.grant_vote({"n1", 0s, ""});
+  const Ballot ballot = node.grant_vote(request_to(node, "n1"));
   REQUIRE(ballot.granted);
   node.begin_look();
   token = ballot.token;
   now += 2s;  // so that the promise has to be stored again
-  node.grant_vote({"n1", 0s, token});
+  node.grant_vote(request_to(node, "n1", token));
   REQUIRE(back.joinable());
   back.join();
   CHECK(node.begin_look() == accepted);
@@ -480,13 +480,13 @@ TEST_CASE("two nodes with one instance are two, as where the id of the boot is h
   World n3(World::named("n3"));
   auto nodes = make_site(3);
   n3.look(make_facts(nodes, true));
-  REQUIRE(n3.node.grant_vote({.candidate = "n1", .token = "", .instance = "same"}).granted);
+  REQUIRE(n3.vote_for("n1", "", "same").granted);
   nodes[0].active = false;
   nodes[1].type = "primary";
   n3.look(make_facts(nodes, true));
-  CHECK_FALSE(n3.node.grant_vote({.candidate = "n2", .token = "", .instance = "same"}).granted);
+  CHECK_FALSE(n3.vote_for("n2", "", "same").granted);
   n3.now += 4s;
-  CHECK(n3.node.grant_vote({.candidate = "n2", .token = "", .instance = "same"}).granted);
+  CHECK(n3.vote_for("n2", "", "same").granted);
 }
 
 TEST_CASE("a node that was rebooted gets the votes of voters that reach it no longer") {
@@ -496,7 +496,7 @@ TEST_CASE("a node that was rebooted gets the votes of voters that reach it no lo
     for (int i = 0; i < times; ++i) n3.pass(1s), n3.look(make_facts(make_site(3), true));
   };
   const auto votes_for = [&](const char* instance) {
-    return n3.node.grant_vote({.candidate = "n1", .token = "", .instance = instance}).granted;
+    return n3.vote_for("n1", "", instance).granted;
   };
   turns({509, R"({"state":"Unknown","unbound":null,"instance":"before"})", ""}, 2);
   REQUIRE(votes_for("before"));
@@ -529,10 +529,10 @@ TEST_CASE("a shorter vote_lease shortens no earlier promise, however often primg
   for (int restarts = 0; restarts < 2; ++restarts) {
     World n3(World::named("n3"), {}, {}, saved);
     for (int i = 0; i < 5; ++i) n3.pass(2s), n3.look(make_facts(make_site(3), true));
-    CHECK_FALSE(n3.node.grant_vote({"n1", 3s}).granted);
+    CHECK_FALSE(n3.vote_for("n1").granted);
     if (!n3.stored.held.empty()) saved = n3.stored;
     for (int i = 0; i < 30; ++i) n3.pass(2s), n3.look(make_facts(make_site(3), true));
-    CHECK(n3.node.grant_vote({"n1", 3s}).granted);
+    CHECK(n3.vote_for("n1").granted);
     CHECK(n3.stored.vote_lease == 4s);  // that is over
   }
 }

@@ -44,7 +44,7 @@ std::string votes_with(int status, const std::string& n3, const std::string& typ
   for (int i = 0; i < 3; ++i) {
     world.now += 1s;
     world.look(facts);
-    if (asked) world.node.grant_vote({"n1", 3s});
+    if (asked) world.vote_for("n1");
   }
   const Report report = world.node.get_report();
   REQUIRE(report.failover);
@@ -95,7 +95,7 @@ TEST_CASE("a standby reports the votes that it would have, and which nodes do no
   world.look(facts);
   const auto second = [&] {
     world.pass(1s);
-    world.node.grant_vote({"n1", 3s});  // as the Primary asks
+    world.vote_for("n1");  // as the Primary asks
   };
   for (int i = 0; i < 9; ++i) second();
   Report report = world.node.get_report();

@@ -279,14 +279,14 @@ TEST_CASE("a voter takes a last 200 with a hand-back that ends its promise, and 
     };
     auto nodes = make_site(3);
     world.look(make_facts(nodes, true));
-    const std::string token = ask("/primary?candidate=n1&accepts=less")["token"];
+    const std::string token = ask(request_target(world.node, "n1"))["token"];
     nodes[0].type = "standby";
     nodes[1].type = "primary";
     world.look(make_facts(nodes, true));
     ask("/primary?candidate=n1&handback=x&ago=0");
-    CHECK(ask("/primary?candidate=n2&accepts=less")["bound"] == 4000);
+    CHECK(ask(request_target(world.node, "n2"))["bound"] == 4000);
     ask("/primary?candidate=n1&ago=" + std::string(ago) + "&handback=" + token);
-    const Json vote = ask("/primary?candidate=n2&accepts=less");
+    const Json vote = ask(request_target(world.node, "n2"));
     CHECK(vote["lease"] == 4000);
     CHECK(vote.contains("before") == (since >= 0));
     if (since >= 0) {
@@ -294,8 +294,6 @@ TEST_CASE("a voter takes a last 200 with a hand-back that ends its promise, and 
       CHECK(vote["since"] == since);
       CHECK(vote["handedBack"] == true);
     }
-    // Who counts the vote itself is told nothing more, as ever.
-    CHECK(ask("/primary?candidate=n2&lease=3000").dump() == R"({"Primary":"n2"})");
   }
 }
 
@@ -318,7 +316,7 @@ TEST_CASE("a vote with long names goes without who had it before") {
   world.look(make_facts(nodes, true));
   CHECK(vote(nodes[1]).contains("token"));
   CHECK_FALSE(vote(nodes[1]).contains("before"));
-  CHECK(world.node.grant_vote({nodes[1].name, 0s, ""}).before == nodes[0].name);
+  CHECK(world.vote_for(nodes[1].name, "").before == nodes[0].name);
 }
 
 TEST_CASE("what a voter tells of a handover is limited, or not believed") {

@@ -23,12 +23,13 @@ struct Standby {
     reports("n2", "null");
     look(1000);
     REQUIRE(serves());
-    REQUIRE(world.node.grant_vote({"n1", 0s, ""}).granted);
+    REQUIRE(world.vote_for("n1", "").granted);
   }
-  // `unbound`: since when it is, in ms, or null.
+  // `unbound`: for how long it has been bound by no lease, in ms, or null.
   void reports(const std::string& peer, const std::string& unbound) {
-    world.states[peer] = {
-        202, R"({"state":"Standby","unbound":)" + unbound + R"(,"list":")" + list + "\"}", {}};
+    Json body = {{"state", "Standby"}, {"unbound", Json::parse(unbound)}, {"list", list}};
+    if (unbound != "null") body.update({{"idle", body["unbound"]}, {"idleUntil", 0}});
+    world.states[peer] = {202, dump(body), {}};
   }
   // It has received so much; streaming: from whom it is no matter.
   void look(Lsn received, bool streaming = true) {

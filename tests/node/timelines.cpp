@@ -429,15 +429,6 @@ TEST_CASE("a voter that only heard of a Primary notes nothing") {
   CHECK(nodes.stored("n2").voted.number == 1);
 }
 
-TEST_CASE("a candidate that says nothing of timelines has a vote, as one of an earlier version") {
-  Pair nodes;
-  nodes.fail_over();
-  nodes.separate("n2");
-  nodes.servers["w"].names = "n1";
-  nodes.turn(20);
-  CHECK(nodes["w"].node.grant_vote({"n1", 3s}).granted);
-}
-
 TEST_CASE("lists that were held without a system identifier are those of this cluster") {
   for (const bool late : {false, true}) {
     CAPTURE(late);

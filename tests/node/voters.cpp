@@ -719,7 +719,7 @@ TEST_CASE("peers of an earlier version leave a Primary Primary") {
   Facts facts = Alone::with_primary({1, 2, 3});
   facts.in_recovery = true;
   n2.look(facts);
-  CHECK(n2.node.grant_vote({"n1", 3s}).granted);
+  CHECK(n2.vote_for("n1").granted);
 }
 
 TEST_CASE("an operator who declares voters lost makes it Primary, and is told if one lives") {

@@ -14,31 +14,24 @@ TEST_CASE(
   World world(World::named("n3"));
   auto nodes = make_site(3);
   world.look(make_facts(nodes, true));
-  CHECK(world.node.grant_vote({"n1", 3s}).names == "n1");
-  CHECK(world.node.grant_vote({"n2", 3s}).names == "n1");
+  CHECK(world.vote_for("n1").names == "n1");
+  CHECK(world.vote_for("n2").names == "n1");
   nodes[0].active = false;
   nodes[1].type = "primary";
   world.look(make_facts(nodes, true));
-  CHECK(world.node.get_primary() == "n2");                 // the plain question grants nothing …
-  CHECK(world.node.grant_vote({"n2", 3s}).names == "n1");  // … and does not break a promise either
-  CHECK(world.node.grant_vote({"n1", 3s}).names == "n2");
+  CHECK(world.node.get_primary() == "n2");    // the plain question grants nothing …
+  CHECK(world.vote_for("n2").names == "n1");  // … and does not break a promise either
+  CHECK(world.vote_for("n1").names == "n2");
   world.now += 3999ms;
-  CHECK(world.node.grant_vote({"n2", 3s}).names == "n1");
+  CHECK(world.vote_for("n2").names == "n1");
   world.now += 1ms;
-  CHECK(world.node.grant_vote({"n2", 3s}).names == "n2");
-  CHECK(world.node.grant_vote({"n1", 3s}).names == "n2");
-}
-
-TEST_CASE("a candidate that counts a vote for longer than it is granted gets none") {
-  World world(World::named("n2"));
-  world.look(make_facts(make_site(3), true));
-  CHECK(world.node.grant_vote({"n1", 4001ms}).names.empty());
-  CHECK(world.node.grant_vote({"n1", 2s}).names == "n1");
+  CHECK(world.vote_for("n2").names == "n2");
+  CHECK(world.vote_for("n1").names == "n2");
 }
 
 TEST_CASE("where vote_lease differs, the shorter of the voter's and the candidate's counts") {
   const Lease own{4s, 1s};
-  CHECK(vote_expiry({10s, "n1", "", Time::max()}, own) == 12960ms);  // an older voter says none
+  CHECK(vote_expiry({10s, "n1", "", Time::max()}, own) == 12960ms);  // the Python service says none
   CHECK(vote_expiry({10s, "n1", "", 5s}, own) == 12960ms);
   CHECK(vote_expiry({10s, "n1", "", 2s}, own) == 10980ms);
   CHECK(vote_expiry({10s, "n1", "", 1s}, own) < 10s);  // no time is left: it never counts
@@ -69,7 +62,7 @@ TEST_CASE("a node that voted for another does not vote for itself before that ha
   World world(World::named("n2"));
   auto nodes = make_site(3);
   world.look(make_facts(nodes, true));
-  REQUIRE(world.node.grant_vote({"n1", 3s}).names == "n1");
+  REQUIRE(world.vote_for("n1").names == "n1");
   nodes[0].active = false;
   nodes[1].type = "primary";
   world.names("n3", "n2");
@@ -84,13 +77,13 @@ TEST_CASE("a voter that does not know what it promised is silent for one vote_le
   World world(World::named("n1"), {});
   world.names("n2", "n1");
   world.look(make_facts(make_site(3)));
-  CHECK(world.node.grant_vote({"n1", 3s}).names.empty());
+  CHECK(world.vote_for("n1").names.empty());
   CHECK(world.node.get_primary() == "n1");
   CHECK(world.node.get_state() == State::unknown);
   world.now += 3999ms;
-  CHECK(world.node.grant_vote({"n1", 3s}).names.empty());
+  CHECK(world.vote_for("n1").names.empty());
   world.pass(1ms);
-  CHECK(world.node.grant_vote({"n1", 3s}).names == "n1");
+  CHECK(world.vote_for("n1").names == "n1");
   CHECK(world.node.get_state() == State::primary);
 
   World alone(World::named("n1"), {}, {}, {});  // a site of one has nobody else to vote for
@@ -109,19 +102,18 @@ TEST_CASE("a promise is written before it is given, and not given if it cannot b
                                      return works ? grant : Grant{};
                                    }});
   world.look(make_facts(make_site(3), true));
-  CHECK(world.node.grant_vote({"n1", 3s}).names == "n1");
+  CHECK(world.vote_for("n1").names == "n1");
   REQUIRE(kept);
   CHECK(kept->to == "n1");
   CHECK(kept->until >= world.now + 4s);
   const int before = writes;
-  for (int i = 0; i < 100; ++i, world.now += 1ms)
-    CHECK(world.node.grant_vote({"n1", 3s}).names == "n1");
+  for (int i = 0; i < 100; ++i, world.now += 1ms) CHECK(world.vote_for("n1").names == "n1");
   CHECK(writes - before <= 1);
   CHECK(kept->until >= world.now - 1ms + 4s);
   works = false;
   world.now += 10s;
   world.look(make_facts(make_site(3), true));
-  CHECK(world.node.grant_vote({"n1", 3s}).names.empty());
+  CHECK(world.vote_for("n1").names.empty());
   CHECK(world.node.get_primary() == "n1");
 }
 
@@ -155,16 +147,16 @@ TEST_CASE("a promise is to a daemon: two nodes that swap their names free no vot
   World n3(World::named("n3"));
   auto nodes = make_site(3);
   n3.look(make_facts(nodes, true));
-  REQUIRE(n3.node.grant_vote({.candidate = "n1", .token = "", .instance = "host1"}).granted);
+  REQUIRE(n3.vote_for("n1", "", "host1").granted);
   nodes[0].name = "old";
   nodes[1].name = "n1";
   nodes[0].type = "standby";
   nodes[1].type = "primary";
   n3.look(make_facts(nodes, true));
-  CHECK_FALSE(n3.node.grant_vote({.candidate = "n1", .token = "", .instance = "host2"}).granted);
+  CHECK_FALSE(n3.vote_for("n1", "", "host2").granted);
   n3.now += 4s;
-  CHECK(n3.node.grant_vote({.candidate = "n1", .token = "", .instance = "host2"}).granted);
-  CHECK_FALSE(n3.node.grant_vote({.candidate = "n1", .token = "", .instance = "host1"}).granted);
+  CHECK(n3.vote_for("n1", "", "host2").granted);
+  CHECK_FALSE(n3.vote_for("n1", "", "host1").granted);
 }
 
 TEST_CASE("who asks for a vote is who was last seen at that node's address") {
@@ -179,11 +171,11 @@ TEST_CASE("who asks for a vote is who was last seen at that node's address") {
   n3.states.erase("n1");  // it is gone, and a copy of it asks
   n3.pass(10s);
   n3.look(make_facts(make_site(3), true));
-  CHECK_FALSE(n3.node.grant_vote({.candidate = "n1", .token = "", .instance = "copy"}).granted);
-  CHECK(n3.node.grant_vote({.candidate = "n1", .token = "", .instance = "host1"}).granted);
+  CHECK_FALSE(n3.vote_for("n1", "", "copy").granted);
+  CHECK(n3.vote_for("n1", "", "host1").granted);
   answers_as("rebooted");
   n3.now += 5s;
-  CHECK(n3.node.grant_vote({.candidate = "n1", .token = "", .instance = "rebooted"}).granted);
+  CHECK(n3.vote_for("n1", "", "rebooted").granted);
 }
 
 TEST_CASE("a promise ends for who shows its token, and for nobody else") {
@@ -224,29 +216,29 @@ TEST_CASE("a vote that is handed back frees the voter, once, also after it was r
   world.emplace(World::named("n3"), store);
   auto nodes = make_site(3);
   world->look(make_facts(nodes, true));
-  const std::string token = world->node.grant_vote({"n1", 0s, ""}).token;
+  const std::string token = world->vote_for("n1", "").token;
   CHECK(token.size() == 32);
-  CHECK(world->node.grant_vote({"n1", 0s, token}).token == token);
+  CHECK(world->vote_for("n1", token).token == token);
   nodes[0].active = false;
   nodes[1].type = "primary";
   world->look(make_facts(nodes, true));
-  const Ballot bound = world->node.grant_vote({"n2", 0s, ""});
+  const Ballot bound = world->vote_for("n2", "");
   CHECK_FALSE(bound.granted);
   CHECK(bound.bound_for == 4s);
   const Time now = world->now;
   world.emplace(World::named("n3"), store);
   world->now = now;
   world->look(make_facts(nodes, true));
-  CHECK_FALSE(world->node.grant_vote({"n2", 0s, ""}).granted);
+  CHECK_FALSE(world->vote_for("n2", "").granted);
   CHECK_FALSE(world->node.end_promise({"n1", (token[0] == '0' ? "1" : "0") + token.substr(1)}));
   CHECK_FALSE(world->node.end_promise({"n2", token}));
   CHECK(world->node.end_promise({"n1", token}));
   CHECK_FALSE(world->node.end_promise({"n1", token}));
-  const Ballot given = world->node.grant_vote({"n2", 0s, ""});
+  const Ballot given = world->vote_for("n2", "");
   CHECK(given.granted);
   CHECK(given.token != token);
   CHECK_FALSE(world->node.end_promise({"n1", token}));
-  CHECK_FALSE(world->node.grant_vote({"n1", 0s, ""}).granted);
+  CHECK_FALSE(world->vote_for("n1", "").granted);
 }
 
 namespace {
@@ -363,7 +355,7 @@ TEST_CASE("a vote that anybody asks for and hands back makes no node look ten ti
   World world(World::named("n2"));
   const Facts facts = make_facts(make_site(3), true);
   const auto to_next_look = [&] {
-    const std::string token = world.node.grant_vote({"n1", 0s, ""}).token;
+    const std::string token = world.vote_for("n1", "").token;
     CHECK(world.node.end_promise({"n1", token, 0s}));
     world.node.begin_look();
     return world.node.look_due(world.now) - world.now;
@@ -381,7 +373,7 @@ TEST_CASE(
   World world(World::named("n2"));
   auto nodes = make_site(3);
   world.look(make_facts(nodes, true));
-  const std::string token = world.node.grant_vote({"n1", 0s, ""}).token;
+  const std::string token = world.vote_for("n1", "").token;
   nodes[0].active = false;
   nodes[1].type = "primary";
   world.primaries["n3"] = {200, R"({"Primary":"n1","bound":120})", ""};
