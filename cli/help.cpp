@@ -180,7 +180,7 @@ constexpr const char* lost_help = R"(usage: primgr --lost NODE...
 quorum without them. If one is still running, two nodes can accept writes (split
 brain). --found withdraws it for all voters.
 
-Exit status: 64 NODE is not a voter, 69 NODE still responds.
+Exit status: 64 NODE is missing or is not a voter, 69 NODE still responds.
 )";
 
 constexpr const char* forget_timeline_help = R"(usage: primgr --forget-timeline

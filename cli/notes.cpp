@@ -154,16 +154,6 @@ int run_lost(const Config& config, const Tls& tls, const Options& options) {
   } catch (const Input_Error& error) {
     note.fail_without_access(error.what());
   }
-  // Version 1 has no --found: there, --lost without names does this. But the names may be missing
-  // by mistake, as in `primgr --lost $GONE`. So it is refused where it could cost votes.
-  const Json& unanswered = at(note.node(), "unanswered");
-  const bool all_answer = unanswered.is_array() && unanswered.empty();
-  if (options.mode == Options::Mode::lost && options.lost.empty() && !all_answer) {
-    return report_error(
-        "--lost needs the names of the voters that are gone for good; --found "
-        "withdraws it",
-        exit_usage);
-  }
   const std::string own_name =
       note.node().is_object() ? text_at(note.node(), "name") : config.node.node_name;
   for (const std::string& name : options.lost) {

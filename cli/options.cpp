@@ -4,6 +4,7 @@
 #include <pwd.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <iterator>
 #include <list>
 #include <variant>
@@ -177,6 +178,21 @@ void check_combinations(const Options& options) {
   }
 }
 
+// An empty variable in a script, as in `primgr --lost $GONE`, must not withdraw a declaration.
+void read_lost(Options& options, int argc, char** argv) {
+  while (optind < argc) options.lost.emplace_back(argv[optind++]);
+  const auto is_blank = [](const std::string& name) {
+    return name.find_first_not_of(" \t\r\n,") == name.npos;
+  };
+  if (std::ranges::all_of(options.lost, is_blank)) {
+    throw Input_Error(
+        "--lost needs the names of the voters that are permanently lost. To withdraw an earlier "
+        "--lost, use --found");
+  }
+  if (std::ranges::any_of(options.lost, is_blank))
+    throw Input_Error("--lost: the name of a node is empty");
+}
+
 // Takes the arguments of --repair. Throws Input_Error.
 void read_repair(Options& options, int argc, char** argv) {
   if (optind == argc) return;
@@ -272,11 +288,7 @@ Options parse_options(int argc, char** argv) {
     if (options.followed_node <= 0)
       throw Input_Error("--prepare-follow needs the node_id of the new primary");
   }
-  while (options.mode == Mode::lost && optind < argc) {
-    if (options.lost.emplace_back(argv[optind++]).empty()) {
-      throw Input_Error("--lost: the name of a node is empty");
-    }
-  }
+  if (options.mode == Mode::lost) read_lost(options, argc, argv);
   while (options.mode == Mode::drain && optind < argc) {
     options.reason += (options.reason.empty() ? "" : " ") + std::string(argv[optind++]);
   }

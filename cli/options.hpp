@@ -41,7 +41,7 @@ struct Options {
   std::string log_format = "text";  // or "json"
   std::string subject = "state";    // of --once: "state", "primary" or "real-primary"
   std::string url;                  // of --status, --history and --check-cluster
-  std::vector<std::string> lost;    // of --lost: names of nodes; none: as --found, if that is safe
+  std::vector<std::string> lost;    // of --lost: names of nodes; none with --found
   std::string reason;               // of --drain; empty: none
   bool watch = false;
   bool json = false;

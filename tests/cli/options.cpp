@@ -93,6 +93,7 @@ TEST_CASE("the command line") {
   CHECK(parse({"--drain"}).reason.empty());
   CHECK(parse({"--drain", "a new", "disk"}).reason == "a new disk");
   CHECK(parse({"--forget-timeline"}).mode == Options::Mode::forget_timeline);
+  CHECK(parse({"--lost", "--help"}).help);
   CHECK(parse({"--found"}).mode == Options::Mode::found);
   CHECK(parse({"--lost", "n2", "n 3"}).lost == std::vector<std::string>{"n2", "n 3"});
   CHECK(parse({"--setup", "--dry-run"}).dry_run);
@@ -133,8 +134,7 @@ TEST_CASE("an abbreviation means what it meant in the first release that knew it
   }
 }
 
-// As in version 1, for scripts.
-TEST_CASE("--lost without names withdraws it if all nodes answer; else names may be missing") {
+TEST_CASE("only --found withdraws --lost, and not an empty variable in a script") {
   const State_Folder state;
   std::ofstream(state.path(alive_file)).flush();
   World world;
@@ -144,15 +144,18 @@ TEST_CASE("--lost without names withdraws it if all nodes answer; else names may
   const Served served(world, config);
   const std::string file = state.path("primgr.conf"), note = state.path(lost_note_file);
   std::ofstream(file) << "node_name = n1\nlisten = 127.0.0.1:" << served.port << "\n";
-  const std::string command = program() + " --config " + file + " --lost $GONE 2>&1";
-  const Ran refused = shell(command);
-  CHECK(refused.status == 64);
-  CHECK(refused.output.find("--lost needs the names") != std::string::npos);
-  CHECK_FALSE(std::filesystem::exists(note));
-
   for (const char* name : {"n2", "n3"}) world.states[name] = {202, R"({"state":"Standby"})", ""};
   world.pass(1s);
-  auto ran = std::async(std::launch::async, [&] { return shell(command); });
+  const std::string command = program() + " --config " + file + " 2>&1 ";
+  for (const char* names : {"$GONE", "\"$GONE\"", "\"$A $B\"", "$A,$B", "'' ', ,'", "--"}) {
+    CAPTURE(names);
+    const Ran refused = shell("GONE= A= B=; " + command + "--lost " + names);
+    CHECK(refused.status == 64);
+    CHECK(refused.output.find("use --found") != std::string::npos);
+    CHECK_FALSE(std::filesystem::exists(note));
+  }
+
+  auto ran = std::async(std::launch::async, [&] { return shell(command + "--found"); });
   REQUIRE(eventually(10, [&] { return std::filesystem::exists(note); }));
   const auto told = parse_lost_note(read_file(note));
   REQUIRE(told);
