@@ -49,6 +49,14 @@ std::string fingerprint(std::string_view key) {
   return sign(key, {"fingerprint"}).substr(0, digits);
 }
 
+std::string sha256_sum(std::string_view bytes) {
+  unsigned char sum[EVP_MAX_MD_SIZE];
+  std::size_t size = 0;
+  if (!EVP_Q_digest(library(), "SHA256", nullptr, bytes.data(), bytes.size(), sum, &size))
+    throw std::bad_alloc();
+  return hexadecimal({reinterpret_cast<const char*>(sum), size});
+}
+
 std::string random_token() {
   unsigned char bytes[16];
   if (getrandom(bytes, sizeof bytes, GRND_NONBLOCK) != sizeof bytes) return {};

@@ -1,5 +1,5 @@
-// The message authentication codes between nodes: HMAC-SHA-256, by OpenSSL. And random tokens.
-// Thread-safe.
+// The message authentication codes between nodes: HMAC-SHA-256, by OpenSSL. And plain digests, and
+// random tokens. Thread-safe.
 
 #pragma once
 
@@ -18,6 +18,9 @@ bool signatures_equal(std::string_view a, std::string_view b);
 
 // Identifies a key in messages and in output. The key cannot be derived from it.
 std::string fingerprint(std::string_view key);
+
+// The SHA-256 sum, in hexadecimal. Throws std::bad_alloc.
+std::string sha256_sum(std::string_view bytes);
 
 // 128 random bits, in hexadecimal; empty if the kernel has none available.
 std::string random_token();

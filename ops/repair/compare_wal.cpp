@@ -15,11 +15,6 @@ namespace primgr::ops {
 
 namespace {
 
-// A segment can have 1 GB, which a server would read into memory at once. So a digest is the list
-// of the SHA-256 sums of pieces with this size.
-constexpr Lsn digest_piece = 16 << 20;
-constexpr Time digest_limit = 1min;
-
 // The first `length` bytes of the segment that begins at `begin`.
 struct Segment_Part {
   Lsn begin = 0, size = 0, length = 0;
@@ -33,13 +28,9 @@ struct Segment_Part {
   }
 };
 
-// Adds nothing unless the lines have a sum of each piece.
-void add_digest(const Segment_Part& part, Strings lines, Strings& digests) {
-  const auto is_no_sum = [](const std::string& line) {
-    return line.size() != 64 || line.find_first_not_of("0123456789abcdef") != std::string::npos;
-  };
-  std::erase_if(lines, is_no_sum);
-  if (lines.size() == (part.length - 1) / digest_piece + 1) digests.push_back(joined(lines));
+// Adds nothing unless there is a sum of each piece.
+void add_digest(const Segment_Part& part, const Strings& sums, Strings& digests) {
+  if (sums.size() == (part.length - 1) / digest_piece + 1) digests.push_back(joined(sums));
 }
 
 void add_digest_on_server(const Host& host, const Login& login, const Segment_Part& part,
@@ -50,60 +41,38 @@ void add_digest_on_server(const Host& host, const Login& login, const Segment_Pa
                     " ORDER BY start",
                     {"pg_wal/" + name, std::to_string(part.length), std::to_string(digest_piece)}};
   Strings sums;
-  for (const Strings& row : host.try_query(query, digest_limit).rows) sums.push_back(row.at(0));
+  for (const Strings& row : host.try_query(query, digest_limit).rows) {
+    if (!row.at(0).empty()) sums.push_back(row.at(0));  // NULL: the file is missing
+  }
   add_digest(part, sums, digests);
 }
 
-// `path` is relative to the data directory. A command in `fetch` creates that file, which is then
-// removed again.
-void add_digest_of_file(const Host& host, const Segment_Part& part, const std::string& path,
-                        const Strings& fetch, Strings& digests) {
-  constexpr const char* script = R"sh(length=$1 piece=$2; shift 2
-    "$@" >/dev/null 2>&1 &&
-      head -c $length "$0" | SHELL=/bin/sh split -b $piece --filter='sha256sum | cut -c -64'
-    [ $# = 0 ] || rm -f "$0")sh";
+// That of a temporary copy of the archive's segment. Empty: the archive does not have it.
+Segment_Digest read_archived_digest(const Host& host, const std::string& restore_command,
+                                    const std::string& name, Lsn length) {
+  if (restore_command.empty()) return {};
   const Postgres& postgres = host.postgres;
-  Strings command = {"sh",
-                     "-c",
-                     script,
-                     postgres.data_directory + "/" + path,
-                     std::to_string(part.length),
-                     std::to_string(digest_piece)};
-  command.insert(command.end(), fetch.begin(), fetch.end());
-  const Program_Result result =
-      host.run(postgres.owner, command, postgres.environment, digest_limit);
-  add_digest(part, split(result.output, '\n'), digests);
-}
-
-// Where restore_command puts a segment, relative to the data directory.
-std::string path_of_copy() {
-  return "pg_wal/primgr-segment-" + std::to_string(getpid());
+  const std::string copy = "pg_wal/primgr-segment-" + std::to_string(getpid());
+  const std::string path = postgres.data_directory + "/" + copy;
+  const Strings fetch = server_command(postgres, restore_command, copy, name);
+  Segment_Digest digest;
+  if (host.run(postgres.owner, fetch, postgres.environment, digest_limit).succeeded())
+    digest = host.digest(postgres.owner, path, length);
+  host.run(postgres.owner, {"rm", "-f", path}, {}, inspection_limit);
+  return digest;
 }
 
 // The field xl_prev of the record with which that segment begins. None: it cannot be read.
 std::optional<Lsn> read_first_link(const Host& host, const Login& login, const std::string& name) {
-  // It follows the long page header, and the length and transaction ID of the record.
-  const Rows rows = host.try_query({login,
-                                    "SELECT encode(pg_read_binary_file($1, 48, 8, true), 'hex')",
-                                    {"pg_wal/" + name}})
-                        .rows;
+  const Query query{login,
+                    "SELECT encode(pg_read_binary_file($1, " + std::to_string(first_link_offset) +
+                        ", 8, true), 'hex')",
+                    {"pg_wal/" + name}};
+  const Rows rows = host.try_query(query).rows;
   const auto bytes = rows.empty() ? std::nullopt : whole_number<Lsn>(rows[0].at(0), 16);
   // Physical replication needs the same byte order on both hosts.
   if (!bytes || std::endian::native == std::endian::big) return bytes;
   return __builtin_bswap64(*bytes);
-}
-
-// The same field of the archive's copy.
-std::optional<Lsn> read_archived_link(const Host& host, const std::string& restore_command,
-                                      const std::string& name) {
-  const Postgres& postgres = host.postgres;
-  Strings command = {"sh", "-c", R"("$@" >/dev/null 2>&1 && od -An -tx8 -j48 -N8 "$0"; rm -f "$0")",
-                     postgres.data_directory + "/" + path_of_copy()};
-  const Strings fetch = server_command(postgres, restore_command, path_of_copy(), name);
-  command.insert(command.end(), fetch.begin(), fetch.end());
-  const Program_Result result =
-      host.run(postgres.owner, command, postgres.environment, digest_limit);
-  return whole_number<Lsn>(one_line(result.output), 16);
 }
 
 }  // namespace
@@ -133,18 +102,17 @@ Wal_Comparison compare_wal(const Repair_Context& context, const Wal_Segments& se
     return names;
   };
   const auto complete_from_archive = [&](const Strings& names, Strings& digests) {
-    if (!digests.empty() || restore_command.empty()) return;
-    const std::string copy = path_of_copy();
-    add_digest_of_file(host, part, copy,
-                       server_command(host.postgres, restore_command, copy, names.front()),
-                       digests);
+    if (!digests.empty()) return;
+    add_digest(part, read_archived_digest(host, restore_command, names.front(), part.length).sums,
+               digests);
   };
 
   Wal_Comparison wal;
   const Strings own = names_on(evidence.self);
   for (const Wal_Segment& segment : segments) {
-    if (std::ranges::count(own, segment.name) > 0)
-      add_digest_of_file(host, part, "pg_wal/" + segment.name, {}, wal.own);
+    if (std::ranges::count(own, segment.name) == 0) continue;
+    const std::string path = host.postgres.data_directory + "/pg_wal/" + segment.name;
+    add_digest(part, host.digest(host.postgres.owner, path, part.length).sums, wal.own);
   }
   complete_from_archive(own, wal.own);
 
@@ -156,8 +124,7 @@ Wal_Comparison compare_wal(const Repair_Context& context, const Wal_Segments& se
   complete_from_archive(theirs, wal.theirs);
 
   if (!ends_segment || wal.is_same() || wal.is_different()) return wal;
-  if (!link && !restore_command.empty())
-    link = read_archived_link(host, restore_command, next_segment);
+  if (!link) link = read_archived_digest(host, restore_command, next_segment, 0).first_link;
   if (!link) return wal;
   const int own_timeline = timelines_with_wal(evidence.self, end, end).front();
   wal.is_linked = is_last_record(host, segments, *link, {own_timeline, end});

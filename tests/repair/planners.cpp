@@ -42,7 +42,7 @@ struct Repair_Scene {
     };
     host.run = [this](const auto& /*user*/, const ops::Strings& arguments,
                       const auto& /*environment*/, Time /*limit*/) {
-      if (joined(arguments).find("sha256sum") != std::string::npos) return sum_of_wal(arguments);
+      if (arguments.back().starts_with("fetch ")) fetched = split(arguments.back(), ' ').at(1);
       for (const auto& [name, text] : archive) {
         if (joined(arguments).find(name) != std::string::npos) return ops::Program_Result{"", text};
       }
@@ -60,6 +60,9 @@ struct Repair_Scene {
       return found;
     };
     host.segments = [this](const auto& /*user*/, const auto& /*directory*/) { return segments; };
+    host.digest = [this](const auto& /*user*/, const std::string& path, Lsn /*length*/) {
+      return digest_of(path);
+    };
     survey.old_places = {postgres.data_directory + ".primgr-old-" + host.stamp};
 
     nodes.down(1, "stopped");
@@ -102,11 +105,13 @@ struct Repair_Scene {
     servers["n2"].node.name = "n2";
   }
 
-  // Of this node's segment, or of the archived one that the command fetches.
-  ops::Program_Result sum_of_wal(const ops::Strings& arguments) const {
-    if (!arguments.back().starts_with("fetch ")) return {"", std::string(64, own_wal) + "\n"};
-    const auto archived = archived_wal.find(split(arguments.back(), ' ').at(1));
-    return {"", archived == archived_wal.end() ? "" : std::string(64, archived->second) + "\n"};
+  // Of this node's segment, or of the archived one that was fetched last.
+  ops::Segment_Digest digest_of(const std::string& path) const {
+    if (path.find("primgr-segment") == std::string::npos) return {{std::string(64, own_wal)}};
+    ops::Segment_Digest digest;
+    if (archived_wal.contains(fetched)) digest.sums = {std::string(64, archived_wal.at(fetched))};
+    if (archived_links.contains(fetched)) digest.first_link = archived_links.at(fetched);
+    return digest;
   }
 
   ops::Query_Result answer(const ops::Query& query) const {
@@ -174,6 +179,8 @@ struct Repair_Scene {
   // A letter stands for the contents of a segment, which are 'a' on the other nodes.
   char own_wal = 'a';
   std::map<std::string, char> archived_wal;
+  std::map<std::string, Lsn> archived_links;
+  std::string fetched;  // the last file for which restore_command has run
   std::optional<std::set<std::string>> source_files;  // none: the source has every segment
   ops::Area_Survey survey;
   ops::Wal_Segments segments = {{"000000010000000000000000", 1, 0, 0x1000000}};
@@ -834,7 +841,7 @@ TEST_CASE(
   }
   SUBCASE("the link is only in the archive too") {
     archive_own_segment();
-    scene.archive["000000020000000000000002"] = " 0000000001000060\n";
+    scene.archived_links["000000020000000000000002"] = 0x1000060;
   }
   std::string last_record = "lsn: 0/01000028,";
   scene.host.run = [&, other = scene.host.run](const auto& user, const ops::Strings& arguments,

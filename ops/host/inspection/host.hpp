@@ -19,6 +19,7 @@
 #include "ops/host/server_files/data_files.hpp"
 #include "ops/host/server_files/kept_files.hpp"
 #include "ops/host/server_files/pg_hba.hpp"
+#include "ops/host/server_files/wal_digest.hpp"
 #include "ops/host/server_files/wal_segments.hpp"
 #include "ops/host/system/files.hpp"
 #include "ops/host/system/sql.hpp"
@@ -194,6 +195,8 @@ struct Host {
       list_kept_directories;
   std::function<Wal_Segments(const User&, const std::string& directory)> segments =
       list_wal_segments;
+  std::function<Segment_Digest(const User&, const std::string& path, Lsn length)> digest =
+      read_segment_digest;
 
   Query_Result try_query(const Query& asked, Time limit = inspection_limit) const;
   // Throws std::runtime_error with the server's message.
