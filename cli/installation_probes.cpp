@@ -55,7 +55,7 @@ ops::Peer_Daemon ask_peer_daemon(const ops::Agent& agent, const Node& peer) {
   const auto lists = read_lists_reply(get(print_question({peer, Lists_Question{scope}})));
   if (lists && !lists->served.held.current.number)
     return result(status.is(State::down) ? Peer_Kind::absent : Peer_Kind::new_daemon);
-  if (!status.timing) return result(Peer_Kind::unclear, "it runs a version before 2.12.0");
+  if (!status.timing) return result(Peer_Kind::unclear, "it does not report its timing");
   if (!lists) return result(Peer_Kind::unclear, "its response to /lists is not valid");
   return {.name = peer.name, .kind = Peer_Kind::member, .timing = *status.timing};
 }

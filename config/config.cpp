@@ -78,7 +78,7 @@ void parse_setting(std::string_view line, const std::string& where, Config& conf
   std::string key, value;
   std::tie(key, value) = parse_line(line);
   if (key.empty()) return;
-  if (key == "http_threads") {  // of version 1.0, in which each had 32 clients
+  if (key == "http_threads") {  // another way to set max_clients, in units of 32
     const int threads = with_context(
         key + ": ", [&] { return parse_integer(value, 1, 256); }, " (the key is max_clients now)");
     value = std::to_string(32 * threads);
@@ -158,9 +158,9 @@ void check_combinations(Config& config, const Places& places) {
   }
 }
 
-// The names of this process's user, of the role of version 1.0.0, which was the default then, and
-// no other. The installed service has a role of its own. If that is refused, it must not try
-// repmgr's role, which is a superuser.
+// The roles to try if the default one is refused: that of this process's user, and repmgr's. A
+// health check without a role of its own depends on them. The installed service has its own role.
+// If that is refused, it must not try repmgr's role, which is a superuser.
 std::vector<std::string> other_users() {
   const passwd* self = getpwuid(geteuid());
   if (self && self->pw_name == std::string_view("primgr")) return {};

@@ -96,7 +96,7 @@ Start_Line find_start_line(const Host& host) {
   return start;
 }
 
-// Whether a login or the access to a key may depend on the setting. No version's units have one.
+// Whether a login or the access to a key may depend on the setting. primgr's own units have none.
 bool may_carry_credentials(const Unit_Setting& setting) {
   const std::string& key = setting.first;
   return key.find("Environment") != key.npos || key.find("Credential") != key.npos ||
