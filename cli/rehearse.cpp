@@ -17,7 +17,7 @@
 #include "cli/terminal.hpp"
 #include "cluster/failover/following.hpp"
 #include "cluster/reports/contact.hpp"
-#include "config/repmgrd_times.hpp"
+#include "config/repmgr_commands.hpp"
 #include "daemon/api/node_document.hpp"
 #include "ops/host/actions/abandoned_timeline.hpp"
 #include "ops/host/inspection/rehearsal_marks.hpp"

@@ -10,8 +10,8 @@
 #include "base/json.hpp"
 #include "base/text.hpp"
 #include "config/loss_limit.hpp"
+#include "config/repmgr_commands.hpp"
 #include "config/repmgr_conf.hpp"
-#include "config/shell_comment.hpp"
 #include "node/database/conninfo.hpp"
 
 namespace primgr {
@@ -187,57 +187,6 @@ int setting_number(const Repmgr_Settings& settings, const char* name, int otherw
   return number < least ? otherwise : number;
 }
 
-// Whether a shell command runs only that program, with all of these among its arguments.
-bool runs_only(const std::string& command, std::string_view program,
-               std::initializer_list<std::string_view> arguments) {
-  if (command.find_first_of(";|`$\n") != std::string::npos) return false;
-  if (command.find("&&") != std::string::npos) return false;
-  std::vector<std::string> words = split(command, ' ');
-  std::erase(words, "");
-  for (std::string& word : words) std::erase(word, '\'');
-  const auto is_program = [&](const std::string& path) {
-    return path.substr(path.rfind('/') + 1) == program;
-  };
-  const bool uses_sudo = !words.empty() && (words[0] == "sudo" || words[0].ends_with("/sudo"));
-  const bool runs =
-      uses_sudo ? std::ranges::any_of(words, is_program) : !words.empty() && is_program(words[0]);
-  return runs && std::ranges::all_of(arguments, [&](std::string_view argument) {
-           return std::ranges::find(words, argument) != words.end();
-         });
-}
-
-// The length of the shell's word with which the text begins, including any $(…) in it.
-std::size_t shell_word_size(std::string_view text) {
-  char closer = 0;
-  for (std::size_t at = 0; at < text.size(); ++at) {
-    const char c = text[at];
-    if (c == '\\' && closer != '\'') {
-      ++at;
-    } else if (closer != 0) {
-      if (c == closer) closer = 0;
-    } else if (c == '\'' || c == '"' || c == '`' || c == '(') {
-      closer = c == '(' ? ')' : c;
-    } else if (std::string_view(" \t;&|").find(c) != std::string_view::npos) {
-      return at;
-    }
-  }
-  return text.size();
-}
-
-// Whether a shell command runs only `repmgr standby ACTION`, perhaps with variables such as
-// PGPASSWORD.
-bool runs_only_repmgr(std::string_view command, std::string_view action) {
-  for (;;) {
-    command = trimmed(command);
-    const std::string_view word = command.substr(0, shell_word_size(command));
-    const std::size_t equals = word.find('=');
-    const bool is_assignment = equals != word.npos && is_word(word.substr(0, equals), "_");
-    if (!is_assignment && word != "env" && word != "/usr/bin/env") break;
-    command.remove_prefix(word.size());
-  }
-  return runs_only(std::string(command), "repmgr", {"standby", action});
-}
-
 // Whether event_notification_command runs for an event that precedes the first write.
 bool notifies_during_failover(const Repmgr_Settings& settings) {
   const std::string events = setting_text(settings, "event_notifications");
@@ -246,16 +195,6 @@ bool notifies_during_failover(const Repmgr_Settings& settings) {
            return event == "repmgrd_upstream_disconnect" || event == "standby_promote" ||
                   event == "repmgrd_failover_promote";
          });
-}
-
-constexpr const char* follow_preparation = " --prepare-follow %n; ";
-constexpr const char* follow_fallback = " --repair follow --unattended";
-
-bool waits_for_promotion(const std::string& command) {
-  const bool is_pg_ctl =
-      runs_only(command, "pg_ctl", {"promote"}) || runs_only(command, "pg_ctlcluster", {"promote"});
-  return is_pg_ctl && command.find(" -W") == std::string::npos &&
-         command.find("--no-wait") == std::string::npos;
 }
 
 // The settings whose command is not one of those whose duration is known.
@@ -268,13 +207,11 @@ std::vector<std::string> operator_commands(const Repmgr_Settings& settings) {
   add_unless(validation_key, [](const std::string& command) {
     return read_validation_command(command).operators_own.empty();
   });
-  add_unless("promote_command",
-             [](const std::string& command) { return runs_only_repmgr(command, "promote"); });
+  add_unless("promote_command", is_plain_promote);
   add_unless("service_promote_command", waits_for_promotion);
   add_unless("follow_command", is_plain_follow);
   add_unless("event_notification_command", [&](const std::string& command) {
-    return runs_only(command, "primgr", {"--look"}) || runs_only(command, "primgr", {"-n"}) ||
-           !notifies_during_failover(settings);
+    return is_plain_look(command) || !notifies_during_failover(settings);
   });
   // The vote of a standby then waits for a restart of its server.
   if (setting_is_on(settings, "standby_follow_restart")) {
@@ -284,37 +221,6 @@ std::vector<std::string> operator_commands(const Repmgr_Settings& settings) {
 }
 
 }  // namespace
-
-std::string with_follow_fallback(const std::string& command, const std::string& primgr) {
-  return primgr + follow_preparation + without_follow_fallback(command) + " || " + primgr +
-         follow_fallback;
-}
-
-std::string without_follow_fallback(std::string command) {
-  const std::size_t at = command.find(follow_preparation);
-  if (at != command.npos && runs_only(command.substr(0, at), "primgr", {}))
-    command.erase(0, at + std::string_view(follow_preparation).size());
-  return command.ends_with(follow_fallback) ? command.substr(0, command.rfind(" || ")) : command;
-}
-
-bool has_follow_fallback(const std::string& command) {
-  return command.find(follow_preparation) != command.npos && command.ends_with(follow_fallback) &&
-         without_shell_comment(command) == command;
-}
-
-bool is_plain_follow(const std::string& command) {
-  return runs_only_repmgr(without_follow_fallback(command), "follow");
-}
-
-std::string follow_command_for(const std::string& command, int node_id) {
-  std::string filled;
-  for (std::size_t at = 0; at < command.size(); ++at) {
-    const std::string pair = command.substr(at, 2);
-    filled += pair == "%n" ? std::to_string(node_id) : pair.substr(0, 1);
-    if (pair == "%n" || pair == "%%") ++at;
-  }
-  return filled;
-}
 
 Repmgrd_Times read_times(const Repmgr_Settings& settings) {
   Repmgrd_Times times;

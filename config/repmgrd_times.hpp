@@ -101,16 +101,6 @@ Repmgrd_Times read_times(const Repmgr_Settings& settings);
 // None: there is no child_nodes_disconnect_command.
 std::optional<Child_Node_Limits> read_child_node_limits(const Repmgr_Settings& settings);
 
-// --setup runs primgr before a plain follow_command, and again if that fails. `primgr`: the program
-// and its options, quoted for a shell.
-std::string with_follow_fallback(const std::string& command, const std::string& primgr);
-std::string without_follow_fallback(std::string command);
-bool has_follow_fallback(const std::string& command);
-// Whether the command runs only `repmgr standby follow`, apart from those additions.
-bool is_plain_follow(const std::string& command);
-// The shell command that repmgrd runs in order to follow that node.
-std::string follow_command_for(const std::string& command, int node_id);
-
 // The times with which the loss of the primary's host stops writes for about `outage` at most.
 // None: `outage` is shorter than shortest_outage.
 std::optional<Repmgrd_Times> times_for(Time outage);

@@ -15,6 +15,7 @@
 #include "cluster/advice/repairs.hpp"
 #include "cluster/reports/fields.hpp"
 #include "config/installation.hpp"
+#include "config/repmgr_commands.hpp"
 #include "config/repmgr_conf.hpp"
 #include "daemon/state/failed_repair.hpp"
 #include "node/rules/voting.hpp"

@@ -4,7 +4,7 @@
 
 #include <vector>
 
-#include "ops/host/system/shell_words.hpp"
+#include "base/shell_scanner.hpp"
 
 namespace primgr::ops {
 

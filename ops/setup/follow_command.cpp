@@ -2,10 +2,9 @@
 
 #include <algorithm>
 
+#include "base/shell_scanner.hpp"
 #include "base/text.hpp"
-#include "config/repmgrd_times.hpp"
-#include "config/shell_comment.hpp"
-#include "ops/host/system/shell_words.hpp"
+#include "config/repmgr_commands.hpp"
 
 namespace primgr::ops {
 

@@ -4,10 +4,10 @@
 #include <filesystem>
 #include <set>
 
+#include "base/shell_scanner.hpp"
 #include "base/text.hpp"
 #include "config/loss_limit.hpp"
-#include "config/repmgrd_times.hpp"
-#include "ops/host/system/shell_words.hpp"
+#include "config/repmgr_commands.hpp"
 #include "ops/setup/probes.hpp"
 #include "ops/setup/sudo_probe.hpp"
 

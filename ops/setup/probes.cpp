@@ -7,6 +7,7 @@
 #include "base/text.hpp"
 #include "cluster/reports/rehearsal.hpp"
 #include "config/loss_limit.hpp"
+#include "config/repmgr_commands.hpp"
 #include "config/repmgrd_times.hpp"
 #include "node/database/server_socket.hpp"
 #include "ops/host/actions/abandoned_timeline.hpp"

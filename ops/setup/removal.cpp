@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.hpp"
+#include "config/repmgr_commands.hpp"
 #include "config/repmgrd_times.hpp"
 #include "ops/host/inspection/saved_nodes.hpp"
 #include "ops/host/system/shell_words.hpp"

@@ -5,7 +5,9 @@
 #include <filesystem>
 #include <map>
 
+#include "base/shell_scanner.hpp"
 #include "base/text.hpp"
+#include "config/repmgr_commands.hpp"
 #include "config/repmgrd_times.hpp"
 #include "ops/host/system/shell_words.hpp"
 #include "ops/setup/conninfo_limits.hpp"
@@ -204,9 +206,8 @@ void compare_follow_fallback(const Inputs& inputs, Plan& plan) {
     return plan.skip("no automatic failover is known to depend on it");
   require_follow_privileges(inputs, plan);
   if (is_inside || (is_around && command == with_follow_fallback(host, command))) return;
-  const auto parts = split_commands(without_follow_fallback(command));
-  const bool is_single = parts && parts->size() == 1 && command.find('#') == command.npos &&
-                         !trimmed(command).ends_with('&');
+  const std::string own = without_follow_fallback(command);
+  const bool is_single = split_commands(own) && is_simple_command(own);
   if (is_single && is_plain_follow(command)) {
     const bool is_set =
         plan.set_repmgr_keys("Let primgr follow the new primary if repmgr refuses to",

@@ -9,6 +9,7 @@
 #include <limits>
 
 #include "config/loss_limit.hpp"
+#include "config/repmgr_commands.hpp"
 #include "tests/support.hpp"
 
 using namespace primgr;
@@ -230,6 +231,26 @@ TEST_CASE("variables before repmgr leave a command plain") {
   }
   for (const std::string prefix : {"A=1;notify ", "A='open ", "./a=b "})
     CHECK_FALSE(is_plain_follow(prefix + "repmgr standby follow"));
+}
+
+TEST_CASE("a command is plain if the shell runs nothing else, however it is written") {
+  for (const char* command :
+       {R"("/usr/bin/repmgr" standby follow -f "/etc/a;b.conf")",
+        "repmgr\tstandby 'follow' -f '$a'", "sudo -u postgres repmgr standby follow>>/tmp/log 2>&1",
+        "repmgr standby follow # a; b",
+        R"sh(PGPASSWORD="$(cut -d " " -f 2 /a)" A=`b c` repmgr standby follow)sh"}) {
+    CAPTURE(command);
+    CHECK(is_plain_follow(command));
+  }
+  for (const char* command :
+       {"repmgr standby follow & notify", "repmgr standby # follow", "repmgr standby >follow",
+        "repmgr standby follow | logger", "repmgr standby follow -f `find_conf`",
+        "A=1 && repmgr standby follow", "repmgr standby follow ||", "'repmgr standby follow'"}) {
+    CAPTURE(command);
+    CHECK_FALSE(is_plain_follow(command));
+  }
+  CHECK(waits_for_promotion("pg_ctl -D '/data -W' promote # not --no-wait"));
+  CHECK_FALSE(waits_for_promotion("pg_ctl '-W' promote"));
 }
 
 TEST_CASE("the manual's follow_command has the fallback, and still follows without primgr") {

@@ -8,6 +8,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/client.hpp"
+#include "config/repmgr_commands.hpp"
 #include "tests/served.hpp"
 #include "tests/state_folder.hpp"
 

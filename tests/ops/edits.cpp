@@ -76,8 +76,8 @@ TEST_CASE("a shell variable is read back as it was set, and every other byte is 
     Random_Text random(seed);
     const std::string value = random.some_of({"a", "'", "\\", " ", "#", "$", "\"", "`", ";"});
     const std::string before = random.some_of(others);
-    const std::string line =
-        random.one_of({"OPTS=", "export OPTS=\"a 'b\"", " OPTS='a # b'", "OPTS=a\\ b"});
+    const std::string line = random.one_of({"OPTS=", "export OPTS=\"a 'b\"", " OPTS='a # b'",
+                                            "OPTS=a\\ b", "OPTS=`a b`", "OPTS=\"$(a \"b c\")\""});
     const std::string after = random.one_of({"\n", " # it's\n"}) + random.some_of(others);
     const std::string edited = checked_edit(ops::Syntax::shell, "OPTS", value, before, line, after);
     CHECK(ops::shell_variable(edited, "OPTS") == value);

@@ -65,10 +65,7 @@ TEST_CASE("time limits get into every form of conninfo") {
   CHECK_FALSE(ops::conninfo_with("host=n1 password=", limits, false));
 }
 
-TEST_CASE("a command line is split as a shell would, or not at all") {
-  using Commands = std::vector<ops::Strings>;
-  CHECK(ops::split_commands("a 'b c' >/dev/null 2>&1 && d") == Commands{{"a", "b c"}, {"d"}});
-  CHECK_FALSE(ops::split_commands("$PROGRAM start"));
+TEST_CASE("a shell variable has the value of its last assignment") {
   CHECK(ops::shell_variable("A=1\nexport A=\"x y\" # z\n", "A") == "x y");
 }
 

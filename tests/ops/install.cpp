@@ -5,7 +5,7 @@
 #include <set>
 
 #include "base/error.hpp"
-#include "config/repmgrd_times.hpp"
+#include "config/repmgr_commands.hpp"
 #include "config/timing.hpp"
 #include "ops/host/actions/plan_output.hpp"
 #include "ops/setup/next_steps.hpp"

@@ -5,7 +5,7 @@
 #include "base/error.hpp"
 #include "cli/check_cluster.hpp"
 #include "cli/rehearse.hpp"
-#include "config/repmgrd_times.hpp"
+#include "config/repmgr_commands.hpp"
 #include "ops/host/inspection/repmgrd_process.hpp"
 #include "ops/setup/follow_command.hpp"
 #include "ops/setup/primgr_unit.hpp"
@@ -233,6 +233,19 @@ TEST_CASE("only a script's commands pass for the fallback of follow_command") {
   CHECK_FALSE(is_accepted(with_follow_fallback("/opt/file %n #", "/usr/local/bin/primgr"), ""));
   example.set_repmgr_key("event_notification_command", calls);
   CHECK_FALSE(is_accepted("/opt/file /etc/repmgr.conf %n", ""));
+}
+
+TEST_CASE("the fallback is put only around a follow_command that the shell still reads then") {
+  Example_Host example(2);
+  const auto is_wrapped = [&](const std::string& command) {
+    example.set_repmgr_key("follow_command", command);
+    return count(example.print_row("follow-fallback").actions, "--prepare-follow") > 0;
+  };
+  CHECK(is_wrapped("PGPASSWORD=a#b repmgr standby follow >>/tmp/log 2>&1"));
+  for (const std::string end : {";", " &", " # comment", " && true"}) {
+    CAPTURE(end);
+    CHECK_FALSE(is_wrapped("repmgr standby follow" + end));
+  }
 }
 
 TEST_CASE("the removal turns the failover off before the veto goes, and restores short timeouts") {

@@ -125,6 +125,8 @@ TEST_CASE("the secrets in any other command, and in a log, are masked") {
       {"PGPASSWORD=a\\ b repmgr follow", "PGPASSWORD=******** repmgr follow"},
       {"AWS_SECRET_ACCESS_KEY='a b'; push %p", "AWS_SECRET_ACCESS_KEY=********; push %p"},
       {"repmgr -d 'host=a password = b'", "repmgr -d 'host=a password = ********"},
+      {"PGPASSWORD=$(echo a b) TOKEN=`echo c` push", "PGPASSWORD=******** TOKEN=******** push"},
+      {"failed: password=a>b(c)d host=e", "failed: password=******** host=e"},
       {"push --api-token a --to=b", "push --api-token ******** --to=b"},
       {"curl https://me:a@b@host:80/c", "curl https://me:********@host:80/c"},
       {"PGPASSFILE=/a psql --no-password b", "PGPASSFILE=/a psql --no-password b"}};

@@ -7,9 +7,9 @@
 #include <fstream>
 #include <iterator>
 
+#include "base/shell_scanner.hpp"
 #include "base/text.hpp"
 #include "ops/host/system/plan_error.hpp"
-#include "ops/host/system/shell_words.hpp"
 
 namespace primgr::ops {
 

@@ -5,6 +5,7 @@
 #include <filesystem>
 
 #include "base/text.hpp"
+#include "config/repmgr_commands.hpp"
 #include "ops/host/actions/lock.hpp"
 #include "ops/host/inspection/logins.hpp"
 #include "ops/host/repmgrd/repmgrd_memory.hpp"

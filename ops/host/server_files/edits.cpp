@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/error.hpp"
+#include "base/shell_scanner.hpp"
 #include "base/text.hpp"
 #include "config/repmgr_conf.hpp"
 #include "ops/host/system/shell_words.hpp"
@@ -32,23 +33,21 @@ std::size_t skip(std::string_view text, std::size_t from, std::string_view chara
 
 // Where a value that begins at `at` ends. Quotes are part of it; a comment is not.
 std::size_t end_of_value(std::string_view line, std::size_t at, Syntax syntax) {
-  const std::string_view quotes = syntax == Syntax::shell ? "'\"" : "'";
+  if (syntax == Syntax::shell)
+    return at + scan_shell_word(line.substr(at, line.find('\n') - at)).size;
   const bool is_bare = syntax == Syntax::primgr && !line.substr(at).starts_with('\'');
   std::size_t end = at;
-  for (char quote = 0; at < line.size() && line[at] != '\n'; ++at) {
+  for (bool is_quoted = false; at < line.size() && line[at] != '\n'; ++at) {
     const char c = line[at];
     const bool is_blank = c == ' ' || c == '\t' || c == '\r';
     // In primgr.conf, a value without quotes may contain blanks.
     if (is_bare && is_blank) continue;
     if (is_bare && c == '#' && (at > end || line[at - 1] == '=' || line[at - 1] <= ' ')) break;
-    if (!is_bare && !quote && (is_blank || c == (syntax == Syntax::shell ? ';' : '#'))) break;
-    const bool has_escapes = syntax == Syntax::repmgr || (syntax == Syntax::shell && quote != '\'');
-    if (c == '\\' && has_escapes && at + 1 < line.size() && line[at + 1] != '\n') {
+    if (!is_bare && !is_quoted && (is_blank || c == '#')) break;
+    if (c == '\\' && syntax == Syntax::repmgr && at + 1 < line.size() && line[at + 1] != '\n') {
       ++at;
-    } else if (c == quote) {
-      quote = 0;
-    } else if (!quote && quotes.find(c) != quotes.npos) {
-      quote = c;
+    } else if (c == '\'') {
+      is_quoted = !is_quoted;
     }
     end = at + 1;
   }

@@ -1,5 +1,5 @@
-// The shell's syntax, for commands that are shown to the operator, and for reading the commands and
-// variables in other programs' files. Nothing here runs a shell.
+// The shell's syntax, for commands that are shown to the operator, and for reading the variables in
+// other programs' files. Nothing here runs a shell.
 
 #pragma once
 
@@ -19,10 +19,6 @@ std::string quote_command(const std::vector<std::string>& arguments);
 // A command line of the operator's, with stars in place of what looks like a secret: the value of a
 // variable, keyword or long option with such a name, and the password in a URL.
 std::string mask_secrets(const std::string& line);
-
-// The simple commands of a command line, each as its words without quotes and redirections. None if
-// only a shell can tell what it runs, because of a variable, a substitution or a subshell.
-std::optional<std::vector<std::vector<std::string>>> split_commands(std::string_view line);
 
 // The value that the last `NAME=VALUE` in a script assigns; empty if there is no assignment. None
 // if only a shell can tell.
