@@ -37,8 +37,8 @@
   loop_control:
     loop_var: primgr_node
 
-# Two steps wait for other nodes: revoking the privileges of an older version after an upgrade, and
-# restarting a standby's repmgrd after the primary's conninfo was changed by hand.
+# A step can wait for another node, such as the restart of a standby's repmgrd after the primary's
+# conninfo was changed by hand.
 - name: Finish the set-up
   ansible.builtin.include_tasks: setup.yml
   when: inventory_hostname in primgr_nodes and not ansible_check_mode

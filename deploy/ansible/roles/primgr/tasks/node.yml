@@ -21,19 +21,16 @@
       check_mode: false
       when: primgr_setup_arguments | select('search', 'primgr[.]conf$|^--config|^-c$|^--timing') | list | length == 0
 
-    # A program before 2.13.0 does not report the timing. It keeps that of a working node, and gives a new node the defaults.
     - name: Note the source of the timing
       ansible.builtin.set_fact:
-        primgr_timing_source: >-
-          {{ 'option' if primgr_plan is skipped else (primgr_plan.stdout | from_json).timing.source
-             | default('node' if primgr_state.stdout in ['Primary', 'Standby', 'Unknown'] else 'unknown') }}
+        primgr_timing_source: "{{ 'option' if primgr_plan is skipped else (primgr_plan.stdout | from_json).timing.source }}"
 
     - name: Refuse a timing that may differ from that of the cluster
       ansible.builtin.assert:
         that: primgr_timing_source != 'unknown'
         fail_msg: >-
-          {{ primgr_node }} cannot learn the timing of its cluster, because the other nodes differ or do not answer on port 5999, or
-          because a program is too old. Remove the cause, or add --timing or --keep primgr.conf to primgr_setup_arguments.
+          {{ primgr_node }} cannot learn the timing of its cluster, because the other nodes differ or do not answer on port 5999.
+          Remove the cause, or add --timing or --keep primgr.conf to primgr_setup_arguments.
         quiet: true
 
     - name: Set the node up
