@@ -50,7 +50,6 @@ with_own_servers() {
 set_up() {
   local command=$2
   must_on "$1" root 'cp /run/lab/primgr .'
-  installs_itself || set_timing_by_hand "$1"
   if [[ $OPT_TIMING == fast ]] || has_timing "$1"; then command=${command/ --timing tolerant/}; fi
   run_printed "$1" root '#' "$command" eventually
 }
@@ -110,7 +109,7 @@ readme_command() {
 install_service() {
   local command
   must_on "$1" root 'cp /run/lab/primgr .'
-  if ! installs_itself || ! on_host "$1" root "test -e $(conf_on_hosts) || grep -qs '^repmgr_conf' /etc/primgr.conf"; then
+  if ! on_host "$1" root "test -e $(conf_on_hosts) || grep -qs '^repmgr_conf' /etc/primgr.conf"; then
     install_by_hand "$1"
     return
   fi
@@ -125,12 +124,10 @@ install_service() {
 fetch_sections() {
   local command
   command=$(readme_command '?sections')
-  installs_itself || command=${command/haproxy.cfg?sections/realPrimary}
   if ! (run_printed lb root '#' "$command >/run/lab/sections.cfg"); then
     [[ $(tail -n 1 "$DIR/lab.log") == *'curl: (22) '*503* ]] || exit 1
     return 1
   fi
-  installs_itself || sections_by_hand >"$DIR/sections.cfg"
 }
 
 # Edits haproxy.cfg as README.md says: removes old_write, and inserts primgr's sections before the first defaults, unless they are there.
@@ -150,8 +147,8 @@ replace_write_section() {
 
 ## install-health-check after run-own-services: only the health check, by the commands of README.md, which it prints, up to the
 ##                      restart of HAProxy. If the daemons report no primary, HAProxy stays as it is. That is reported, but is no
-##                      failure of this verb: repeat it when the cause is removed. A host whose repmgr.conf was moved, and a program
-##                      up to 2.12.0, get `install-by-hand`
+##                      failure of this verb: repeat it when the cause is removed. A host whose repmgr.conf was moved gets
+##                      `install-by-hand`
 verb_install_health_check() {
   local host command
   need_hosts install-health-check

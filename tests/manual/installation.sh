@@ -1,5 +1,5 @@
 #!/bin/bash
-# installation.sh: removes the health check from a cluster with a past, installs it again by the commands of 2.12.0, whose work
+# installation.sh: removes the health check from a cluster with a past, installs it again by hand, which
 # README.md's commands must recognize, and follows the manual up to the managed node. Each level ends with a failover.
 # No guide may change the timing of the running cluster.
 # play in CI:
@@ -39,7 +39,7 @@ expect_complete_installation() {
 
 cluster_with_past health-check
 play_removal
-step 'the commands of 2.12.0'
+step "doc/setup.md: 'The health check by hand'"
 lab/lab install-by-hand
 for node in "${nodes[@]}"; do
   said=$(on "$node" root "grep ^follow_command $conf")

@@ -1,8 +1,5 @@
 # shellcheck shell=bash disable=SC2153
-# Part of lab/lab: installs primgr by hand, as the manual of 2.12.0 did. Programs up to that release know neither --install, --timing nor
-# /haproxy.cfg?sections.
-
-installs_itself() { [[ $("$DIR/primgr" --help) == *--install* ]]; }
+# Part of lab/lab: installs the health check as "The health check by hand" in doc/setup.md says.
 
 # set_timing_by_hand HOST
 set_timing_by_hand() {
@@ -22,7 +19,7 @@ wrap_follow_command() {
 
 # install_by_hand HOST: the health check.
 install_by_hand() {
-  cp "$TEMPLATES/2.12.0/primgr.service" "$DIR"
+  cp "$DEPLOY/primgr.service" "$DIR"
   set_timing_by_hand "$1"
   must_on "$1" root "install -m 755 /run/lab/primgr /usr/local/bin/ &&
     sed 's/^User=primgr$/User=postgres/' /run/lab/primgr.service >/etc/systemd/system/primgr.service &&
@@ -30,16 +27,8 @@ install_by_hand() {
   wrap_follow_command "$1"
 }
 
-# Prints that manual's sections for HAProxy, with the servers and the timing of this lab.
-sections_by_hand() {
-  local edits=(-e '')
-  [[ $OPT_TIMING == tolerant ]] || edits=(-e '/ default-server /s/ inter .* rise / inter 150ms fastinter 100ms fall 3 rise /'
-    -e 's/&delay=20s/\&delay=10s/' -e '/ server timer /s/ inter [^ ]*/ inter 300ms/')
-  with_own_servers <"$TEMPLATES/2.12.0/haproxy.cfg" | sed "${edits[@]}"
-}
-
 ## install-by-hand [NODE]…
-##                      the health check on these nodes, or on all, by the commands of 2.12.0. HAProxy stays as it is
+##                      the health check on these nodes, or on all, without --install. HAProxy stays as it is
 verb_install_by_hand() {
   local host
   need_hosts install-by-hand
