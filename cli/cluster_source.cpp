@@ -58,12 +58,11 @@ bool load_daemon_keys(const ops::Host& host, Authenticator& authenticator) {
   const auto read_keys = [&] { return read_key_file(agent.config.cluster_key_file); };
   const ops::Strings file_keys = ops::call_all({{reader, read_keys}}).front().values;
 
-  const ops::Strings& older_keys = !saved.accepted.empty()        ? saved.accepted
-                                   : !saved.database.keys.empty() ? saved.database.keys
-                                                                  : file_keys;
+  const ops::Strings& older_keys = !saved.accepted.empty()   ? saved.accepted
+                                   : !saved.database.empty() ? saved.database
+                                                             : file_keys;
   if (older_keys.empty()) return false;
   if (saved.oldest_accepted.empty()) saved.oldest_accepted = fingerprint(older_keys.back());
-  saved.database.older_nodes_allowed = false;
   authenticator.use_file_keys(file_keys);
   authenticator.restore(saved);
   return true;
@@ -108,7 +107,7 @@ std::vector<Node_Status> ask_with_servers_keys(const ops::Host& host) {
   const ops::Strings keys = ops::read_keys_of_other_servers(host);
   if (keys.empty()) return {};
   Authenticator authenticator;
-  authenticator.restore({{keys}, fingerprint(keys.back())});
+  authenticator.restore({keys, fingerprint(keys.back())});
   return ask_known_nodes(host, authenticator, false).value_or(Cluster_Status()).diagnosed_nodes();
 }
 

@@ -9,7 +9,6 @@
 #include "base/error.hpp"
 #include "base/json.hpp"
 #include "base/text.hpp"
-#include "cli/client.hpp"
 #include "cli/installation_probes.hpp"
 #include "cli/rehearse.hpp"
 #include "cli/runner.hpp"
@@ -28,25 +27,6 @@
 namespace primgr {
 
 namespace {
-
-// The registered nodes whose status in /cluster has no field of this version. That includes those
-// that do not answer. The daemon's user asks, because it controls the TLS files of primgr.conf.
-std::optional<ops::Strings> find_older_nodes(const ops::Inputs& inputs) try {
-  const ops::Agent& agent = inputs.host.agent;
-  if (!agent.daemon_user) return std::nullopt;
-  const auto cluster =
-      fetch_cluster(agent.config, {.url = own_daemon_url(agent.config), .user = agent.daemon_user})
-          .cluster;
-  if (!cluster) return std::nullopt;
-  ops::Strings older;
-  for (const ops::Registered_Node& node : inputs.database().nodes) older.push_back(node.name);
-  for (const Cluster_Node* node : cluster->nodes()) {
-    if (node->authentication) std::erase(older, node->row.name);
-  }
-  return older;
-} catch (const std::runtime_error&) {
-  return std::nullopt;  // the TLS files cannot be used
-}
 
 std::string describe_unchecked(const ops::Unchecked& unchecked) {
   const ops::Requirements& rows = ops::requirements();
@@ -206,7 +186,6 @@ class Setup_Run : Reporter {
     }
     inputs_.auto_rejoin = options_.auto_rejoin;
     inputs_.kept = options_.keep;
-    inputs_.find_older_nodes = [this] { return find_older_nodes(inputs_); };
     inputs_.has_membership = has_stored_membership(inputs_.host.agent);
     inputs_.ask_own_timing = [this] { return ask_own_timing(inputs_.host); };
     inputs_.ask_peers = [this] {

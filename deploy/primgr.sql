@@ -14,8 +14,8 @@
 -- shows the text of every query. It calls the functions below instead. Unlike views, they record no
 -- dependency on the extension, so they do not block its upgrade.
 --
--- This file leaves the privileges of older versions in place, and creates no cluster key.
--- doc/security.md describes the four functions at its end, which change both.
+-- This file revokes those privileges if the role has them. It creates no cluster key: see
+-- create_key() and rotate_key() below, and doc/security.md.
 
 BEGIN;
 SET LOCAL search_path = pg_catalog, pg_temp;
@@ -43,13 +43,13 @@ ALTER SCHEMA primgr OWNER TO CURRENT_USER;
 
 -- ---- What the role reads
 
--- Both relations are created anew with their contents, so that nothing remains of an earlier
--- version or of an earlier owner.
+-- Both relations are created anew, so that nothing remains of an earlier owner. The keys are kept,
+-- also those of a schema that has them in a table.
 DO $$
 DECLARE
   relation record;
 BEGIN
-  PERFORM set_config('primgr.new_keys', '[]', true), set_config('primgr.older_nodes', 'false', true);
+  PERFORM set_config('primgr.new_keys', '[]', true);
   FOR relation IN SELECT * FROM pg_class WHERE relnamespace = 'primgr'::regnamespace
                                            AND relname IN ('cluster_keys', 'settings')
                   ORDER BY relname DESC LOOP
@@ -58,10 +58,7 @@ BEGIN
       SELECT FROM pg_attribute WHERE attrelid = relation.oid AND attnum > 0
         AND atttypid::regtype::text NOT IN ('integer', 'text', 'boolean', '-')) THEN
       RAISE 'primgr.% was not created by primgr: drop it', relation.relname;
-    ELSIF relation.relname = 'settings' THEN
-      LOCK TABLE primgr.settings;
-      PERFORM set_config('primgr.older_nodes', allow_older_nodes::text, true) FROM ONLY primgr.settings;
-    ELSIF relation.relispopulated THEN
+    ELSIF relation.relname = 'cluster_keys' AND relation.relispopulated THEN
       PERFORM set_config('primgr.new_keys', coalesce(json_agg(k), '[]')::text, true)
       FROM ONLY primgr.cluster_keys AS k;
     END IF;
@@ -86,13 +83,14 @@ END $$;
 -- Unlike a table, a materialized view is not read by pg_dump, and is in no publication.
 CREATE MATERIALIZED VIEW primgr.cluster_keys AS SELECT * FROM primgr.next_keys();
 
--- It has exactly one row. It is written only while it is unlogged, so that a publication FOR ALL
--- TABLES sends no change of it to a subscriber that lacks the table.
+-- A lock on it excludes a concurrent change of the keys, and a daemon of 2.15 reads them by a join
+-- with its one row. It is written only while it is unlogged, so that a publication FOR ALL TABLES
+-- sends no change of it to a subscriber that lacks the table.
 CREATE UNLOGGED TABLE primgr.settings (
   only_row boolean PRIMARY KEY DEFAULT true CHECK (only_row),
   allow_older_nodes boolean NOT NULL DEFAULT false
 );
-INSERT INTO primgr.settings VALUES (true, current_setting('primgr.older_nodes')::boolean);
+INSERT INTO primgr.settings DEFAULT VALUES;
 ALTER TABLE primgr.settings SET LOGGED;
 
 -- A connection string with only the keywords that are known not to be secrets. NULL if libpq would
@@ -247,14 +245,6 @@ BEGIN
   PERFORM set_config('primgr.new_keys', '', true);
 END $$;
 
-CREATE OR REPLACE FUNCTION primgr.store_settings(allows_older_nodes boolean) RETURNS void
-LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $$
-BEGIN
-  ALTER TABLE primgr.settings SET UNLOGGED;
-  UPDATE primgr.settings SET allow_older_nodes = allows_older_nodes;
-  ALTER TABLE primgr.settings SET LOGGED;
-END $$;
-
 -- Both functions generate the key in the server, so it appears in no statement and in no log. The
 -- lock excludes a concurrent call.
 CREATE OR REPLACE FUNCTION primgr.rotate_key() RETURNS void
@@ -281,22 +271,9 @@ BEGIN
   END IF;
 END $$;
 
--- Before a downgrade: stops enforcing authentication, and grants what primgr 2.2 and earlier need.
-CREATE OR REPLACE FUNCTION primgr.allow_older_nodes() RETURNS void
-LANGUAGE sql SET search_path = pg_catalog, pg_temp AS $$
-  GRANT USAGE ON SCHEMA repmgr TO primgr;
-  GRANT SELECT ON repmgr.nodes TO primgr;
-  GRANT pg_read_all_stats TO primgr;
-  SELECT primgr.store_settings(true);
-$$;
-
-CREATE OR REPLACE FUNCTION primgr.disallow_older_nodes() RETURNS void
-LANGUAGE sql SET search_path = pg_catalog, pg_temp SET client_min_messages = error AS $$
-  REVOKE ALL ON SCHEMA repmgr FROM primgr;
-  REVOKE ALL ON repmgr.nodes FROM primgr;
-  REVOKE pg_read_all_stats FROM primgr;
-  SELECT primgr.store_settings(false);
-$$;
+-- A schema of 2.15 has these, to grant the privileges that are revoked below.
+DROP FUNCTION IF EXISTS primgr.allow_older_nodes(), primgr.disallow_older_nodes(),
+  primgr.store_settings(boolean);
 
 -- ---- Privileges
 
@@ -318,8 +295,7 @@ BEGIN
       primgr.get_repmgrd_pid(), primgr.get_upstream_last_seen(), primgr.get_new_primary(),
       primgr.stat_wal_receiver(),
       primgr.stat_replication(), primgr.stat_activity(), primgr.pending_promotion(), primgr.faults(),
-      primgr.store_keys(json), primgr.store_settings(boolean), primgr.rotate_key(),
-      primgr.create_key(), primgr.allow_older_nodes(), primgr.disallow_older_nodes()}'::regprocedure[])
+      primgr.store_keys(json), primgr.rotate_key(), primgr.create_key()}'::regprocedure[])
   LOOP
     EXECUTE format('ALTER FUNCTION %s OWNER TO %s', item.signature, item.owner);
   END LOOP;
@@ -328,7 +304,14 @@ BEGIN
                WHERE relnamespace = 'primgr'::regnamespace AND grantee NOT IN (0, 10) LOOP
     EXECUTE format('REVOKE ALL ON primgr.cluster_keys, primgr.settings FROM %s', item.grantee);
   END LOOP;
+  -- Without the condition, REVOKE would print a warning.
+  IF EXISTS (SELECT FROM pg_auth_members
+             WHERE roleid = 'pg_read_all_stats'::regrole AND member = 'primgr'::regrole) THEN
+    REVOKE pg_read_all_stats FROM primgr;
+  END IF;
 END $$;
+REVOKE ALL ON SCHEMA repmgr FROM primgr;
+REVOKE ALL ON repmgr.nodes FROM primgr;
 REVOKE ALL ON SCHEMA primgr FROM PUBLIC;
 REVOKE ALL ON primgr.cluster_keys, primgr.settings FROM PUBLIC;
 REVOKE ALL ON ALL FUNCTIONS IN SCHEMA primgr FROM PUBLIC;

@@ -205,8 +205,7 @@ void auth(const std::string& text) {
   voter_row.id = 2;
   Authenticator candidate, voter([] { return Time(1h); });
   const Logger no_log = [](Log_Level, const std::string&) {};
-  for (Authenticator* each : {&candidate, &voter})
-    each->use_database_keys({{std::string(32, 'k')}});
+  for (Authenticator* each : {&candidate, &voter}) each->use_database_keys({std::string(32, 'k')});
   voter.review(2, Voter_List(), no_log);
   candidate.review(1, Voter_List{voter_row}, no_log);
   int votes = 0;

@@ -115,8 +115,8 @@ get_haproxy_cfg() {
   haproxy_cfg "$answer" >"$DIR/haproxy.cfg"
 }
 
-# The role primgr, as an operator makes it. PRIMGR may be any release, so older nodes are allowed.
-shipped_role() { psql_on "$1" -q -f "$DIR/primgr.sql" -c 'SELECT primgr.allow_older_nodes()' >>"$DIR/lab.log" 2>&1; }
+# The role primgr, as an operator makes it.
+shipped_role() { psql_on "$1" -q -f "$DIR/primgr.sql" >>"$DIR/lab.log" 2>&1; }
 
 # print_haproxy_cfg NODE: fails if the answer is late, as it can be on a busy machine.
 print_haproxy_cfg() { haproxy_cfg "$(ask "$1" /haproxy.cfg)"; }
@@ -142,7 +142,6 @@ verb_shipped() {
   [[ $(grep -cx 'COMMIT;' "$DEPLOY/primgr.sql") == 1 && $twin == *$'\nBEGIN;\n'* ]] || fail 'deploy/primgr.sql is no transaction'
   shipped=$(psql_on "$primary" -q -At -v role=primgr_shipped -f - < <(
     say "$twin"
-    is_hosts || say 'DO $$ BEGIN PERFORM primgr_shipped.allow_older_nodes(); END $$;'
     cat "$HERE/rights.sql"
   ) | sed 's/primgr_shipped/primgr/g')
   there=$(psql_on "$primary" -q -At -v role=primgr -f - <"$HERE/rights.sql")

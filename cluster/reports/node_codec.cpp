@@ -57,7 +57,8 @@ void fields(Fields& f, Missing_Vote& voter) {
 }
 
 void fields(Fields& f, Authentication& authentication) {
-  f("enforced", authentication.enforced)("olderNodesAllowed", authentication.older_nodes_allowed);
+  bool never = false;  // nothing suspends the enforcement, but scripts may read the field
+  f("enforced", authentication.enforced)("olderNodesAllowed", never);
   f("key", authentication.key)("lacking", authentication.lacking);
   f("olderKeysAccepted", authentication.accepts_older_keys);
 }

@@ -25,7 +25,7 @@ std::string describe_lacking(const Authentication& reported,
 
 Cluster_Authentication summarize_authentication(const std::vector<Node_Status>& nodes) {
   std::vector<std::string> not_enforcing, with_older_keys;
-  bool answered = false, older_nodes_allowed = false;
+  bool answered = false;
   // The node whose view is shown. New keys come from the primary, so that is preferred.
   const Authentication* view = nullptr;
   for (const Node_Status& node : nodes) {
@@ -34,7 +34,6 @@ Cluster_Authentication summarize_authentication(const std::vector<Node_Status>& 
     const Authentication reported = node.authentication.value_or(Authentication());
     if (!reported.enforced) not_enforcing.push_back(node.row.name);
     if (reported.accepts_older_keys) with_older_keys.push_back(node.row.name);
-    older_nodes_allowed = older_nodes_allowed || reported.older_nodes_allowed;
     if (!reported.key.empty() && (!view || node.is_primary())) view = &*node.authentication;
   }
 
@@ -58,11 +57,6 @@ Cluster_Authentication summarize_authentication(const std::vector<Node_Status>& 
     return {true, false, enforced + " " + describe_lacking(answering, nodes)};
   }
   const std::string open = "Authentication between the nodes is not enforced";
-  if (older_nodes_allowed) {
-    return {.summary = open +
-                       ", because older nodes are allowed. When all nodes are upgraded, run " +
-                       "primgr --setup on the primary and on each witness."};
-  }
   if (!view) {
     const char* const remedy = std::ranges::any_of(nodes, &Node_Status::lacks_setup)
                                    ? "Set cluster_key_file"

@@ -65,11 +65,9 @@ std::optional<std::vector<std::string>> decode_keys(const Json& encoded, std::si
 
 }  // namespace
 
-// Version 2.3.0 neither writes nor reads "accepted", so the format has the same number.
 std::string print_saved_keys(const Saved_Keys& keys) {
   return dump({{"format", 1},
-               {"keys", encode_keys(keys.database.keys)},
-               {"olderNodesAllowed", keys.database.older_nodes_allowed},
+               {"keys", encode_keys(keys.database)},
                {"oldestAccepted", keys.oldest_accepted},
                {"accepted", encode_keys(keys.accepted)}}) +
          "\n";
@@ -80,8 +78,7 @@ std::optional<Saved_Keys> parse_saved_keys(const std::string& text) {
   const auto keys = decode_keys(at(json, "keys"), most_keys);
   const auto accepted = decode_keys(list_at(json, "accepted"), 2 * most_keys + most_former_keys);
   if (at(json, "format") != 1 || !keys || !accepted) return std::nullopt;
-  return Saved_Keys{
-      {*keys, at(json, "olderNodesAllowed") == true}, text_at(json, "oldestAccepted"), *accepted};
+  return Saved_Keys{*keys, text_at(json, "oldestAccepted"), *accepted};
 }
 
 namespace {
@@ -142,8 +139,6 @@ std::string print_history(const History& history, const std::string& node,
     }
     changes.push_back(std::move(entry));
   }
-  // Versions before 2.2 have one name, `node`, and would refuse the file with that of another
-  // version. They accept it without.
   Json names = Json::array({node});
   if (!other.empty()) names.push_back(other);
   return dump({{"version", version}, {"names", names}, {"changes", changes}}) + "\n";
@@ -156,7 +151,7 @@ History parse_history(const std::string& text, const std::string& node, const st
     throw Input_Error(written_by.starts_with("primgr ") ? "was written by another version of primgr"
                                                         : "is damaged");
   }
-  const Json& of = at(json, "node");
+  const Json& of = at(json, "node");  // a file from before 2.2 has this in place of "names"
   if (!of.is_null() && !of.is_string()) throw Input_Error("has no valid node");
   Json names = list_at(json, "names");
   if (of.is_string()) names.push_back(of);

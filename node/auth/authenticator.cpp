@@ -55,17 +55,12 @@ Http_Reply disbelieved(Reason why) {
   return {.status = 0, .body = {}, .error = std::move(why), .something_answers = true};
 }
 
-// The line for the log when the policy has changed; none if the change needs no line.
-std::optional<std::pair<Log_Level, std::string>> describe_change(const Key_Policy& before,
-                                                                 const Key_Policy& now) {
-  if (now.oldest_accepted == before.oldest_accepted) return std::nullopt;
-  if (!now.is_enforced()) {
-    return {{Log_Level::warning, "authentication between the nodes is no longer enforced"}};
-  }
+// The line for the log when the policy has become stricter; otherwise empty.
+std::string describe_change(const Key_Policy& before, const Key_Policy& now) {
+  if (now.oldest_accepted == before.oldest_accepted) return "";
   const std::string oldest = "the oldest accepted cluster key is " + now.oldest_accepted;
-  return {{Log_Level::info, before.is_enforced()
-                                ? oldest + " now"
-                                : "authentication between the nodes is enforced; " + oldest}};
+  return before.is_enforced() ? oldest + " now"
+                              : "authentication between the nodes is enforced; " + oldest;
 }
 
 }  // namespace
@@ -80,15 +75,14 @@ void Authenticator::use_file_keys(std::vector<std::string> keys) {
   update_policy();
 }
 
-void Authenticator::use_database_keys(Database_Keys read) {
+void Authenticator::use_database_keys(std::vector<std::string> keys) {
   const Mutex_Lock lock(mutex_);
-  if (read.keys.empty()) read.keys = database_.keys;
-  if (read == database_) return;
-  std::swap(database_, read);
+  if (keys.empty() || keys == database_keys_) return;
+  std::swap(database_keys_, keys);
   try {
     update_policy();
   } catch (const std::bad_alloc&) {
-    std::swap(database_, read);  // so that the next call tries again
+    std::swap(database_keys_, keys);  // so that the next call tries again
     throw;
   }
 }
@@ -96,10 +90,10 @@ void Authenticator::use_database_keys(Database_Keys read) {
 void Authenticator::restore(const Saved_Keys& saved) {
   const Mutex_Lock lock(mutex_);
   saved_ = saved;
-  database_ = saved.database;
+  database_keys_ = saved.database;
   update_policy();
   // The file may have changed since, so the saved keys come first, as the previous list.
-  Key_Policy previous{policy_.keys, database_.older_nodes_allowed, saved.oldest_accepted};
+  Key_Policy previous{policy_.keys, saved.oldest_accepted};
   if (!saved.accepted.empty()) previous.keys.clear();
   for (const std::string& key : saved.accepted) {
     previous.keys.push_back(fingerprint(key));
@@ -117,13 +111,13 @@ bool Authenticator::has_keys() const {
 void Authenticator::update_policy() {
   std::map<std::string, std::string> secrets;
   std::vector<std::string> ids;
-  for (const std::vector<std::string>* keys : {&file_keys_, &database_.keys}) {
+  for (const std::vector<std::string>* keys : {&file_keys_, &database_keys_}) {
     for (const std::string& key : *keys) {
       const auto [entry, is_new] = secrets.emplace(fingerprint(key), key);
       if (is_new) ids.push_back(entry->first);
     }
   }
-  Key_Policy policy = with_keys(policy_, std::move(ids), database_.older_nodes_allowed);
+  Key_Policy policy = with_keys(policy_, std::move(ids));
   for (const std::string& id : policy.keys) {
     if (!secrets.contains(id)) secrets[id] = secrets_.at(id);
   }
@@ -143,7 +137,7 @@ std::vector<Authenticator::Key> Authenticator::accepted_keys() const {
 std::optional<Saved_Keys> Authenticator::review(int own_id, const std::optional<Voter_List>& peers,
                                                 const Logger& log) {
   std::optional<Saved_Keys> to_save;
-  std::optional<std::pair<Log_Level, std::string>> line;
+  std::string line;
   {
     const Mutex_Lock lock(mutex_);
     own_id_ = own_id;
@@ -158,17 +152,17 @@ std::optional<Saved_Keys> Authenticator::review(int own_id, const std::optional<
     }
     line = describe_change(logged_, policy_);
     logged_ = policy_;
-    Saved_Keys now{database_, policy_.oldest_accepted};
+    Saved_Keys now{database_keys_, policy_.oldest_accepted};
     for (Key& key : accepted_keys()) now.accepted.push_back(std::move(key.secret));
     if (now != saved_) to_save = saved_ = now;
   }
-  if (line) log(line->first, line->second);
+  if (!line.empty()) log(Log_Level::info, line);
   return to_save;
 }
 
 Authentication Authenticator::status() const {
   const Mutex_Lock lock(mutex_);
-  Authentication status{policy_.is_enforced(), policy_.older_nodes_allowed};
+  Authentication status{policy_.is_enforced()};
   if (policy_.keys.empty()) return status;
   status.key = policy_.keys.front();
   status.accepts_older_keys = policy_.accepted().size() > 1;

@@ -1,7 +1,7 @@
 // Authenticates the messages between nodes with the cluster key. node/rules/key_policy.hpp decides
 // which keys are accepted, and when unsigned messages are refused.
 //
-// A request and its response each carry one header field, which older versions ignore:
+// A request and its response each carry one header field:
 //
 //     request     1 NONCE CHALLENGE KEY:CODE…
 //     response    1 KEY:CODE NODE_ID CHALLENGE OLDEST_KEY
@@ -46,10 +46,10 @@ inline constexpr const char* authentication_header = "X-Primgr-Auth";
 
 // What a node saves, so that it still authenticates when it starts while its database is down.
 struct Saved_Keys {
-  Database_Keys database;
-  std::string oldest_accepted = {};  // as in Key_Policy
-  // The secrets of Key_Policy::accepted(), also those of the file and former ones. Version 2.3.0
-  // saved none.
+  std::vector<std::string> database;  // the keys in the schema primgr, the newest first
+  std::string oldest_accepted = {};   // as in Key_Policy
+  // The secrets of Key_Policy::accepted(), also those of the file and former ones. A file
+  // that 2.3.0 has written has none.
   std::vector<std::string> accepted = {};
 
   bool operator==(const Saved_Keys&) const = default;
@@ -75,7 +75,7 @@ class Authenticator {
   void use_file_keys(std::vector<std::string> keys);
   // A database without keys does not take away the keys that this node has: it may be that of a
   // witness which was initialized again.
-  void use_database_keys(Database_Keys read);
+  void use_database_keys(std::vector<std::string> keys);
   // Call it after use_file_keys().
   void restore(const Saved_Keys& saved);
   bool has_keys() const;
@@ -125,7 +125,7 @@ class Authenticator {
   mutable Mutex mutex_;
   std::string process_ GUARDED_BY(mutex_);  // random, so no other process accepts its challenges
   std::vector<std::string> file_keys_ GUARDED_BY(mutex_);
-  Database_Keys database_ GUARDED_BY(mutex_);
+  std::vector<std::string> database_keys_ GUARDED_BY(mutex_);
   std::map<std::string, std::string> secrets_ GUARDED_BY(mutex_);  // by fingerprint
   Key_Policy policy_ GUARDED_BY(mutex_);
   Key_Policy logged_ GUARDED_BY(mutex_);

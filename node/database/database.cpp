@@ -233,7 +233,7 @@ void Database::note_end(const Exchange& exchange) {
 }
 
 Database::Database(Database_Settings settings, Resolve resolve, Logger log,
-                   std::function<void(Database_Keys)> use_keys)
+                   std::function<void(std::vector<std::string>)> use_keys)
     : settings_(std::move(settings)),
       resolve_(std::move(resolve)),
       log_(std::move(log)),

@@ -36,8 +36,8 @@ inline constexpr const char* opted_out_sql =
     " unnest(setconfig) AS c WHERE c ~* '^synchronous_commit=(?!on$|true|yes|1|remote_apply)') END";
 
 // Statements that return the same as primgr.pending_promotion(), for a superuser. They do not call
-// that function: the schema may be missing, be that of an older version, or belong to a role that a
-// superuser must not trust.
+// that function: the schema may be missing, be outdated until --setup has run, or belong to a role
+// that a superuser must not trust.
 std::string promotion_sql();
 
 // The connections to the local database, `max` at most. A connection counts until the *server* has
@@ -145,10 +145,11 @@ struct Database_Settings {
 class Database {
  public:
   // `resolve` may be empty: then libpq looks host names up, and blocks. `log` is told who was let
-  // in, if there are other_users; may be empty. `use_keys` gets the cluster keys each time that
-  // they are read, before repmgr.nodes is; may be empty.
+  // in, if there are other_users; may be empty. `use_keys` gets the cluster keys, the newest first,
+  // each time that they are read, before repmgr.nodes is; may be empty. They are secrets, so they
+  // are not part of Facts, which is reported.
   Database(Database_Settings settings, Resolve resolve, Logger log = nullptr,
-           std::function<void(Database_Keys)> use_keys = nullptr);
+           std::function<void(std::vector<std::string>)> use_keys = nullptr);
   ~Database() { close(); }
 
   // Starts a query of the database. `urgent`: also runs statements that were blocked less than 5 s
@@ -290,10 +291,11 @@ class Database {
   const Database_Settings settings_;
   const Resolve resolve_;
   const Logger log_;
-  const std::function<void(Database_Keys)> use_keys_;
+  const std::function<void(std::vector<std::string>)> use_keys_;
+  // A schema keeps the functions of its release until primgr.sql is run again on the primary.
   bool has_schema_ = false;           // the role may use the schema primgr (deploy/primgr.sql)
-  bool has_current_schema_ = false;   // it has the functions that version 2.3.0 lacks
-  bool has_notice_function_ = false;  // version 2.6.0 lacks it
+  bool has_current_schema_ = false;   // it has faults() and pending_promotion()
+  bool has_notice_function_ = false;  // it has get_new_primary()
   std::optional<Commit_Wait> commit_wait_;    // as last read, also before a restart of the server
   std::size_t user_ = 0;                      // 0: that of conninfo; n: the nth of other_users
   std::string let_in_;                        // whom the server let in last, as logged

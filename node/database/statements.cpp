@@ -24,8 +24,8 @@ constexpr Time faults_interval = 5s;
 constexpr Time oldest_wal_interval = 10s;
 constexpr Time always = 0s, never = 24h * 365 * 100;
 
-// What the statements read with the privileges of version 2.2 and earlier, or as a superuser, and
-// the functions of deploy/primgr.sql that return the same without any secret.
+// What the statements read without the schema primgr, and the functions of deploy/primgr.sql that
+// return the same without any secret.
 constexpr std::pair<std::string_view, std::string_view> schema_functions[] = {
     {"repmgr.nodes", "primgr.nodes()"},
     {"repmgr.repmgrd_is_running()", "primgr.repmgrd_is_running()"},
@@ -289,18 +289,16 @@ const Database::Statement Database::statements[] = {
        }
      }},
     {"primgr_keys",
-     "SELECT s.allow_older_nodes, left(k.key, 256)"
-     " FROM primgr.settings AS s LEFT JOIN primgr.cluster_keys AS k ON true"
-     " ORDER BY k.generation DESC LIMIT 3",
+     "SELECT left(key, 256) FROM primgr.cluster_keys ORDER BY generation DESC LIMIT 3",
      [](Database& database, Result& result) {
        if (PQntuples(result.rows) == 0 || !database.use_keys_) return;
-       Database_Keys read;
-       for (int r = 0; r < PQntuples(result.rows) && read.keys.size() < most_keys; ++r) {
+       std::vector<std::string> keys;
+       for (int r = 0; r < PQntuples(result.rows) && keys.size() < most_keys; ++r) {
          std::string key;
-         result.read_row(r, read.older_nodes_allowed, key);
-         if (key.size() >= shortest_key) read.keys.push_back(std::move(key));
+         result.read_row(r, key);
+         if (key.size() >= shortest_key) keys.push_back(std::move(key));
        }
-       database.use_keys_(std::move(read));
+       database.use_keys_(std::move(keys));
      },
      always, blocked_interval},
     {"primgr_replication",
@@ -473,8 +471,8 @@ const Database::Statement Database::statements[] = {
        facts.problem = result.problem;
      }},
     // Whether a standby that fell behind can still get all that it needs. For people only, and a
-    // folder of many files is slow to read, so repmgr.nodes does not wait for it. The role of an
-    // earlier version has no right to read it.
+    // folder of many files is slow to read, so repmgr.nodes does not wait for it. Without
+    // primgr.sql, a role may lack the privilege to read it.
     {"primgr_oldest_wal",
      "SELECT min(right(f.name, 16)), pg_size_bytes(current_setting('wal_segment_size'))"
      " FROM pg_ls_waldir() AS f WHERE f.name ~ '^[0-9A-F]{24}$'",

@@ -14,7 +14,7 @@ std::size_t age_of(const Key_Policy& policy, const std::string& key) {
 }
 
 Key_Policy retire_older_than(Key_Policy policy, std::size_t age) {
-  if (!policy.older_nodes_allowed && age < age_of(policy, policy.oldest_accepted)) {
+  if (age < age_of(policy, policy.oldest_accepted)) {
     policy.oldest_accepted = policy.keys[age];
   }
   return policy;
@@ -26,8 +26,7 @@ std::span<const std::string> Key_Policy::accepted() const {
   return std::span(keys).first(std::min(age_of(*this, oldest_accepted) + 1, keys.size()));
 }
 
-Key_Policy with_keys(const Key_Policy& policy, std::vector<std::string> keys,
-                     bool older_nodes_allowed) {
+Key_Policy with_keys(const Key_Policy& policy, std::vector<std::string> keys) {
   const std::span<const std::string> accepted = policy.accepted();
   // A node that has been away for several rotations has only the oldest of them.
   std::vector<std::string> former;
@@ -38,11 +37,11 @@ Key_Policy with_keys(const Key_Policy& policy, std::vector<std::string> keys,
   keys.insert(keys.end(), former.end() - kept, former.end());
   const auto oldest =
       std::find_first_of(keys.rbegin(), keys.rend(), accepted.begin(), accepted.end());
-  const bool stays_enforced = policy.is_enforced() && !older_nodes_allowed && !keys.empty();
+  const bool stays_enforced = policy.is_enforced() && !keys.empty();
   std::string oldest_accepted = !stays_enforced         ? ""
                                 : oldest == keys.rend() ? keys.back()
                                                         : *oldest;
-  return {std::move(keys), older_nodes_allowed, std::move(oldest_accepted)};
+  return {std::move(keys), std::move(oldest_accepted)};
 }
 
 Key_Policy with_shown_keys(Key_Policy policy, std::span<const std::string> shown) {

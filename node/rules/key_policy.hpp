@@ -21,8 +21,8 @@
 // has just responded. Nor does it apply to a node that already enforces a key: the peer's evidence
 // may be older than a third node's change of its list.
 //
-// Only the database makes the policy less strict, by `older_nodes_allowed`. No message can: a node
-// that has been downgraded cannot be told from a process that listens on its port.
+// Nothing makes the policy less strict: a node that has lost its keys cannot be told from a process
+// that listens on its port.
 //
 // tests/auth/key_policy.cpp checks every order of upgrades, rotations, restores, changes of the key
 // file and polls on three nodes, and finds a violation for each of these conditions when it is left
@@ -41,7 +41,6 @@ namespace primgr {
 // Keys are identified by their fingerprints here.
 struct Key_Policy {
   std::vector<std::string> keys = {};  // the newest first
-  bool older_nodes_allowed = false;    // the operator has suspended the enforcement
   std::string oldest_accepted = {};    // one of `keys`; empty: unsigned messages are accepted too
 
   bool is_enforced() const { return !oldest_accepted.empty(); }
@@ -53,8 +52,7 @@ struct Key_Policy {
 inline constexpr std::size_t most_former_keys = 3;
 
 // Rule 3: the policy after the node has read these keys.
-Key_Policy with_keys(const Key_Policy& policy, std::vector<std::string> keys,
-                     bool older_nodes_allowed);
+Key_Policy with_keys(const Key_Policy& policy, std::vector<std::string> keys);
 
 // Rule 1. `shown` has an entry for every other registered node: the key of its last response, or an
 // empty string if that was unsigned or there has been none.

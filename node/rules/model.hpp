@@ -253,15 +253,6 @@ constexpr const char* standby_limits[] = {"max_connections", "max_worker_process
 // The highest number of nodes in repmgr.nodes that primgr supports, see Core_Step::limit_rows().
 inline constexpr std::size_t max_nodes = lists::most_members;
 
-// The cluster keys in the schema primgr. They are secrets, so they are not part of Facts, which is
-// reported.
-struct Database_Keys {
-  std::vector<std::string> keys = {};  // the newest first
-  bool older_nodes_allowed = false;    // by primgr.allow_older_nodes()
-
-  bool operator==(const Database_Keys&) const = default;
-};
-
 // The limits for the keys of one source: the length of each, and their number.
 inline constexpr std::size_t shortest_key = 32, most_keys = 3;
 

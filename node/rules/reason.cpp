@@ -41,8 +41,7 @@ constexpr Words words[] = {
     {Cause::unknown_lease, "unknownLease",
      "has just started, and waits until any earlier lease has expired", ""},
     {Cause::unauthenticated, "unauthenticated", "does not authenticate itself",
-     "an older primgr or another program answers on its port; upgrade primgr there, or see "
-     "\"Before a downgrade\" in doc/upgrade.md"},
+     "check which program answers at its address, and any proxy between the nodes"},
     {Cause::no_key, "noKey", "has no cluster key",
      "give all nodes the same cluster_key_file; on a managed node without that setting, --setup "
      "fetches the key"},

@@ -107,7 +107,6 @@ struct Poll_Count {
 // Whether a node authenticates its peers, see node/rules/key_policy.hpp.
 struct Authentication {
   bool enforced = false;
-  bool older_nodes_allowed = false;
   std::string key = {};                    // the fingerprint of its newest key; empty: it has none
   std::vector<Missing_Vote> lacking = {};  // registered nodes that have not shown that key
   bool accepts_older_keys = false;
@@ -126,7 +125,7 @@ struct Primary_Position {
   std::string name = {};
   std::optional<Lsn> position = {};
   Time age{};
-  std::optional<Commit_Wait> commit_wait = {};  // none: it runs an older version
+  std::optional<Commit_Wait> commit_wait = {};  // none: it has not reported one
   Time interval = std::chrono::seconds(1);      // at which it is asked
 };
 
@@ -142,7 +141,7 @@ struct Report {
   std::string name;
   std::optional<Node> self;  // its row of repmgr.nodes as last read
   Decision decision;
-  std::optional<Timing> timing;  // none: the node is of an older version
+  std::optional<Timing> timing;  // none: the node has not answered
   Time time_in_state{};          // how long it has been in that state
   std::string primary;           // the node that its own database names; empty: none
   std::vector<Voter> voters;     // for a candidate: the voters of the first of `lists`
@@ -190,7 +189,7 @@ struct Report {
   std::vector<int> namesakes;
   std::size_t ignored_rows = 0;  // of repmgr.nodes, because it has more than max_nodes
   std::vector<Elsewhere> elsewhere;
-  std::optional<Authentication> authentication;  // none: the node is of an older version
+  std::optional<Authentication> authentication;  // none: the node has not answered
   std::optional<Drain> drain;                    // it has no effect on a Primary
   std::optional<Failover_Votes> failover;        // for a standby: its votes if it were promoted
   std::vector<Missing_Vote> unanswered;          // registered nodes that do not answer this node

@@ -13,8 +13,8 @@ constexpr const char* role_script =
 #include "primgr.sql.inc"
     ;
 
-// Whether the role and the schema are as deploy/primgr.sql leaves them. A standby, which is
-// upgraded first, can do with an older primgr.faults().
+// Whether the role and the schema are as deploy/primgr.sql leaves them. A standby cannot run that
+// script, and can do with a primgr.faults() that lacks its SET clause.
 constexpr const char* role_is_complete_sql = R"(
 SELECT r.rolcanlogin AND obj_description(n.oid, 'pg_namespace') = 'primgr schema version 1'
   AND has_database_privilege(r.oid, current_database(), 'CONNECT')
@@ -37,12 +37,14 @@ SELECT r.rolcanlogin AND obj_description(n.oid, 'pg_namespace') = 'primgr schema
 FROM pg_roles AS r, pg_namespace AS n
 WHERE r.rolname = 'primgr' AND n.nspname = 'primgr' AND n.nspowner = 10)";
 
-// Whether it has none of what primgr.allow_older_nodes() grants. No row: there is no such role.
+// Whether the role has none of the privileges that deploy/primgr.sql revokes, and the schema no
+// function that grants them.
 constexpr const char* role_is_restricted_sql = R"(
 SELECT NOT EXISTS (SELECT FROM pg_namespace, aclexplode(nspacl)
                    WHERE nspname = 'repmgr' AND grantee = r.oid)
   AND NOT EXISTS (SELECT FROM pg_auth_members
                   WHERE roleid = 'pg_read_all_stats'::regrole AND member = r.oid)
+  AND to_regprocedure('primgr.allow_older_nodes()') IS NULL
 FROM pg_roles AS r WHERE rolname = 'primgr')";
 
 constexpr const char* can_create_key_sql =
@@ -121,12 +123,16 @@ bool has_complete_role(const Host& host, const Login& superuser) {
 void compare_database_role(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const Database_Facts& database = inputs.database();
-  if (inputs.probes.has_role) return;
+  const bool has_role = inputs.probes.has_role;
   if (database.in_recovery) {
-    plan.add(task_for_primary(inputs, "The database role primgr, or one of its privileges,"));
+    if (!has_role)
+      plan.add(task_for_primary(inputs, "The database role primgr, or one of its privileges,"));
     return;
   }
-  plan.add(Action{"Create the database role primgr, and grant its privileges", host.postgres.owner,
+  if (has_role && holds(host, database.superuser, role_is_restricted_sql)) return;
+  plan.add(Action{has_role ? "Update the schema primgr, and revoke what the role does not need"
+                           : "Create the database role primgr, and grant its privileges",
+                  host.postgres.owner,
                   Run_Sql{.query = {database.superuser, role_script}, .script = "primgr.sql"}});
 }
 
@@ -182,28 +188,6 @@ void compare_publications(const Inputs& inputs, Plan& plan) {
         "create or refresh one, run this on the subscriber: CREATE SCHEMA primgr; CREATE TABLE "
         "primgr.settings (only_row boolean, allow_older_nodes boolean)");
   }
-}
-
-void compare_older_privileges(const Inputs& inputs, Plan& plan) {
-  const Host& host = inputs.host;
-  const Database_Facts& database = inputs.database();
-  if (database.in_recovery) return plan.skip("it is checked on the primary");
-  if (host.query({database.superuser, role_is_restricted_sql}) != Rows{{"f"}}) return;
-  std::optional<Strings> older = inputs.find_older_nodes();
-  if (older && has_action(plan, "service")) std::erase(*older, host.name());
-  if (older && older->empty()) {
-    plan.add(Action{"Revoke the privileges that only older versions of primgr need",
-                    host.postgres.owner,
-                    Run_Sql{{database.superuser, "SELECT primgr.disallow_older_nodes()"}}});
-    return;
-  }
-  plan.add(Task{.description =
-                    "The role primgr still has the privileges of older versions, with which it can "
-                    "read any password in repmgr.nodes and control repmgrd. When every node runs "
-                    "this version" +
-                    (older ? " (not yet: " + joined(*older) + ")" : "") + ", run --setup on " +
-                    host.name() + " again.",
-                .commands = {setup_command(inputs)}});
 }
 
 }  // namespace primgr::ops

@@ -404,7 +404,8 @@ Requirements primgr_requirements() {
        Severity::none, compare_program},
       {"unit", "systemd has a unit for this cluster's primgr", "nothing would start the daemon",
        Severity::none, compare_unit},
-      {"database-role", "the database role primgr has the privileges that it needs",
+      {"database-role",
+       "the database role primgr has the privileges that it needs, and no wider ones",
        "the database role primgr is missing, or its privileges or its schema are not those of this "
        "version",
        Severity::warning, compare_database_role, Needed_By::managed_node},
@@ -429,10 +430,6 @@ Requirements primgr_requirements() {
        Severity::none, compare_service},
       {"database-login", "primgr can open a new connection to PostgreSQL",
        "the node would be Down after the next restart", Severity::problem, compare_database_login},
-      {"older-nodes", "the role primgr has no privileges left from older versions",
-       "the role primgr still has the privileges of older versions, so it can read repmgr's "
-       "passwords and control repmgrd",
-       Severity::warning, compare_older_privileges, Needed_By::managed_node},
       {"event-command", "repmgr notifies primgr of each event",
        "primgr would notice a promotion up to refresh_interval later", Severity::none,
        compare_event_command},

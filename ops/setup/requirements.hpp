@@ -24,7 +24,7 @@ struct Peer_Daemon {
     absent,      // it refuses the connection, or only a package has started it, so it is Down
     new_daemon,  // it has no membership yet
     member,
-    unclear,  // an older version, another program, or another node's daemon
+    unclear,  // it reports no timing, or is another node's daemon
   };
 
   std::string name;
@@ -42,10 +42,7 @@ struct Inputs {
   std::optional<Timing> timing = {};        // of --timing
   bool auto_rejoin = false;                 // --auto-rejoin was given
   Strings kept = {};                        // of --keep
-  // Asks this host's daemon which registered nodes do not answer with this version or a later one.
-  // None: that is not known.
-  std::function<std::optional<Strings>()> find_older_nodes = [] { return std::nullopt; };
-  bool has_membership = false;  // this node's daemon has stored one
+  bool has_membership = false;              // this node's daemon has stored one
   // Asks this host's daemon. None: its service does not run, or it does not tell.
   std::function<std::optional<Timing>()> ask_own_timing = [] { return std::nullopt; };
   // Asks the other registered nodes.

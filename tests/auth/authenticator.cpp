@@ -24,7 +24,7 @@ const Logger no_log = [](Log_Level /*level*/, const std::string& /*line*/) {};
 // n1 asks n2. Both have the key, and enforce it.
 struct Node_Pair {
   Node_Pair() {
-    for (Authenticator* node : {&n1, &n2}) node->use_database_keys({{first_key}});
+    for (Authenticator* node : {&n1, &n2}) node->use_database_keys({first_key});
     n2.review(2, Voter_List(), no_log);
     n1.review(1, Voter_List{make_node(2, "n2"), make_node(3, "n3")}, no_log);
     REQUIRE(ask().status == 200);
@@ -66,7 +66,7 @@ TEST_CASE("a request for a vote is refused if it is unsigned, altered, replayed 
   pair.now += 11s;  // its nonce is forgotten
   CHECK(pair.serve(pair.n2, vote_target, pair.sent).status == 401);
   Authenticator restarted;
-  restarted.use_database_keys({{first_key}});
+  restarted.use_database_keys({first_key});
   CHECK(pair.serve(restarted, vote_target, pair.sent).status == 401);
   for (const char* header : {"1", "1 a b c", "1    ", "2 a b c:d"}) {
     CHECK(pair.serve(pair.n2, vote_target, header).status == 403);
@@ -100,16 +100,16 @@ TEST_CASE("a response is not believed if it is unsigned, altered, replayed or of
     return pair.serve(other, vote_target, header);
   };
   CHECK(cause_of(relay) == Cause::no_key);
-  other.use_database_keys({{second_key}});
+  other.use_database_keys({second_key});
   CHECK(cause_of(relay) == Cause::wrong_key);
-  other.use_database_keys({{first_key}});
+  other.use_database_keys({first_key});
   other.review(3, std::nullopt, no_log);
   CHECK(cause_of(relay) == Cause::another_node);
 }
 
 TEST_CASE("the saved keys keep a node enforcing while its database is down or empty") {
   Authenticator before;
-  before.use_database_keys({{second_key, first_key}});
+  before.use_database_keys({second_key, first_key});
   const std::optional<Saved_Keys> saved = before.review(1, Voter_List(), no_log);
   REQUIRE(saved);
   CHECK(!before.review(1, Voter_List(), no_log));
@@ -121,8 +121,6 @@ TEST_CASE("the saved keys keep a node enforcing while its database is down or em
   after.use_database_keys({});
   CHECK(after.status().enforced);
   CHECK(after.status().key == before.status().key);
-  after.use_database_keys({{}, true});
-  CHECK(!after.status().enforced);
 }
 
 TEST_CASE("the HTTP client and server sign what has to be encoded, and health checks stay open") {
@@ -195,7 +193,7 @@ TEST_CASE("a configuration of the greatest size is parsed in linear time") {
 TEST_CASE("the key of a file that was removed is still accepted after a restart") {
   Authenticator before, after;
   before.use_file_keys({second_key});
-  before.use_database_keys({{first_key}});
+  before.use_database_keys({first_key});
   const std::string file = print_saved_keys(before.review(2, Voter_List(), no_log).value());
   REQUIRE_FALSE(before.status().accepts_older_keys);
   after.restore(parse_saved_keys(file).value());
@@ -212,6 +210,19 @@ TEST_CASE("the keys that version 2.3.0 has saved are read") {
                                 "\"}")
                    .value());
   CHECK(node.review(2, std::nullopt, no_log).value().accepted == std::vector{first_key});
+}
+
+TEST_CASE("keys that were saved while older nodes were allowed are read, and then enforced") {
+  const std::string keys = R"([")" + first_key + R"("])";
+  Authenticator node;
+  node.restore(parse_saved_keys(R"({"format":1,"olderNodesAllowed":true,"oldestAccepted":"",)"
+                                R"("keys":)" +
+                                keys + R"(,"accepted":)" + keys + "}")
+                   .value());
+  CHECK(node.status().key == fingerprint(first_key));
+  CHECK_FALSE(node.status().enforced);
+  node.review(2, Voter_List(), no_log);
+  CHECK(node.status().enforced);
 }
 
 TEST_SUITE_END();

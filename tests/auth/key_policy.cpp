@@ -52,7 +52,7 @@ bool refuses_a_member(const Keyed_Cluster& cluster) {
 void read_next_list(Keyed_Node& node, const Key_List& list, Omitted omitted) {
   const Key_List before = node.policy.keys;
   if (omitted == Omitted::keeping_former_keys) node.policy.keys.clear();
-  node.policy = with_keys(node.policy, list, false);
+  node.policy = with_keys(node.policy, list);
   if (omitted != Omitted::forgetting_shown_keys && node.policy.keys != before) node.shown = {};
 }
 
@@ -135,7 +135,7 @@ TEST_CASE("no order of routine changes of the keys makes a node refuse a member"
   const std::vector<Key_List> file_and_back = {{"a", "b"}, {"b"}};
   // The primary is restored from a backup that has only "b", and the others are cloned from it.
   const std::vector<Key_List> restore = {{"b"}};
-  const primgr::Key_Policy with_database_key{{"b"}, false, "b"}, rotated{{"a", "b"}, false, "a"};
+  const primgr::Key_Policy with_database_key{{"b"}, "b"}, rotated{{"a", "b"}, "a"};
   for (const auto& [lists, first] :
        {std::pair(file_and_back, with_database_key), std::pair(restore, rotated)}) {
     const Key_Search found = search_keys({lists, lists, lists}, Omitted::nothing, first);
@@ -155,13 +155,10 @@ TEST_CASE("each condition of the key policy is needed") {
   CHECK(search_keys({in_order, reversed, behind}, Omitted::keeping_shown_key).refused);
 }
 
-TEST_CASE("only the database suspends the enforcement") {
-  const primgr::Key_Policy enforced{{"a"}, false, "a"};
-  CHECK(with_keys(enforced, {"c", "b"}, false).oldest_accepted == "a");
-  const primgr::Key_Policy suspended = with_keys(enforced, {"a"}, true);
-  CHECK(!suspended.is_enforced());
-  CHECK(!with_peer_policy(suspended, "a", "a").is_enforced());
-  CHECK(!with_shown_keys(suspended, Key_List{"a", "a"}).is_enforced());
+TEST_CASE("no change of the list ends the enforcement") {
+  const primgr::Key_Policy enforced{{"a"}, "a"};
+  CHECK(with_keys(enforced, {"c", "b"}).oldest_accepted == "a");
+  CHECK(with_keys(enforced, {}).oldest_accepted == "a");
 }
 
 TEST_SUITE_END();

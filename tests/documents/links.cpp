@@ -42,8 +42,6 @@ TEST_CASE("each anchor in a released alert leads to its section of Troubleshooti
 }
 
 TEST_CASE("each page that a released message or example refers to still has that subject") {
-  // The message about a node that does not authenticate itself.
-  CHECK(read_file("doc/upgrade.md").find("\n## Before a downgrade\n") != std::string::npos);
   // The messages about a daemon that logs in as a superuser.
   CHECK(read_file("doc/health-check.md").find("\n## Log in without superuser privileges\n") !=
         std::string::npos);

@@ -17,10 +17,10 @@ struct Authenticating_Hosts {
   const Lab lab{"--hosts debian --nodes 2 --witness --no-repmgrd --postgres-set 'ssl = off'"};
   const Hosts hosts{lab};
 
-  bool all_enforce(bool wanted) const {
+  bool all_enforce() const {
     return eventually(30, [&] {
       return std::ranges::all_of(lab.nodes(), [&](const std::string& node) {
-        return lab.metric(node, "primgr_authentication_enforced") == (wanted ? 1 : 0);
+        return lab.metric(node, "primgr_authentication_enforced") == 1;
       });
     });
   }
@@ -43,7 +43,7 @@ struct Authenticating_Hosts {
 void check_role(const Authenticating_Hosts& cluster) {
   CHECK(cluster.role_may("SELECT conninfo FROM primgr.nodes()"));
   for (const char* sql : {"SELECT conninfo FROM repmgr.nodes", "SELECT repmgr.repmgrd_pause(false)",
-                          "SELECT primgr.rotate_key()", "SELECT primgr.allow_older_nodes()"}) {
+                          "SELECT primgr.rotate_key()"}) {
     CAPTURE(sql);
     CHECK(!cluster.role_may(sql));
   }
@@ -129,19 +129,24 @@ void check_migration_of_schema(const Authenticating_Hosts& cluster) {
                             primgr::read_file("tests/golden/schema-2.3.0.sql") +
                             "INSERT INTO primgr.cluster_keys"
                             " SELECT * FROM json_populate_recordset(NULL::primgr.cluster_keys, '" +
-                            keys + "')");
+                            keys + "'); SELECT primgr.allow_older_nodes()");
   CHECK(cluster.has_votes(3));
+  CHECK(cluster.all_enforce());
   cluster.hosts.must("n1", "root", "primgr --setup");
   CHECK(cluster.lab.sql("n1", "SELECT matviewname FROM pg_matviews") == "cluster_keys");
   CHECK(cluster.lab.sql("n1", all_keys) == keys);
+  CHECK(cluster.lab.sql("n1", "SELECT count(*) FROM pg_proc WHERE proname ~ 'older_nodes'") == "0");
+  CHECK(cluster.lab.sql("n1", "SELECT pg_has_role('primgr', 'pg_read_all_stats', 'MEMBER')") ==
+        "f");
+  // A daemon of 2.15 needs this row to read the keys.
+  CHECK(cluster.lab.sql("n1", "SELECT allow_older_nodes FROM primgr.settings") == "f");
 }
 
-void check_downgrade_and_back(const Authenticating_Hosts& cluster) {
-  for (const char* node : {"n1", "w3"}) cluster.lab.sql(node, "SELECT primgr.allow_older_nodes()");
-  CHECK(cluster.all_enforce(false));
+void check_wider_privileges(const Authenticating_Hosts& cluster) {
+  cluster.lab.sql("n1",
+                  "GRANT USAGE ON SCHEMA repmgr TO primgr; GRANT SELECT ON repmgr.nodes TO primgr");
   CHECK(cluster.role_may("SELECT conninfo FROM repmgr.nodes"));
-  for (const char* node : {"n1", "w3"}) cluster.hosts.must(node, "root", "primgr --setup");
-  CHECK(cluster.all_enforce(true));
+  cluster.hosts.must("n1", "root", "primgr --setup");
   CHECK(!cluster.role_may("SELECT conninfo FROM repmgr.nodes"));
 }
 
@@ -150,7 +155,7 @@ void check_downgrade_and_back(const Authenticating_Hosts& cluster) {
 TEST_CASE("after --setup only nodes with the cluster key vote, and the role reads no secret") {
   if (!hosts_possible("authentication between the nodes")) return;
   const Authenticating_Hosts cluster;
-  REQUIRE(cluster.all_enforce(true));
+  REQUIRE(cluster.all_enforce());
   CHECK(cluster.status_says("Authentication between the nodes is enforced"));
   CHECK(cluster.lab.ask("n2", "/primary?candidate=n1").status == 403);
   REQUIRE(cluster.has_votes(3));
@@ -161,7 +166,7 @@ TEST_CASE("after --setup only nodes with the cluster key vote, and the role read
     check_wrong_key(cluster);
     check_migration_of_schema(cluster);
     check_neighbours(cluster);
-    check_downgrade_and_back(cluster);
+    check_wider_privileges(cluster);
     CHECK(!primary.ever(509));
   }
 

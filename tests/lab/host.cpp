@@ -87,12 +87,12 @@ void check_refused_looks(const Lab& lab, const Once& once) {
   lab.sql("n1", "ALTER ROLE primgr NOLOGIN; SELECT pg_reload_conf()");
   CHECK(once("n1", "").find("role \"primgr\" is not permitted to log in") != std::string::npos);
   lab.sql("n1",
-          "ALTER ROLE primgr LOGIN; REVOKE ALL ON SCHEMA repmgr, primgr FROM primgr, PUBLIC; "
+          "ALTER ROLE primgr LOGIN; REVOKE ALL ON SCHEMA primgr FROM primgr, PUBLIC; "
           "SELECT pg_reload_conf()");
   const std::string unreadable = once("n1", "");
   CHECK(unreadable.find("permission denied") != unreadable.npos);
   CHECK(unreadable.ends_with("Unknown 2"));
-  lab.sql("n1", "GRANT USAGE ON SCHEMA repmgr TO primgr");
+  lab.sql("n1", "GRANT USAGE ON SCHEMA primgr TO primgr");
   // Rights are replicated, so the others' daemons had none either, until they look again.
   for (const char* node : {"n2", "n3"}) CHECK(lab.answers(node, 200, "/primary"));
 }

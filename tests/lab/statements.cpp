@@ -92,8 +92,13 @@ class Surveyed_Server {
       {.conninfo = login("primgr"), .max_connections_in_pool = 10, .db_timeout = 30s},
       nullptr,
       nullptr,
-      [this](const primgr::Database_Keys& /*keys*/) { has_keys_ = true; }};
+      [this](const std::vector<std::string>& /*keys*/) { has_keys_ = true; }};
 };
+
+// The role then reads repmgr's objects itself.
+const std::string drop_schema =
+    "DROP SCHEMA primgr CASCADE; GRANT USAGE ON SCHEMA repmgr TO primgr;"
+    " GRANT SELECT ON repmgr.nodes TO primgr; GRANT pg_read_all_stats TO primgr";
 
 struct Disturbance {
   std::string begin, end, failures;
@@ -151,9 +156,7 @@ TEST_CASE("a setting of the daemon's role is not reported as that of the server"
 TEST_CASE("repmgr.nodes is not read as empty while it is refilled") {
   if (!lab_possible("a refill of repmgr.nodes")) return;
   Surveyed_Server server;
-  for (const std::string& schema : {std::string("DROP SCHEMA primgr CASCADE; GRANT SELECT ON "
-                                                "repmgr.nodes TO primgr"),
-                                    primgr::read_file("deploy/primgr.sql")}) {
+  for (const std::string& schema : {drop_schema, primgr::read_file("deploy/primgr.sql")}) {
     server.run(schema);
     CHECK(server.failures() == "");  // this prepares the statements
     CHECK(server.count_nodes_after_refill() == 1);
@@ -163,20 +166,20 @@ TEST_CASE("repmgr.nodes is not read as empty while it is refilled") {
 TEST_CASE("a prepared statement fails alone, and heals by itself") {
   if (!lab_possible("prepared statements")) return;
   Surveyed_Server server;
-  server.run("DROP SCHEMA primgr CASCADE");
+  server.run(drop_schema);
   CHECK(server.failures() == "");
   disturb(server);
   CHECK_FALSE(server.has_keys());
 
   // As --setup does. The second time, the relations of the keys are replaced.
   for (int round = 0; round < 2; ++round) {
-    server.run(primgr::read_file("deploy/primgr.sql") + "SELECT primgr.disallow_older_nodes()");
+    server.run(primgr::read_file("deploy/primgr.sql") + "SELECT primgr.create_key()");
     CHECK(server.failures() == "");
     CHECK(server.has_keys());
   }
   disturb(server);
 
-  server.run("SELECT primgr.allow_older_nodes(); DROP SCHEMA primgr CASCADE");
+  server.run(drop_schema);
   CHECK(server.failures() == "");
   CHECK(count(server.log(), "ERROR:  prepared statement") == 0);
 }

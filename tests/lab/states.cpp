@@ -402,13 +402,10 @@ void rename_schema(const Disturbed& n1) {
   CHECK(count(lines, unreadable) == 1);
 }
 
-void revoke_select(const Disturbed& n1) {
-  n1.lab.sql("n1",
-             "REVOKE SELECT ON repmgr.nodes FROM primgr;"
-             " REVOKE USAGE ON SCHEMA primgr FROM primgr, PUBLIC");
+void revoke_usage(const Disturbed& n1) {
+  n1.lab.sql("n1", "REVOKE USAGE ON SCHEMA primgr FROM primgr, PUBLIC");
   CHECK(n1.lab.answers("n1", 509));
-  n1.lab.sql("n1",
-             "GRANT SELECT ON repmgr.nodes TO primgr; GRANT USAGE ON SCHEMA primgr TO primgr");
+  n1.lab.sql("n1", "GRANT USAGE ON SCHEMA primgr TO primgr");
   CHECK(n1.lab.answers("n1", 200));
 }
 
@@ -447,7 +444,7 @@ TEST_CASE("what can be wrong with a database: the right state, one log line, rec
       {"too many connections", limit_connections},
       {"a wrong password", ask_for_password},
       {"no repmgr schema", rename_schema},
-      {"no right to read repmgr.nodes", revoke_select},
+      {"no right to read repmgr.nodes", revoke_usage},
       {"no row for this node", rename_node}};
   for (const auto& fault : faults) {
     CAPTURE(fault.first);
@@ -692,9 +689,9 @@ TEST_CASE("without pg_read_all_stats only the lag is unknown, and the reason say
   if (!lab_possible("pg_read_all_stats")) return;
   const Lab lab("--no-repmgrd --no-haproxy");
   CHECK(lab.answers("n2", 200, "/replica"));
-  lab.sql(
-      "n1",
-      "REVOKE pg_read_all_stats FROM primgr; REVOKE USAGE ON SCHEMA primgr FROM primgr, PUBLIC");
+  lab.sql("n1",
+          "GRANT USAGE ON SCHEMA repmgr TO primgr; GRANT SELECT ON repmgr.nodes TO primgr;"
+          " REVOKE USAGE ON SCHEMA primgr FROM primgr, PUBLIC");
   CHECK(lab.answers("n2", 503, "/replica"));
   CHECK(Json::parse(lab.ask("n2", "/replica").body)["reason"] ==
         "primgr may not read the state of the WAL receiver: its role lacks a privilege");

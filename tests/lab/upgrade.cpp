@@ -1,6 +1,6 @@
-// doc/upgrade.md on Debian's hosts: from the package of a release to this version and back, while
-// clients write and read through HAProxy. OLD_PRIMGR is a checkout of that release, in which
-// `make deb` was run. With MAX_LOSS, that release first sets that limit.
+// doc/upgrade.md on Debian's hosts: from the package of the previous release to this version and
+// back, while clients write and read through HAProxy. OLD_PRIMGR is a checkout of that release, in
+// which `make deb` was run. With MAX_LOSS, that release first sets that limit.
 
 #include <doctest/doctest.h>
 
@@ -19,40 +19,25 @@ namespace {
 
 class Upgrade {
  public:
-  // Sets the release up as the pages of 2.0.0 say, which works with the later ones, too.
   explicit Upgrade(const std::string& old) {
     const std::string folder = lab_folder();
-    const Ran copied =
-        shell("cd " + shell_word(old) + " && exec 2>&1 && cp deploy/haproxy.cfg " + folder +
-              " && cd build && cp primgr_*.deb " + folder + " && ls primgr_*.deb");
+    const Ran copied = shell("cd " + shell_word(old + "/build") +
+                             " && exec 2>&1 && cp primgr_*.deb " + folder + " && ls primgr_*.deb");
     INFO(copied.output);
     REQUIRE(copied.status == 0);
     old_package_ = copied.output;
     old_version_ = split(old_package_, '_').at(1);
     make_package(folder);
+    const char* const limit = getenv("MAX_LOSS");
     for (const std::string& node : lab_.nodes()) {
       hosts_.must(node, "root",
                   "cp /run/lab/*.deb . && apt-get install ./" + old_package_ +
-                      " && sed -i '1i local repmgr primgr peer' /etc/postgresql/*/main/pg_hba.conf"
-                      " && systemctl reload postgresql@*"
-                      " && echo 'repmgr_conf = /etc/repmgr.conf' >>/etc/primgr.conf"
-                      " && printf 'REPMGRD_ENABLED=yes\\nREPMGRD_CONF=/etc/repmgr.conf\\n'"
-                      " >>/etc/default/repmgrd && systemctl restart repmgrd");
+                      " && primgr --setup" + (limit ? " --max-loss " + shell_word(limit) : ""));
     }
-    hosts_.must("n1", "postgres",
-                "psql -X -v ON_ERROR_STOP=1 -d repmgr -f /usr/share/doc/primgr/primgr.sql");
-    for (const std::string& node : lab_.nodes())
-      hosts_.must(node, "root", "systemctl restart primgr");
-    hosts_.must("lb", "root",
-                R"(sed 's/ 10\.0\.0\./ 10.99.0./' /run/lab/haproxy.cfg >/etc/haproxy/haproxy.cfg)"
-                " && systemctl restart haproxy");
-    REQUIRE(eventually(30, [&] { return lab_.metric("n1", "primgr_votes") == 3 && serves(); }));
-    if (const char* const limit = getenv("MAX_LOSS")) {
-      for (const std::string& node : lab_.nodes())
-        hosts_.must(node, "root", "primgr --setup --max-loss " + shell_word(limit));
-      REQUIRE(eventually(
-          60, [&] { return hosts_.run("n1", "root", "primgr --status").status == 0 && serves(); }));
-    }
+    REQUIRE(eventually(30, [&] { return lab_.metric("n1", "primgr_votes") == 3; }));
+    hosts_.follow(haproxy_installation());
+    REQUIRE(eventually(
+        60, [&] { return hosts_.run("n1", "root", "primgr --status").status == 0 && serves(); }));
     lab_.run("write 'CREATE TABLE written (n bigint PRIMARY KEY)'");
     writers_.emplace(lab_.hub());
     reader_.emplace(lab_.hub());
@@ -76,10 +61,6 @@ class Upgrade {
     });
     step("the new haproxy.cfg", [&] { hosts_.follow(haproxy_installation()); });
     hosts_.must("n1", "root", "primgr --check-cluster");
-    step("allow older nodes", [&] {
-      hosts_.follow(commands_of(text_below(page, "## Before a downgrade")).at(0), "n1");
-      hosts_.follow(wait);
-    });
     change_to(old_version_, back);
   }
 

@@ -95,7 +95,10 @@ TEST_CASE("without the schema, a daemon misses only what the manual lists") {
            !with_schema.contains("nodesProblem");
   }));
 
-  lab.sql("n1", "DROP SCHEMA primgr CASCADE; REVOKE ALL ON FUNCTION pg_ls_waldir FROM primgr");
+  lab.sql("n1",
+          "DROP SCHEMA primgr CASCADE; REVOKE ALL ON FUNCTION pg_ls_waldir FROM primgr;"
+          " GRANT USAGE ON SCHEMA repmgr TO primgr; GRANT SELECT ON repmgr.nodes TO primgr;"
+          " GRANT pg_read_all_stats TO primgr");
   REQUIRE(
       eventually(30, [&] { return lab.sql("n2", "SELECT to_regnamespace('primgr')").empty(); }));
   log_in_as(lab, "primgr");

@@ -1,6 +1,6 @@
 #!/bin/bash
 # upgrade.sh health-check|managed fast|tolerant: rolls primgr back and upgrades it as doc/upgrade.md says, on three nodes and a witness. After a
-# failover, it removes primgr as doc/setup.md says. OLD_PRIMGR is a built checkout of a release from 2.7.0 on. Without it, a copy of
+# failover, it removes primgr as doc/setup.md says. OLD_PRIMGR is a built checkout of the previous release. Without it, a copy of
 # this program stands for the older one.
 # play: health-check tolerant
 # play: managed fast
@@ -20,7 +20,7 @@ make_versions() {
   instead[amd64]=$(dpkg --print-architecture)
   VERSION=$version OUT=$LAB_DIR/new make_package new
   # The version of the page's example.
-  VERSION=2.0.0 OUT=$LAB_DIR/old make_package old
+  VERSION=2.15.0 OUT=$LAB_DIR/old make_package old
 }
 
 make_package() { DPKG_DEB_COMPRESSOR_LEVEL=0 tools/make-package deb "$LAB_DIR/$1/primgr" "${instead[amd64]}" >/dev/null; }
@@ -39,17 +39,6 @@ install_on_each() {
   await_commits
 }
 
-remove_switchover_delay() {
-  follow <<<"root@n1,n2,n3,w# $(quoted doc/upgrade.md 'Before a downgrade' 'sed -i')"
-  must "$primary" root '! grep switchover_delay /etc/primgr.conf'
-}
-
-prepare_downgrade() {
-  recipe doc/upgrade.md 'Before a downgrade'
-  play
-  await 'authentication is not enforced' says "$primary" 'primgr --status' 'not enforced'
-}
-
 upgrade_by_package() {
   local node installation
   recipe doc/upgrade.md 'Rolling upgrade'
@@ -59,7 +48,7 @@ upgrade_by_package() {
   install_on_each new "$installation"$'\n'"$taken"
   take 'primgr --setup'
   for node in "$primary" "${standbys[@]}" w; do follow <<<"root@$node# ${taken#*# }"; done
-  await 'authentication is enforced again' says "$primary" 'primgr --status' 'is enforced'
+  await 'authentication is enforced' says "$primary" 'primgr --status' 'is enforced'
 }
 
 upgrade_without_package() {
@@ -120,13 +109,10 @@ rollback_by_package=$taken
 take 'apt-get install'
 rollback_by_package+=$'\n'$taken
 
-[[ $timing == fast ]] || remove_switchover_delay
 if is_managed; then
-  prepare_downgrade
   install_on_each old "$rollback_by_copy"
   upgrade_without_package
   move_to_package
-  prepare_downgrade
   install_on_each old "$rollback_by_package"
   upgrade_by_package
 else

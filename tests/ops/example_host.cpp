@@ -213,7 +213,7 @@ ops::Rows Example_Host::answer(const ops::Query& query) const {
   if (has("pg_publication")) return asked.publications;
   if (has("pg_stat_replication")) return asked.streaming;
   if (has("rolcanlogin")) return boolean(asked.has_role);
-  if (has("aclexplode")) return boolean(!asked.has_older_privileges);
+  if (has("aclexplode")) return boolean(!asked.has_wider_privileges);
   if (has("is_superuser")) return boolean(true);
   if (!asked.has_role) throw std::runtime_error("schema primgr does not exist");
   return has("sha256") ? ops::Rows{{asked.key}} : boolean(!asked.key.empty());

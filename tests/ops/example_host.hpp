@@ -12,7 +12,7 @@
 struct Example_Database {
   bool answers = true;
   bool has_role = false;
-  bool has_older_privileges = false;
+  bool has_wider_privileges = false;
   std::string key = {};  // empty: there is none
   std::string opted_out = {};
   primgr::ops::Rows streaming = {{"n2"}, {"n3"}};

@@ -179,6 +179,16 @@ Row_Cases database_cases() {
   return {
       {"database-role", "missing", on_primary, lose_role, {"the script primgr.sql"}},
       {"database-role",
+       "wider privileges",
+       on_primary,
+       [](auto& e) { e.own_database.has_wider_privileges = true; },
+       {"the script primgr.sql"}},
+      {"database-role",
+       "wider privileges on a standby",
+       on_standby,
+       [](auto& e) { e.own_database.has_wider_privileges = true; },
+       {}},
+      {"database-role",
        "missing on a standby",
        on_standby,
        lose_role,
@@ -251,32 +261,6 @@ Row_Cases database_cases() {
          e.primary_database.answers = false;
        },
        {.task = "connection refused"}},
-      {"older-nodes",
-       "all are upgraded",
-       on_primary,
-       [](auto& e) {
-         e.own_database.has_older_privileges = true;
-         e.inputs.find_older_nodes = [] { return ops::Strings(); };
-       },
-       {"primgr.disallow_older_nodes()"}},
-      {"older-nodes",
-       "one is not upgraded",
-       on_primary,
-       [](auto& e) {
-         e.own_database.has_older_privileges = true;
-         e.inputs.find_older_nodes = [] { return ops::Strings{"n3"}; };
-       },
-       {.task = "(not yet: n3)"}},
-      {"older-nodes",
-       "the versions are unknown",
-       on_primary,
-       [](auto& e) { e.own_database.has_older_privileges = true; },
-       {.task = "When every node runs this version,"}},
-      {"older-nodes",
-       "on a standby",
-       on_standby,
-       [](auto& e) { e.own_database.has_older_privileges = true; },
-       {}},
       {"peer-rule",
        "no rule",
        on_primary,
