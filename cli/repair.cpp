@@ -96,7 +96,7 @@ class Repair_Command : Reporter {
     const Verdict verdict =
         judge_repair(*now_->view, *now_->self, *invocation_.named, options_.repair_target);
     if (!verdict.approved) return refuse(verdict.refusal);
-    if (verdict.approved->why == apply_time_limits &&
+    if (verdict.approved->symptom == Symptom::lacks_time_limits &&
         lacks_time_limits(conninfo_host(now_->host.repmgr.conf.conninfo))) {
       return refuse("conninfo in " + now_->host.repmgr.conf_path + " lacks `" +
                     std::string(conninfo_timeouts) + "`. Add that first.");

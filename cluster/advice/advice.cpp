@@ -4,14 +4,29 @@
 
 namespace primgr {
 
+Advice Advice::with_symptom(Symptom cause) && {
+  symptom = cause;
+  return std::move(*this);
+}
+
 Advice Advice::with_value(std::string text) && {
   value = std::move(text);
   return std::move(*this);
 }
 
+Advice Advice::with_subject(std::string name) && {
+  subject = name;
+  return std::move(*this).with_value(std::move(name));
+}
+
 Advice Advice::with_warning(std::string_view text) && {
   warning = text;
   return std::move(*this);
+}
+
+bool Advice::is_same_as(const Advice& advice) const {
+  return repair == advice.repair && names_equal(on->row.name, advice.on->row.name) &&
+         targets() == advice.targets() && symptom == advice.symptom && subject == advice.subject;
 }
 
 std::vector<std::string> Advice::targets() const {

@@ -74,7 +74,8 @@ Advices archive_has_gap(const Cluster_View& view) {
           {{Repair::by_hand, node,
             "Take a new base backup: {node} no longer has the WAL that the archive lacks."}},
           "When that backup is complete",
-          {{Repair::archive_wal, node, "Record that the gap no longer matters."}});
+          {Advice(Repair::archive_wal, node, "Record that the gap no longer matters.")
+               .with_symptom(Symptom::gap_is_permanent)});
     }
     return {{Repair::archive_wal, node,
              "Archive the WAL that {node} has kept, as soon as archive_command works there."}};

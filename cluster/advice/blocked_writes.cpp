@@ -119,6 +119,7 @@ Advices admit_clients(const Node_Status& node) {
   }
   return {
       Advice(Repair::restart, node, "Restart PostgreSQL on {node}: {value}. No commits are lost.")
+          .with_symptom(Symptom::clients_blocked)
           .with_value(node.clients_blocked)};
 }
 
@@ -143,7 +144,7 @@ Advices read_only_database(const Cluster_View& view) {
   return {Advice(Repair::allow_writes, *view.primary,
                  "The database {value} refuses writes, because default_transaction_read_only is on "
                  "there. That may be intended.")
-              .with_value(view.primary->notes.read_only_database)};
+              .with_subject(view.primary->notes.read_only_database)};
 }
 
 }  // namespace primgr::situations

@@ -151,7 +151,7 @@ Advices find_repairs_for(const Cluster_View& view, const Node_Status& node) {
   // next node needs. Its condition keeps it from being offered.
   if (is_due_for_time_limits(view, node, Repair::register_node) &&
       !find_upstream_without_time_limits(view, node)) {
-    repairs.emplace_back(Repair::register_node, node, apply_time_limits);
+    repairs.push_back(apply_time_limits(Repair::register_node, node));
     repairs.back().when = "If repmgr.conf has them";
   }
   return repairs;

@@ -14,7 +14,9 @@ Advices wrong_row_of(const Cluster_View& view, const Node_Status& node) {
     return Advices{{Repair::register_node, node, primary, why}};
   };
   if (std::ranges::count(primary.elsewhere, node.row.name, &Elsewhere::name) > 0) {
-    return register_again("Register {node} again: repmgr.nodes has another host for it.");
+    return {Advice(Repair::register_node, node, primary,
+                   "Register {node} again: repmgr.nodes has another host for it.")
+                .with_symptom(Symptom::wrong_host)};
   }
   if (!node.consensus.empty() && node.consensus != common_consensus(view)) {
     return {{Repair::set_consensus, node,
@@ -39,9 +41,12 @@ Advices wrong_row_of(const Cluster_View& view, const Node_Status& node) {
   }
   // repmgrd elects only among the nodes that have the same upstream.
   if (primary.can_repair && is_attached(node, primary) && row->upstream != primary.row.id) {
-    return {{Repair::follow, node, primary,
-             "{node} streams from {other}, but repmgr.nodes does not say so, and a failover would "
-             "not count it."}};
+    return {
+        Advice(
+            Repair::follow, node, primary,
+            "{node} streams from {other}, but repmgr.nodes does not say so, and a failover would "
+            "not count it.")
+            .with_symptom(Symptom::wrong_upstream)};
   }
   // A primary withdraws such a declaration by itself.
   for (const std::string& name : node.lost) {

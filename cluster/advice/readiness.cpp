@@ -23,6 +23,7 @@ struct Prerequisite {
   // What takes the place of --setup on a node that has only the health check. Empty: such a node
   // does not need what --setup would add.
   std::string_view by_hand = {};
+  Symptom symptom = Symptom::other;
 };
 
 constexpr std::string_view add_time_limits =
@@ -71,14 +72,17 @@ constexpr Prerequisite prerequisites[] = {
     {[](const Node_Status& n) { return n.repmgrd() == Repmgrd_Readiness::hangs; },
      Repair::restart_repmgrd,
      "repmgrd does not watch the primary, because it cannot connect, waits for the result of an "
-     "election or hangs on {node}."},
+     "election or hangs on {node}.",
+     true, "", Symptom::repmgrd_hangs},
     {[](const Node_Status& n) { return n.repmgrd() == Repmgrd_Readiness::missed_promotion; },
      Repair::restart_repmgrd,
      "repmgrd would hold no election, because it has not noticed the promotion of its upstream on "
-     "{node}."},
+     "{node}.",
+     true, "", Symptom::repmgrd_missed_promotion},
     {[](const Node_Status& n) { return n.has_stale_notice(); }, Repair::restart_repmgrd,
      "repmgrd could miss the next failover, because an earlier election has left a notice on "
-     "{node}."},
+     "{node}.",
+     true, "", Symptom::repmgrd_has_notice},
     {[](const Node_Status& n) {
        return !n.rehearsal && !n.writes() && n.notes.started && !n.notes.repmgrd_runs;
      },
@@ -87,7 +91,8 @@ constexpr Prerequisite prerequisites[] = {
     {[](const Node_Status& n) { return n.notes.repmgrd_paused == true; }, Repair::unpause_repmgrd,
      "repmgrd is paused on {node}."},
     {[](const Node_Status& n) { return n.repmgrd_is_outdated() && n.notes.repmgrd_runs == true; },
-     Repair::restart_repmgrd, "repmgr.conf was changed after repmgrd had read it on {node}."},
+     Repair::restart_repmgrd, "repmgr.conf was changed after repmgrd had read it on {node}.", true,
+     "", Symptom::repmgrd_is_outdated},
     {[](const Node_Status& n) {
        return n.conf.visibility == true && !n.conf.times.fits_consensus();
      },
@@ -106,14 +111,14 @@ constexpr Prerequisite prerequisites[] = {
      Repair::set_up,
      "repmgrd may wait 15 minutes for a lost host, because conninfo has no tcp_user_timeout on "
      "{node}.",
-     true, add_time_limits},
+     true, add_time_limits, Symptom::lacks_time_limits},
     {[](const Node_Status& n) {
        return n.row.user_timeout > 0 && n.row.keepalives_idle == 0 && !n.is_witness();
      },
      Repair::set_up,
      "repmgrd may wait two hours for a host that stalls and is then lost, because conninfo has no "
      "keepalives_idle on {node}.",
-     true, add_time_limits},
+     true, add_time_limits, Symptom::lacks_time_limits},
     {[](const Node_Status& n) {
        return !n.rehearsal && !n.notes.faults.quoted_setting.empty() && !n.is_witness();
      },
@@ -228,7 +233,7 @@ Advices situations::missing_prerequisite(const Cluster_View& view) {
     return {Advice(Repair::remove_invalid_setting, node,
                    "repmgrd does not start on {node}, because {value} in repmgr.conf has an "
                    "invalid value.")
-                .with_value(node.conf.refused)};
+                .with_subject(node.conf.refused)};
   }
   for (const Prerequisite& prerequisite : prerequisites) {
     if (!applies(prerequisite, view.all, true)) continue;
@@ -237,13 +242,14 @@ Advices situations::missing_prerequisite(const Cluster_View& view) {
     if (found.empty() || prerequisite.repair == Repair::by_hand) continue;
     if (is_left_to_operator(prerequisite, found)) {
       const std::string why = describe_with_remedy(prerequisite, found);
-      if (prerequisite.by_hand == add_time_limits) return advise_time_limits(view, why);
+      if (prerequisite.symptom == Symptom::lacks_time_limits) return advise_time_limits(view, why);
       return {Advice(Repair::by_hand, *found.front(), "{value}").with_value(why)};
     }
     // The new session of another repmgrd would hide that the primary's has old settings.
     if (prerequisite.repair == Repair::restart_repmgrd)
       std::stable_partition(found.begin(), found.end(), std::mem_fn(&Node_Status::is_primary));
     Advices advices = repeat_on_each(prerequisite.repair, found, prerequisite.problem);
+    for (Advice& advice : advices) advice.symptom = prerequisite.symptom;
     if (prerequisite.repair == Repair::unpause_repmgrd) return {advices.front()};  // for all nodes
     return advices;
   }

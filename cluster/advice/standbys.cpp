@@ -51,7 +51,7 @@ Advices resume_replay(const Cluster_View& view, const Node_Status& node) {
       !setting.empty()) {
     Advice raise = Advice(Repair::raise_limits, node, *view.last,
                           "{node} cannot replay WAL, because its {value} is lower than on {other}.")
-                       .with_value(setting);
+                       .with_subject(setting);
     if (!may_be_intended) return {raise};
     return {
         std::move(raise).with_warning("The restart resumes replay. If you have paused {node} to "
@@ -103,14 +103,16 @@ Advices restore_streaming(const Cluster_View& view, const Node_Status& standby,
                           const Node_Status& writer) {
   if (!standby.lag.streaming &&
       std::ranges::count(standby.unanswered, writer.row.name, &Missing_Vote::name) > 0) {
-    return or_else({{Repair::by_hand, standby, writer,
-                     "{node} does not reach {other}: repair the network between them."}},
+    return or_else({Advice(Repair::by_hand, standby, writer,
+                           "{node} does not reach {other}: repair the network between them.")
+                        .with_symptom(Symptom::does_not_reach_primary)},
                    "If only port 5999 is closed", {follow(standby, writer)});
   }
   const std::string& slot = standby.notes.slot;
   if (!slot.empty() && writer.notes.slots && std::ranges::count(*writer.notes.slots, slot) == 0) {
-    return {{Repair::follow, standby, writer,
-             "{other} lacks the replication slot that primary_slot_name on {node} names."}};
+    return {Advice(Repair::follow, standby, writer,
+                   "{other} lacks the replication slot that primary_slot_name on {node} names.")
+                .with_symptom(Symptom::lacks_slot)};
   }
   if (standby.position && standby.position < writer.notes.oldest_wal)
     return replace_recycled_wal(view, standby, writer);
@@ -137,9 +139,12 @@ Advices restore_streaming(const Cluster_View& view, const Node_Status& standby,
   if (writer.notes.started.value_or(1e9) < 15) {
     return {{Repair::wait, writer, "Wait: {node} has just started."}};
   }
-  return {{Repair::follow, standby, writer,
-           "{node} does not stream from {other}. The repair tests the login, and shows the server "
-           "log."}};
+  return {
+      Advice(
+          Repair::follow, standby, writer,
+          "{node} does not stream from {other}. The repair tests the login, and shows the server "
+          "log.")
+          .with_symptom(Symptom::does_not_stream)};
 }
 
 Advices attach_standby(const Cluster_View& view, const Node_Status& standby,
@@ -402,6 +407,7 @@ Advices unexpected_standby(const Cluster_View& view) {
       continue;
     return {Advice(Repair::follow, *node, primary,
                    "{node} streams from {other} under another name, {value}.")
+                .with_symptom(Symptom::wrong_application_name)
                 .with_value(unknown.front())};
   }
   return {};

@@ -62,6 +62,11 @@ Advices advise_time_limits(const Cluster_View& view, const std::string& why) {
   return advices;
 }
 
+Advice apply_time_limits(Repair repair, const Node_Status& node) {
+  return Advice(repair, node, "Put the timeouts in the conninfo of {node} into effect.")
+      .with_symptom(Symptom::lacks_time_limits);
+}
+
 bool is_due_for_time_limits(const Cluster_View& view, const Node_Status& node, Repair repair) {
   if (repair != Repair::restart_repmgrd && repair != Repair::register_node) return false;
   if (!view.primary || view.lacks_wal == view.primary) return false;

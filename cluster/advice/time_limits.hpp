@@ -5,7 +5,6 @@
 #pragma once
 
 #include <string>
-#include <string_view>
 
 #include "cluster/advice/advice.hpp"
 #include "cluster/advice/cluster_view.hpp"
@@ -19,9 +18,8 @@ bool lacks_time_limits(const Node& conninfo);
 // not edit some node's repmgr.conf, there is only that text.
 Advices advise_time_limits(const Cluster_View& view, const std::string& why);
 
-// The reason of the repairs in such a command.
-inline constexpr std::string_view apply_time_limits =
-    "Put the timeouts in the conninfo of {node} into effect.";
+// One of the repairs in such a command.
+Advice apply_time_limits(Repair repair, const Node_Status& node);
 
 // Whether that repair is a part of such a command for this node.
 bool is_due_for_time_limits(const Cluster_View& view, const Node_Status& node, Repair repair);

@@ -7,13 +7,13 @@ namespace primgr {
 
 namespace {
 
-bool is_same(const Advice& one, const Advice& other) {
-  if (one.on != other.on || one.repair != other.repair) return false;
-  if (one.repair == Repair::by_hand) return one.why == other.why;
-  return one.targets() == other.targets();
+// Whether the operator would do the same for both. Without a command, only a symptom shows that.
+bool is_same_step(const Advice& one, const Advice& other) {
+  if (one.repair == Repair::by_hand) return one.symptom != Symptom::other && one.is_same_as(other);
+  return one.on == other.on && one.repair == other.repair && one.targets() == other.targets();
 }
 
-// For a node that reports no progress, because it is starting or runs an older version.
+// For a node that reports no progress, because it is starting or is no standby.
 Time longest_possible_wait(const Advice& wait) {
   const Node_Status& node = *wait.on;
   if (node.server == Server::starting) return node.time_starting.value_or(node.time_in_state);
@@ -40,12 +40,18 @@ Advice wait_for_recovery(const Advice& wait, std::string_view overdue) {
 }
 
 Advice wait_for_recovery(const Advice& wait) {
+  if (wait.on->server == Server::starting) {
+    return wait_for_recovery(
+               wait,
+               "The start of PostgreSQL on {node} is overdue. Check in its log whether its "
+               "recovery still advances.")
+        .with_symptom(Symptom::slow_start);
+  }
   return wait_for_recovery(
-      wait, wait.on->server == Server::starting
-                ? "The start of PostgreSQL on {node} is overdue. Check in its log whether its "
-                  "recovery still advances."
-                : "WAL replay on {node} should have finished, and is overdue. Check in its log "
-                  "what it waits for.");
+             wait,
+             "WAL replay on {node} should have finished, and is overdue. Check in its log "
+             "what it waits for.")
+      .with_symptom(Symptom::slow_replay);
 }
 
 bool is_overdue(const Advices& advices) {
@@ -59,7 +65,8 @@ bool Step_Choice::offer(Advices advices) {
   if (is_final && step.repair != Repair::wait && step.risk().empty()) std::swap(steps_, advices);
   // The same wait, or the same way out of it, can arise in several situations.
   std::erase_if(advices, [&](const Advice& later) {
-    return std::ranges::any_of(steps_, [&](const Advice& shown) { return is_same(shown, later); });
+    return std::ranges::any_of(steps_,
+                               [&](const Advice& shown) { return is_same_step(shown, later); });
   });
   for (Advice& advice : advices) {
     if (!steps_.empty() && advice.when.empty()) advice.when = "Besides";

@@ -34,6 +34,11 @@ std::string why_not_attach(const Cluster_View& view, const Node_Status& self,
   return {};
 }
 
+Advice attach(Repair repair, const Node_Status& self, const Node_Status& target) {
+  return Advice(repair, self, target, "Make {node} a standby of {other}.")
+      .with_symptom(Symptom::none);
+}
+
 std::string describe_next_step(const Cluster_View& view) {
   const Advices advices = diagnose(view);
   if (advices.empty()) return "The cluster needs no repair.";
@@ -63,7 +68,7 @@ bool has_unfinished_attachment(const Cluster_View& view, const Node_Status& self
                                const Node_Status& target) {
   if (&target != view.primary || !self.lag.streaming || !is_attached(self, target)) return false;
   return std::ranges::any_of(find_repairs_for(view, self), [](const Advice& due) {
-    if (due.why == apply_time_limits) return false;
+    if (due.symptom == Symptom::lacks_time_limits) return false;
     return due.repair == Repair::follow || due.repair == Repair::register_node ||
            due.repair == Repair::restart_repmgrd;
   });
@@ -100,7 +105,7 @@ Verdict judge_repair(const Cluster_View& view, const Node_Status& self, Repair r
     if (advice.repair == repair && (!other || advice.other == other)) return {advice, {}};
   }
   if (!other && is_due_for_time_limits(view, self, repair)) {
-    if (repair == Repair::restart_repmgrd) return {Advice(repair, self, apply_time_limits), {}};
+    if (repair == Repair::restart_repmgrd) return {apply_time_limits(repair, self), {}};
     if (const Node_Status* upstream = find_upstream_without_time_limits(view, self)) {
       return refuse(upstream->row.name + " needs the timeouts first, because repmgrd on " +
                     self.row.name + " reads them only when it starts. " + describe_next_step(view));
@@ -108,13 +113,14 @@ Verdict judge_repair(const Cluster_View& view, const Node_Status& self, Repair r
   }
   if (other && makes_standby(repair) && has_unfinished_attachment(view, self, *other)) {
     return {Advice(Repair::follow, self, *other,
-                   "{node} is streaming from {other} already. Do what remains."),
+                   "{node} is streaming from {other} already. Do what remains.")
+                .with_symptom(Symptom::none),
             {}};
   }
   std::string why = self.row.name + " does not need this repair now";
   if (other && makes_standby(repair)) {
     why = why_not_attach(view, self, *other, repair);
-    if (why.empty()) return {Advice(repair, self, *other, "Make {node} a standby of {other}."), {}};
+    if (why.empty()) return {attach(repair, self, *other), {}};
   }
   return refuse(why + ". " + describe_next_step(view));
 }
@@ -138,17 +144,12 @@ Verdict judge_fallback(const Cluster_View& view, const Node_Status& self, Repair
       other == view.lacks_wal) {
     return refuse(target + " is no longer the primary. " + describe_next_step(view));
   }
-  return {Advice(repair, self, *other, "Make {node} a standby of {other}."), {}};
+  return {attach(repair, self, *other), {}};
 }
 
 bool has_taken_effect(const Cluster_View& view, const Node_Status& self, const Advice& done) {
-  // The advice to change the role can name a time, so it may differ while the old role is reported.
-  if (done.repair == Repair::stop && self.writes()) return false;
-  if (done.repair == Repair::promote && self.is_standby()) return false;
-  return std::ranges::none_of(find_repairs_for(view, self), [&](const Advice& due) {
-    return due.repair == done.repair && due.why == done.why && due.value == done.value &&
-           due.target() == done.target();
-  });
+  return std::ranges::none_of(find_repairs_for(view, self),
+                              [&](const Advice& due) { return due.is_same_as(done); });
 }
 
 Verdict find_unattended_repair(const Cluster_View& view, const Node_Status& self) {

@@ -205,7 +205,7 @@ bool may_be_intended(const Cluster_View& degraded) {
   const Node_Status& primary = *rest.view.primary;
   // That situation is the least urgent one, so it hides no other.
   const Advices unexpected = situations::unexpected_standby(rest.view);
-  if (!unexpected.empty() && rest.advices.front().why == unexpected.front().why)
+  if (!unexpected.empty() && rest.advices.front().is_same_as(unexpected.front()))
     rest.advices.clear();
   // Two voters cannot tolerate a failure, whatever the operator repairs.
   std::optional<std::size_t>& losses = rest.outlooks.at(primary.row.site).losses;

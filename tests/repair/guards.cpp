@@ -81,13 +81,44 @@ TEST_CASE("the stop in a split brain has no effect while the daemon still report
   const Advice stop =
       judge_repair(Cluster_View(before), before[0], Repair::stop, "").approved.value();
 
-  // The advice names the time since the promotion, so it is another one by now.
+  // The advice names the time since the promotion, which has grown.
   const std::vector<Node_Status> unnoticed = told_after_promotion(11);
   CHECK_FALSE(has_taken_effect(Cluster_View(unnoticed), unnoticed[0], stop));
 
   nodes.down(1, "stopped");
   const std::vector<Node_Status> noticed = told_after_promotion(12);
   CHECK(has_taken_effect(Cluster_View(noticed), noticed[0], stop));
+}
+
+TEST_CASE("a repair has taken effect although another symptom or subject calls for it again") {
+  Nodes nodes;
+  const auto is_followed_by_itself = [&](Repair repair, const std::string& target,
+                                         const auto& cure) {
+    const std::vector<Node_Status> before = nodes.told();
+    const Advice done =
+        judge_repair(Cluster_View(before), before[2], repair, target).approved.value();
+    CHECK_FALSE(has_taken_effect(Cluster_View(before), before[2], done));
+    cure();
+    const std::vector<Node_Status> after = nodes.told();
+    CHECK(has_taken_effect(Cluster_View(after), after[2], done));
+    return find_repairs_for(Cluster_View(after), after[2]).at(0).repair == repair;
+  };
+  SUBCASE("a standby has its slot, and has not replayed the promotion") {
+    nodes.at(1).update({{"slots", Json::array()}, {"standbys", Json::array()}});
+    nodes.at(3).update({{"slot", "s"}, {"primary", "n2"}});
+    CHECK(is_followed_by_itself(Repair::follow, "n1", [&] { nodes.at(1)["slots"] = {"s"}; }));
+  }
+  SUBCASE("a second setting is invalid") {
+    Json& repmgr = nodes.at(3)["repmgr"];
+    repmgr.update({{"running", false}, {"refused", "reconnect_interval"}});
+    CHECK(is_followed_by_itself(Repair::remove_invalid_setting, "",
+                                [&] { repmgr["refused"] = "reconnect_attempts"; }));
+  }
+  SUBCASE("repmgrd runs, and hangs") {
+    Json& repmgr = nodes.at(3)["repmgr"];
+    repmgr.update({{"running", false}, {"primarySeenSeconds", 900}});
+    CHECK(is_followed_by_itself(Repair::restart_repmgrd, "", [&] { repmgr["running"] = true; }));
+  }
 }
 
 TEST_CASE("a standby that does not stream may be cloned, unless its vote is needed") {

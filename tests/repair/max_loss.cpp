@@ -140,7 +140,7 @@ TEST_CASE("a promotion in spite of the veto has no effect while the daemon repor
   const Advice promote =
       judge_repair(Cluster_View(before), before[1], Repair::promote, "").approved.value();
 
-  // The advice names the age of the report, so it is another one by now.
+  // The advice names the age of the report, which has grown.
   crash_after_report(nodes, "0/9000000", 101, 99);
   const std::vector<Node_Status> unnoticed = nodes.told();
   CHECK_FALSE(has_taken_effect(Cluster_View(unnoticed), unnoticed[1], promote));
