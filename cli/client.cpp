@@ -4,8 +4,10 @@
 
 #include <cerrno>
 #include <cstring>
+#include <utility>
 
 #include "base/text.hpp"
+#include "cluster/status/assessment.hpp"
 #include "daemon/api/node_document.hpp"
 #include "ops/host/system/process.hpp"
 
@@ -75,14 +77,14 @@ Cluster_Request cluster_request(const Config& config, const std::string& url) {
 
 Cluster_Reply fetch_cluster(const Config& config, const Cluster_Request& request) {
   const auto ask = [&] { return request_cluster(config, request); };
-  const Time began = boottime();
   const ops::Strings answer = request.user ? ops::call_as(*request.user, ask, 30s) : ask();
   Cluster_Reply reply{parse_cluster_status(answer.at(0)), answer.at(0), {}};
   if (reply.cluster) {
-    Cluster_Status& cluster = *reply.cluster;
-    cluster.fetched_at = boottime();
-    // An older version does not report it.
-    if (!cluster.collection_time) cluster.collection_time = cluster.fetched_at - began;
+    if (std::optional<Cluster_Status> reassessed = reassess_if_too_old(*reply.cluster)) {
+      reply.text = print_cluster_status(*reassessed);
+      reply.cluster = std::move(reassessed);
+    }
+    reply.cluster->fetched_at = boottime();
     return reply;
   }
   reply.problem = std::string("no answer to /cluster from ") +

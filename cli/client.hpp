@@ -46,7 +46,7 @@ Cluster_Request cluster_request(const Config& config, const std::string& url = {
 
 struct Cluster_Reply {
   std::optional<Cluster_Status> cluster;
-  std::string text;     // the answer as it came
+  std::string text;     // the answer as it came, unless reassess_if_too_old() has replaced it
   std::string problem;  // why there is no `cluster`
 };
 

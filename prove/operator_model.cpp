@@ -381,6 +381,7 @@ std::vector<Node_Status> tell(const Cluster& cluster, const Known& known) {
     told.conf.no_data = !host.has_data;
     told.consensus = "site";
     told.can_repair = true;
+    told.version = previous_release;
     told.was_stopped_on_purpose = host.was_told_to_stop && known.intent;
     if (const Repair_Definition* failed = find_repair(host.failed)) {
       told.failed_repair = {failed->name, name_of(host.failed_towards), "pg_hba.conf refuses it."};

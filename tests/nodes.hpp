@@ -37,6 +37,7 @@ struct Nodes {
   Nodes() {
     for (int i = 1; i <= 3; ++i) {
       documents.push_back({{"name", "n" + std::to_string(i)},
+                           {"version", previous_release},
                            {"stateSeconds", 100},
                            {"repair", Json::object()},
                            {"configuredSeconds", 9000},

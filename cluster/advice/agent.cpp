@@ -105,6 +105,20 @@ Advices admit_primgr(const Cluster_View& view, const Node_Status& node) {
 
 }  // namespace
 
+Advices primgr_is_too_old(const Cluster_View& view) {
+  const auto first = std::ranges::find_if(view.all, &Node_Status::is_too_old);
+  if (first == view.all.end()) return {};
+  std::vector<std::string> nodes;
+  for (const Node_Status& node : view.all) {
+    if (!node.is_too_old()) continue;
+    nodes.push_back(node.row.name + (node.version.empty() ? "" : " (" + node.version + ")"));
+  }
+  const std::string why =
+      "primgr is too old on " + listed(nodes) + ". Upgrade it to " + std::string(previous_release) +
+      " first, by the manual of that release. Until then, the forecast of a failover may be wrong.";
+  return {Advice(Repair::by_hand, *first, "{value}").with_value(why)};
+}
+
 Advices wrong_identity(const Cluster_View& view) {
   for (const Node_Status& node : view.all) {
     const Reason& error = node.error;

@@ -23,6 +23,7 @@ constexpr Situation by_urgency[] = {
     situations::two_primaries,            // one of them must stop
     situations::primary_lost_wal,         // a standby has that WAL, and must be promoted
     situations::promotion_is_pending,     // it would discard what another primary commits now
+    situations::primgr_is_too_old,        // the rest would take what it does not report for fine
     situations::guess_has_failed,         // what that node reports may be untrue
     situations::votes_do_not_count,       // no wait would help
     situations::failover_under_way,       // it resolves by itself

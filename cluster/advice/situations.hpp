@@ -52,6 +52,7 @@ Advices guess_has_failed(const Cluster_View& view);
 
 // ---- agent.cpp: primgr itself cannot do its work on a node
 
+Advices primgr_is_too_old(const Cluster_View& view);
 Advices wrong_identity(const Cluster_View& view);
 Advices key_differs(const Cluster_View& view);
 Advices primgr_is_down(const Cluster_View& view);

@@ -154,6 +154,10 @@ bool has_taken_effect(const Cluster_View& view, const Node_Status& self, const A
 
 Verdict find_unattended_repair(const Cluster_View& view, const Node_Status& self) {
   if (self.lacks_daemon) return refuse("primgr is not running on this host");
+  if (const auto old = std::ranges::find_if(view.all, &Node_Status::is_too_old);
+      old != view.all.end()) {
+    return refuse("primgr is too old on " + old->row.name);
+  }
   if (!self.authentication || !self.authentication->enforced) {
     return refuse("the nodes do not authenticate each other");
   }

@@ -55,7 +55,8 @@ Verdict judge_fallback(const Cluster_View& view, const Node_Status& self, Repair
 bool has_taken_effect(const Cluster_View& view, const Node_Status& self, const Advice& done);
 
 // The repair that may run without an operator: an old primary rejoins, or a standby follows, and
-// only towards a primary with a quorum while repmgrd is not paused. find_doubt() must agree.
+// only towards a primary with a quorum, while repmgrd is not paused and no node's primgr is too
+// old. find_doubt() must agree.
 //
 // --auto-rejoin agrees to one loss: the commits that a failover has left behind. To have the only
 // quorum at this instant proves no failover. The primary must have succeeded this node:

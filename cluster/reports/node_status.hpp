@@ -12,6 +12,7 @@
 #include "cluster/reports/load_balancers.hpp"
 #include "cluster/reports/rehearsal.hpp"
 #include "cluster/reports/repair_record.hpp"
+#include "cluster/reports/version.hpp"
 #include "cluster/reports/veto_record.hpp"
 #include "config/loss_limit.hpp"
 #include "config/repmgrd_times.hpp"
@@ -143,6 +144,10 @@ struct Node_Status : Report {
   bool is_promoting() const { return is_standby() && notes.promotion_pending == true; }
   bool is_witness() const { return row.type == "witness"; }
   bool is_up() const { return answered && server == Server::up; }
+  // Its report may lack fields, which then read as if nothing were wrong.
+  bool is_too_old() const {
+    return answered && !lacks_daemon && precedes_previous_release(version);
+  }
   // Its answer was not believed, or it refused the request, for lack of a common cluster key.
   bool has_other_key() const {
     const Cause cause = error.cause();

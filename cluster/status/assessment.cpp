@@ -235,6 +235,8 @@ Assessment::Assessment(const std::vector<Node_Status>& nodes)
     const Node_Status& anywhere = view.last ? *view.last : nodes.front();
     outlooks[anywhere.row.site].problems.emplace_back(std::string(separate_locations));
   }
+  for (const Advice& advice : situations::primgr_is_too_old(view))
+    outlooks[advice.on->row.site].problems.push_back(advice.fill(advice.why));
   for (const Advice& advice : situations::loss_limit_is_not_kept(view))
     outlooks[view.primary->row.site].problems.push_back(advice.fill(advice.why));
   if (!view.primary) return;
@@ -285,6 +287,19 @@ Cluster_Status assess_cluster(const std::string& from, std::vector<Cluster_Node>
   }
   for (auto& [name, of_site] : sites)
     cluster.sites.push_back(assess_site(assessment, name, std::move(of_site)));
+  return cluster;
+}
+
+std::optional<Cluster_Status> reassess_if_too_old(const Cluster_Status& answer) {
+  const std::vector<const Cluster_Node*> nodes = answer.nodes();
+  const auto own = std::ranges::find(nodes, answer.from,
+                                     [](const Cluster_Node* node) { return node->row.name; });
+  if (own == nodes.end() || !(*own)->is_too_old()) return std::nullopt;
+  std::vector<Cluster_Node> members;
+  for (const Cluster_Node* node : nodes) members.push_back(*node);
+  Cluster_Status cluster = assess_cluster(answer.from, std::move(members), (*own)->nodes);
+  cluster.at = answer.at;
+  cluster.collection_time = answer.collection_time;
   return cluster;
 }
 

@@ -87,6 +87,11 @@ std::string find_danger_to_data(const Cluster_View& view) {
   return "a load balancer checks it too slowly to prevent split brain";
 }
 
+std::string find_old_version(const Cluster_View& view) {
+  const Subject old(view.all, [](const Node_Status& node) { return node.is_too_old(); });
+  return old.empty() ? "" : old.with("runs", "run") + " a version of primgr that is too old";
+}
+
 std::string find_booted_voter(const Cluster_View& view) {
   const Subject booted(view.all, [&](const Node_Status& node) {
     return counts_vote_from_before_boot(*view.primary, node);
@@ -136,8 +141,9 @@ std::string find_weakness(const Assessment& assessment) {
   const auto& [view, advices, outlooks, balancers] = assessment;
   const Outlook& outlook = outlooks.at(view.primary->row.site);
   for (const std::string& reason :
-       {find_danger_to_data(view), find_balancer_in_trouble(balancers), find_booted_voter(view),
-        find_lack_of_redundancy(view, outlook), find_node_in_trouble(view)}) {
+       {find_danger_to_data(view), find_old_version(view), find_balancer_in_trouble(balancers),
+        find_booted_voter(view), find_lack_of_redundancy(view, outlook),
+        find_node_in_trouble(view)}) {
     if (!reason.empty()) return reason;
   }
   if (!situations::one_route_fails(view).empty()) return "a load balancer does not send them there";

@@ -56,7 +56,10 @@ TEST_CASE("the nodes of a recorded answer lead to the same verdict, steps and fo
     Json expected = recorded_answer(state);
     const Cluster_Status recorded = read_cluster_status(expected);
     std::vector<Cluster_Node> members = recorded.sites.at(0).nodes;
-    for (Cluster_Node& node : members) node.row.host = node.row.name;
+    for (Cluster_Node& node : members) {
+      node.row.host = node.row.name;
+      node.version = previous_release;
+    }
     Json made = Json::parse(print_cluster_status(assess_cluster(recorded.from, members, {})));
     remove_times(expected);
     remove_times(made);
