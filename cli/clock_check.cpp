@@ -22,7 +22,7 @@ std::map<std::string, double> measure_intervals(const Cluster_Status& before,
       after.fetched_at - before.fetched_at + before.collection_time.value_or(0s) + 1s;
   std::map<std::string, Time> first_uptimes;
   for (const Cluster_Node* node : before.nodes()) {
-    if (node->has_uptime) first_uptimes[node->row.name] = node->uptime;
+    if (node->answered) first_uptimes[node->row.name] = node->uptime;
   }
   std::map<std::string, double> intervals;
   for (const Cluster_Node* node : after.nodes()) {

@@ -93,7 +93,7 @@ void check_nodes(const Cluster_Status& cluster, Findings& findings) {
                       "). Check the firewall between them, and that primgr is running on " +
                       peer.name + ".");
     }
-    if (!node->is_reachable || !node->has_state_paths) continue;
+    if (!node->answered) continue;
     for (const auto& [path, setting] : {std::pair(node->state_file, "state_file"),
                                         std::pair(node->state_directory, "state_directory")}) {
       if (!path.empty()) continue;
@@ -116,7 +116,7 @@ Texts check_unread_confs(const Site_Status& site, std::optional<bool> is_automat
   Texts unread;
   std::vector<Node_Status> nodes;
   for (const Cluster_Node& node : site.nodes) {
-    if (!node.has_repmgr || node.conf.automatic) continue;
+    if (!node.answered || node.conf.automatic) continue;
     unread.push_back(node.row.name);
     nodes.push_back(node);
   }
@@ -160,7 +160,7 @@ std::set<std::string> describe_left_out(const Cluster_Status& cluster) {
   std::set<std::string> problems;
   for (const Site_Status& site : cluster.sites) {
     std::vector<Node_Status> nodes;
-    std::ranges::copy_if(site.nodes, std::back_inserter(nodes), &Cluster_Node::has_balancers);
+    std::ranges::copy_if(site.nodes, std::back_inserter(nodes), &Cluster_Node::answered);
     for (const Left_Out_Node& left_out : find_left_out(nodes)) {
       if (!left_out.is_certain) problems.insert(left_out.describe());
     }
@@ -231,15 +231,9 @@ void check_certificates(const Cluster_Status& cluster, Findings& findings) {
 }
 
 void check_authentication(const Cluster_Status& cluster, Findings& findings) {
-  const std::string& summary = cluster.authentication.summary;
-  if (summary.empty()) {
-    findings.push_back(
-        {Level::warning, "authentication",
-         "The nodes do not authenticate each other. Upgrade primgr on " + cluster.from + "."});
-    return;
-  }
   const bool is_settled = cluster.authentication.settled;
-  findings.push_back({is_settled ? Level::ok : Level::warning, "authentication", summary});
+  findings.push_back(
+      {is_settled ? Level::ok : Level::warning, "authentication", cluster.authentication.summary});
 }
 
 Findings check_reports(const Cluster_Status& before, const Cluster_Status& after,

@@ -117,7 +117,7 @@ Table::Row node_row(const Cluster_Status& cluster, const Site_Status& site,
           at_margin(node.row.name),
           role,
           state,
-          node.has_time_in_state ? since_cell(node.time_in_state) : "",
+          node.answered ? since_cell(node.time_in_state) : "",
           votes.of == 0 ? "" : std::to_string(votes.counted) + " of " + std::to_string(votes.of),
           timeline ? std::to_string(*timeline) : "",
           node.position ? print_lsn(*node.position) : "",
@@ -191,7 +191,7 @@ bool has_successor(const Site_Failover& failover) {
                         : std::ranges::count(failover.candidates, failover.promotes) > 0;
 }
 
-// Empty if the cluster is not healthy, or its primary is too old to report a timing.
+// Empty if the cluster is not healthy, or its primary reports no timing.
 std::string describe_cluster_timing(const Cluster_Status& cluster) {
   if (!cluster.verdict || cluster.verdict->health != Health::healthy) return "";
   const auto nodes = cluster.nodes();
@@ -418,7 +418,7 @@ std::string print_changes(const Cluster_Status& cluster, const Terminal& termina
   for (const Site_Status& site : cluster.sites) {
     for (const Cluster_Node& node : site.nodes) {
       add_node_history(rows, site, node);
-      if (node.has_history) continue;
+      if (node.answered) continue;
       const char* const reason = node.is_reachable ? "" : ", because it is unreachable";
       missing += print_sentence("The history of " + node.row.name + " is missing" + reason + ".",
                                 terminal);

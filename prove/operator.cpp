@@ -269,7 +269,7 @@ std::vector<Command> accepted_commands(const Cluster_View& view) {
 }
 
 // A cluster that has had a failover before, so that there are older histories than its own. Its
-// daemons refuse no promotion, as in older versions, so that the guards alone must protect commits.
+// daemons refuse no promotion, so that the guards alone must protect commits.
 Cluster cluster_with_past(Layout layout) {
   Cluster cluster = model::healthy_cluster(layout, false);
   cluster.promote(0);

@@ -17,7 +17,7 @@ namespace {
 std::optional<bool> is_unreachable_in_rehearsal(const Node_Status& standby,
                                                 const Node_Status& primary) {
   const std::optional<Rehearsal>& rehearsal = standby.rehearsal;
-  if (!rehearsal || rehearsal->is_too_old()) return std::nullopt;
+  if (!rehearsal) return std::nullopt;
   // A restart of the primary may have changed its listen_addresses since.
   if (primary.notes.started && *primary.notes.started < in_seconds(rehearsal->age))
     return std::nullopt;

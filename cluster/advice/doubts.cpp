@@ -29,8 +29,7 @@ bool has_failed_rehearsal(const Node_Status& node) {
 }
 
 bool needs_setup(const Rehearsal& rehearsal) {
-  return rehearsal.is_too_old() ||
-         std::ranges::any_of(rehearsal.failures, &Rehearsal_Failure::needs_setup);
+  return std::ranges::any_of(rehearsal.failures, &Rehearsal_Failure::needs_setup);
 }
 
 bool has_failed_login(const Node_Status& node) {

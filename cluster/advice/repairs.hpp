@@ -136,8 +136,7 @@ inline constexpr Repair_Definition repair_definitions[] = {
     {Repair::archive_wal, "archive-wal", Targets::none,
      "archive the WAL that a rejoin or clone could not archive"},
 
-    // The daemon there does not answer, so its version is unknown. The second command names a
-    // mistake in its configuration.
+    // The second command names a mistake in the configuration.
     {Repair::restart_primgr, "restart-primgr", Targets::none, "", "",
      "systemctl restart primgr || primgr --check-config"},
     {Repair::rehearse, "rehearse", Targets::none, "", "", "primgr --rehearse"},

@@ -63,7 +63,7 @@ std::optional<Advice> await_settling(const std::vector<Node_Status>& nodes, Repa
   const Time after_boot =
       time_to_settle + wait_for_leases(nodes, writer) - default_timing.vote_lease;
   for (const Node_Status& node : nodes) {
-    // primgr's own start makes no repair needless. An older version reports no uptime.
+    // primgr's own start makes no repair needless. An uptime of zero is not known.
     const bool is_new = node.uptime > 0s && node.uptime < after_boot;
     const bool has_booted =
         repair == Repair::wait && (is_new || counts_vote_from_before_boot(writer, node));

@@ -23,7 +23,8 @@ namespace primgr {
 bool holds_void(const Node_Status& voter, const Node_Status& node);
 
 // The primary that has had a quorum after the promotion of this node, which has never had one. The
-// voters record that, and for older versions the histories show it. Null: there is none.
+// voters record that. If none of them answers with such a record, the histories may still show it.
+// Null: there is none.
 const Node_Status* find_overtaker(const Cluster_View& view, const Node_Status& node);
 inline bool is_overtaken(const Cluster_View& view, const Node_Status& node) {
   return find_overtaker(view, node) != nullptr;
@@ -33,8 +34,7 @@ inline bool is_overtaken(const Cluster_View& view, const Node_Status& node) {
 bool is_timeline_taken_up(const Cluster_View& view, const Node_Status& writer);
 
 // Whether the standby is working through WAL that it has, and nothing holds it back. It looks for a
-// newer timeline only afterwards. With an older daemon, it seems to do so for ever if its WAL ends
-// within a record.
+// newer timeline only afterwards.
 bool is_replaying(const Node_Status& standby);
 // The same, unless it has come as far as the promotion of `writer` on the old timeline.
 bool is_replaying_towards(const Node_Status& standby, const Node_Status& writer);

@@ -37,26 +37,20 @@ std::vector<Timing_Edit> find_timing_edits(const Cluster_View& view, const Node_
     return direction == Direction::raise ? present < value : present > value;
   };
   Timing_Edit lease{print_setting("vote_lease", wanted.vote_lease)};
-  // An older daemon would reject switchover_delay.
-  Timing_Edit check_delay{print_setting("check_delay", wanted.check_delay)};
   Timing_Edit switchover_delay{print_setting("switchover_delay", wanted.switchover_delay)};
-  Timing_Edit both_delays{check_delay.lines + " and " + switchover_delay.lines};
+  Timing_Edit both_delays{print_setting("check_delay", wanted.check_delay) + " and " +
+                          switchover_delay.lines};
   for (const Node_Status& node : view.all) {
-    const std::optional<Time> present = find_vote_lease(view.all, node);
-    if (!present || !node.answered || !have_same_voters(view.all, model, node)) continue;
-    if (needs(*present, wanted.vote_lease)) {
-      lease.nodes.push_back(node.row.name);
-      if (!node.timing) check_delay.nodes.push_back(node.row.name);
-    }
-    if (!node.timing) continue;
+    if (!node.timing || !have_same_voters(view.all, model, node)) continue;
+    if (needs(node.timing->vote_lease, wanted.vote_lease)) lease.nodes.push_back(node.row.name);
     if (needs(node.timing->check_delay, wanted.check_delay)) {
       both_delays.nodes.push_back(node.row.name);
     } else if (needs(node.timing->switchover_delay, wanted.switchover_delay)) {
       switchover_delay.nodes.push_back(node.row.name);
     }
   }
-  if (direction == Direction::raise) return {lease, both_delays, check_delay, switchover_delay};
-  return {switchover_delay, both_delays, check_delay, lease};
+  if (direction == Direction::raise) return {lease, both_delays, switchover_delay};
+  return {switchover_delay, both_delays, lease};
 }
 
 // `why` has {other} for `model`. REQUIRES: `model` reports its timing.

@@ -61,7 +61,7 @@ Primary_Wal last_report_of(const std::vector<Node_Status>& nodes, const std::str
     const std::optional<Primary_Position> known = known_position(node, name);
     if (!known) continue;
     primary.end = std::max(primary.end, known->position);
-    // A node of an older version passes no setting on.
+    // A setting that is too long to send is known only to the primary.
     const auto worth = [](const Primary_Position& of) {
       return std::pair(of.commit_wait.has_value(), -of.age);
     };

@@ -47,7 +47,7 @@ std::string describe_next_step(const Cluster_View& view) {
   return "The next step is: " + step.prompt_and_command();
 }
 
-// The command of version 2.3.0 names no slot. It is accepted while it can mean only one.
+// A command that names no slot is accepted while it can mean only one.
 Verdict judge_slot_removal(const Cluster_View& view, const Node_Status& self,
                            const std::string& slot) {
   Advices due = find_repairs_for(view, self);

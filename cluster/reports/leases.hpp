@@ -9,7 +9,8 @@
 
 namespace primgr {
 
-// The node's vote_lease. An older daemon tells it only with its vote. None: not known.
+// The node's vote_lease. If it does not answer here, a candidate may know that from its vote. None:
+// not known.
 std::optional<Time> find_vote_lease(const std::vector<Node_Status>& nodes, const Node_Status& node);
 
 // For how long a lease can keep a voter of this node from voting for it: after the voter's last

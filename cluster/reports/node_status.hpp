@@ -109,7 +109,7 @@ struct Node_Status : Report {
   std::vector<Reported_Change> history;
   std::vector<Load_Balancer> balancers;
   // Since the last check of any load balancer, listed or not; `uptime` if there was none. None: the
-  // node is of an older version.
+  // node has not answered.
   std::optional<Time> unchecked;
   // Since a load balancer last reported a section for writes. None: not within the last hour.
   std::optional<Time> writes_reported;
@@ -118,12 +118,12 @@ struct Node_Status : Report {
   std::string role;       // as which primgr logs in to the server
   bool uses_tcp = false;  // for that
   Time uptime{};
-  // Until its tls_cert expires, and zero afterwards. None: it has no TLS, or an older version.
+  // Until its tls_cert expires, and zero afterwards. None: it has no TLS.
   std::optional<Time> certificate_left;
   bool can_repair = false;  // its version has --repair
   std::string config_file;  // of its primgr; empty: the default one
   // The timing that its configuration had at the last reload, which a restart would put into force.
-  // None: there has been no reload, or it is of an older version.
+  // None: there has been no reload.
   std::optional<Timing> reloaded_timing;
   // Its version accepts an address after the node that a repair names.
   bool repair_takes_address = false;

@@ -34,13 +34,12 @@ void limit_size(Rehearsal& rehearsal) {
 
 bool Rehearsal::stops_failover() const {
   constexpr std::string_view of_restart[] = {"database-login", "hba-syntax", "server-start"};
-  return is_too_old() || std::ranges::any_of(failures, [&](const Rehearsal_Failure& failure) {
-           return std::ranges::count(of_restart, failure.check) == 0;
-         });
+  return std::ranges::any_of(failures, [&](const Rehearsal_Failure& failure) {
+    return std::ranges::count(of_restart, failure.check) == 0;
+  });
 }
 
 std::vector<std::string> Rehearsal::describe() const {
-  if (is_too_old()) return {"the last rehearsal was " + describe_duration(age) + " ago"};
   std::vector<std::string> texts;
   for (const Rehearsal_Failure& failure : failures)
     texts.push_back("the rehearsal failed: " + failure.error);
@@ -106,7 +105,7 @@ std::optional<Rehearsal> read_rehearsal(const std::string& node_name, int port) 
 std::optional<Rehearsal> read_rehearsal(const std::string& path) try {
   const std::string text = read_file(path);
   const Rehearsal rehearsal = parse_rehearsal(text, kernel_boottime());
-  return rehearsal.is_too_old() ? std::nullopt : std::optional(rehearsal);
+  return rehearsal.age > rehearsal_lifetime ? std::nullopt : std::optional(rehearsal);
 } catch (const Input_Error& error) {
   std::error_code is_hidden;
   if (!std::filesystem::exists(path, is_hidden) && !is_hidden) return std::nullopt;

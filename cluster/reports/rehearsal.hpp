@@ -29,9 +29,7 @@ struct Rehearsal {
   std::vector<Rehearsal_Failure> failures = {};
   std::vector<std::string> unchecked = {};  // what could not be tried, and why
 
-  // Only 2.5.0 publishes such a result, which counts as a failure there.
-  bool is_too_old() const { return age > rehearsal_lifetime; }
-  bool has_passed() const { return failures.empty() && !is_too_old(); }
+  bool has_passed() const { return failures.empty(); }
   // Other failures show only when a server restarts.
   bool stops_failover() const;
   // For the problems of the node. Empty if it has passed.

@@ -85,7 +85,7 @@ void cluster_fields(Fields& f, Cluster_Status& cluster) {
   f("collectionSeconds", cluster.collection_time);
 }
 
-// `nextStep` has the same as `steps`, in the form of an older version.
+// `nextStep` has the same as `steps`: the first one, with the others as its alternatives.
 Json next_step_of(const Json& steps) {
   Json all = Json::array();
   for (const Json& step : steps) {
@@ -118,12 +118,6 @@ Cluster_Node read_cluster_node(const Json& entry) {
   node.entry = dump(entry);
   const std::string staleness = text_at(at(entry, "replication"), "staleBy");
   node.may_be_stale = !staleness.empty() && staleness != to_string(Staleness_Rule::fresh);
-  node.has_history = at(entry, "history").is_array();
-  node.has_balancers = at(entry, "loadBalancers").is_array();
-  node.has_state_paths = entry.contains("stateFile");
-  node.has_repmgr = at(entry, "repmgr").is_object();
-  node.has_time_in_state = at(entry, "stateSeconds").is_number();
-  node.has_uptime = at(entry, "uptimeSeconds").is_number();
   return node;
 }
 
@@ -136,8 +130,6 @@ Cluster_Node make_cluster_node(const Node& row, Json document, const Reason& err
     document["cause"] = or_null(std::string(to_string(error.cause())));
   } else if (!parse_state(text_at(document, "state"))) {
     document["problems"] = {"its response contains no state"};
-  } else if (!at(document, "problems").is_array()) {
-    document["problems"] = {"its primgr is an older version, which does not report problems"};
   }
   // What this node knows of the other one comes first, and wins.
   Json entry = {

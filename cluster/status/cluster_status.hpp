@@ -21,9 +21,6 @@ struct Cluster_Node : Node_Status {
 
   bool is_reachable = false;
   bool may_be_stale = false;  // a standby that has no recent proof of being up to date
-  // An older version leaves these out, and so does a node that has not answered.
-  bool has_history = false, has_balancers = false, has_state_paths = false, has_repmgr = false;
-  bool has_time_in_state = false, has_uptime = false;
 };
 
 struct Site_Failover : Outlook {
@@ -48,7 +45,7 @@ struct Cluster_Status {
   std::string from, at;                    // the node that answered, and when
   std::string real_primary;                // empty: there is none, or there are several
   std::vector<std::string> claimants;      // if there are several
-  std::optional<Cluster_Verdict> verdict;  // none: that version has none, or an unknown one
+  std::optional<Cluster_Verdict> verdict;  // none: this version does not know its word
   std::vector<std::string> old_primaries;
   Cluster_Authentication authentication;
   std::vector<Balancer_Section> balancers;

@@ -40,13 +40,11 @@ std::string folder_of_unit(const std::string& config_file) {
 
 std::string find_note_folder(const Config& config, const Own_Daemon& daemon, std::string& why) {
   const std::string usual = folder_of_unit(config.file), &own = config.state_directory;
-  const bool is_known = daemon.node.is_object();
   const Json& reported = at(daemon.node, "stateDirectory");
   std::string folder = own.empty() ? usual : own;
   std::error_code error;
   why.clear();
-  // A daemon of version 1.0 does not report its folder.
-  if (is_known && daemon.node.contains("stateDirectory")) {
+  if (daemon.node.is_object()) {
     folder = reported.is_string() ? reported.get<std::string>() : "";
     if (folder.empty()) {
       why = "the daemon at " + daemon.address +
@@ -59,13 +57,13 @@ std::string find_note_folder(const Config& config, const Own_Daemon& daemon, std
       why = "the daemon at " + daemon.address + " reports the state_directory " + folder +
             ", but no daemon has written there";
     }
-  } else if (daemon.answered && !is_known) {
+  } else if (daemon.answered) {
     why = "at " + daemon.address + ": " + daemon.why +
           ": check that --config is the configuration of the daemon on this host";
   } else if (folder.empty()) {
     why = "no daemon answers at " + daemon.address + ", and " + config.file +
           " does not set state_directory: start the daemon first";
-  } else if (!is_known && is_in_use(folder)) {
+  } else if (is_in_use(folder)) {
     why = "a daemon uses " + folder + ", but none answers at " + daemon.address + " (" +
           daemon.why + "): check --config and --listen";
   }

@@ -19,7 +19,7 @@ Cluster_Status answer_with_uptimes(Time of_n1, Time of_n2, Time collection_time 
     Cluster_Node& node = site.nodes.emplace_back();
     node.row.name = name;
     node.uptime = uptime;
-    node.has_uptime = true;
+    node.answered = true;
   }
   return cluster;
 }

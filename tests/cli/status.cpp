@@ -252,8 +252,8 @@ TEST_CASE("--status is green only for the verdict healthy") {
   CHECK(first_line("degraded") == "\x1b[1;33mDEGRADED\x1b[0m: Why.");
   CHECK(first_line("noPrimary") == "\x1b[1;31mNO PRIMARY\x1b[0m: Why.");
   CHECK(first_line("splitBrain") == "\x1b[1;31mSPLIT BRAIN\x1b[0m: Why.");
-  // An older daemon sends no verdict.
-  CHECK(first_line(nullptr).starts_with("\x1b[1;33mUNKNOWN\x1b[0m: "));
+  // A newer daemon may have another word.
+  CHECK(first_line("splendid").starts_with("\x1b[1;33mUNKNOWN\x1b[0m: "));
 }
 
 TEST_CASE("--status: no text of an answer passes for a suggested command") {

@@ -798,7 +798,7 @@ TEST_CASE("mistakes in files and tables") {
   }
   SUBCASE("consensus differs") {
     for (Json& document : nodes.documents) document["consensus"] = "site";
-    nodes.at(3)["consensus"] = nullptr;  // another version
+    nodes.at(3)["consensus"] = nullptr;
     CHECK(nodes.next() == "");
     nodes.at(3)["consensus"] = "cluster";
     CHECK(nodes.next().find("--repair set-consensus") != std::string::npos);
@@ -908,12 +908,10 @@ TEST_CASE("commits that wait for a standby") {
   }
 }
 
-TEST_CASE("who promotes by hand hears nothing of repmgrd, nor do nodes of an older version") {
+TEST_CASE("who promotes by hand hears nothing of repmgrd") {
   Nodes nodes;
   nodes.no_repmgrd();
   for (Json& document : nodes.documents) document["repmgr"]["automatic"] = false;
-  CHECK(nodes.next() == "");
-  for (Json& document : nodes.documents) document["repmgr"] = nullptr;
   CHECK(nodes.next() == "");
 }
 

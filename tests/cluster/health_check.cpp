@@ -202,9 +202,6 @@ TEST_CASE("--status says that no load balancer checks the nodes, as far as they 
     for (Json& document : nodes.documents)
       document["uncheckedSeconds"] = document["uptimeSeconds"] = 1;
   }
-  SUBCASE("a daemon is of an older version") {
-    nodes.at(1).erase("uncheckedSeconds");
-  }
   CHECK(count(nodes.screen(), "no load balancer") == 0);
 }
 

@@ -30,7 +30,7 @@ TEST_CASE("whatever three faults make, the first line heals it, and keeps the ro
 
 // A standby that is still replaying votes for the old primary, and then fetches the new timeline.
 TEST_CASE("with an archive, the advice does not go back and forth between two histories") {
-  // The operator is quick, and the daemons are of a version that refuses no promotion.
+  // The operator is quick, and the daemons refuse no promotion.
   const Operator_Result found =
       search_cures(2, Layout::archive, {.voids = false, .since = std::chrono::seconds(25)});
   for (const std::string& story : found.stories) FAIL_CHECK(story);

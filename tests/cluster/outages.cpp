@@ -26,7 +26,7 @@ Json change(double ago, const Json& from, const Json& to, double seconds,
 }
 
 Json node(const std::string& name, const Json& history) {
-  return {{"name", name}, {"reachable", true}, {"history", history}};
+  return {{"name", name}, {"reachable", true}, {"state", "Standby"}, {"history", history}};
 }
 
 // n1 was Primary until 100 s ago, n2 is since 97 s ago; both know of an hour.
@@ -85,9 +85,6 @@ TEST_CASE("without a Primary: what nobody knows is not told") {
   finder.add("n2", node("n2", new_primary(nullptr)));
   SUBCASE("a node does not answer: it may have been Primary") {
     finder.add("n3", nullptr);
-  }
-  SUBCASE("a node is of an older version") {
-    finder.add("n3", {{"name", "n3"}});
   }
   SUBCASE("a node remembers less") {
     finder.add("n3", node("n3", Json::array({change(50, nullptr, "Standby", 0)})));

@@ -447,7 +447,7 @@ TEST_CASE("a remembered timeline counts only where it is known to be the later o
   SUBCASE("the operator has said that the cluster was restored") {
     nodes.at(3)["lastVote"] = {{"system", "7"}};
   }
-  SUBCASE("the voter runs an older version") {
+  SUBCASE("the voter remembers no vote") {
     nodes.at(3).erase("lastVote");
   }
   SUBCASE("the first primary has had a major upgrade") {

@@ -62,14 +62,6 @@ TEST_CASE("a standby with a shorter timing than the cluster gets the cluster's")
   CHECK(count(nodes.step().why, raise_on_n3) == 1);
 }
 
-TEST_CASE("an older daemon is judged only by the lease that comes with its vote") {
-  Timed_Nodes nodes(tolerant_timing);
-  nodes.at(3).erase("timing");
-  CHECK(nodes.is_healthy());
-  nodes.at(1)["votes"]["voters"][2]["voteLeaseSeconds"] = 4;
-  CHECK(count(nodes.step().why, "`vote_lease = 14s` on n3, then `check_delay = 7s` on n3.") == 1);
-}
-
 TEST_CASE("no state of a change of the timing in the right order raises an alarm") {
   Timed_Nodes nodes(default_timing);
   nodes.check_every(150ms, false);

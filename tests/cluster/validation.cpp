@@ -220,10 +220,10 @@ TEST_CASE("transactions delay no promotion if the winner has them, or without a 
   SUBCASE("a crash") {
     election.primary_is("stopped");
   }
-  SUBCASE("the primary runs an older version") {
+  SUBCASE("the primary has not reported its transactions") {
     election.nodes.at(1).erase("transactions");
   }
-  SUBCASE("the winner does") {
+  SUBCASE("the winner has not") {
     election.nodes.at(2).erase("transactions");
   }
   CHECK(election.at(13s) == "approved");

@@ -185,12 +185,7 @@ TEST_CASE("Nagios only warns if no load balancer has been seen at all") {
   CHECK(count(plugin_line(), "virtual IP") == 1);
   CHECK(count(plugin_line({{checks::Level::warning, "disk", "another warning"}}), "another") == 1);
 
-  SUBCASE("one has stopped") {
-    nodes.at(2)["uncheckedSeconds"] = 600;
-  }
-  SUBCASE("a daemon is too old to tell") {
-    nodes.at(2).erase("uncheckedSeconds");
-  }
+  nodes.at(2)["uncheckedSeconds"] = 600;  // one has stopped
   CHECK(plugin_line().starts_with("PRIMGR CRITICAL"));
 }
 

@@ -65,7 +65,8 @@ TEST_CASE("/cluster: every node, those that do not answer with the reason") {
   CHECK(told["sites"][0]["nodes"][0]["state"] == "Down");
 
   sites.look();
-  sites.answers("n1", R"({"name":"N1","state":"Primary","id":77,"reachable":false})");
+  sites.answers("n1",
+                R"({"name":"N1","state":"Primary","id":77,"reachable":false,"version":"99"})");
   sites.replies["n3"] = {404, "", "", {}};
   told = sites.cluster(200);
   CHECK(told["from"] == "n2");
@@ -79,7 +80,7 @@ TEST_CASE("/cluster: every node, those that do not answer with the reason") {
   REQUIRE(site.size() == 3);
   CHECK(
       site[0].dump() ==
-      R"({"name":"n1","id":1,"site":"default","reachable":true,"state":"Primary","problems":["its primgr is an older version, which does not report problems"]})");
+      R"({"name":"n1","id":1,"site":"default","reachable":true,"state":"Primary","version":"99"})");
   CHECK(site[1]["state"] == "Standby");
   CHECK(
       site[2].dump() ==

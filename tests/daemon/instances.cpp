@@ -62,9 +62,6 @@ TEST_CASE("a command acts on the folder of the daemon that answers, if that is o
   another.answered = true;
   another.why = "another node answers at its address: n2";
   CHECK(has(found(config, another), "n2: check that --config"));
-  // One of 1.0.
-  another.node = {{"name", "n1"}};
-  CHECK(found(config, another) == other.folder);
 }
 
 TEST_CASE("while no daemon answers, a command acts on the folder that its configuration has") {

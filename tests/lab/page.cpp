@@ -307,7 +307,7 @@ TEST_CASE("the page with two primaries, and with hostile answers of peers") {
   const Served served(world, {}, [&](const Node& peer, const std::string&, Time, const auto& done) {
     Json told = {{"state", peer.id == 1 || peer.id == 3 ? "Primary" : "Standby"}};
     told["problems"] = Json::array();
-    told["repair"] = Json::object();
+    told["version"] = PRIMGR_VERSION;
     if (peer.id == 1) told["problems"] = {"n3 also reports the state Primary"};
     if (peer.id == 1) told["history"] = busy_day();
     if (peer.id == 4) told["problems"] = {"replay is paused", "repmgr.nodes is blocked (locked)"};

@@ -522,6 +522,7 @@ Json good_cluster() {
   const auto node = [](const std::string& name, double uptime) {
     return Json{{"name", name},
                 {"reachable", true},
+                {"state", name == "n1" ? "Primary" : "Standby"},
                 {"problems", Json::array()},
                 {"unanswered", Json::array()},
                 {"stateFile", "/run/grants"},

@@ -177,10 +177,10 @@ TEST_CASE_FIXTURE(Rehearsed_Standby, "a sudo that does not answer in time has no
   CHECK(verdict() == ops::Command_Probe::Verdict::unknown);
 }
 
-TEST_CASE("the record of a rehearsal is not trusted, and does not pass when it is old") {
+TEST_CASE("the record of a rehearsal is not trusted, and has the age of its file") {
   const std::string passed = print_rehearsal({}, 100s);
   CHECK(parse_rehearsal(passed, 160s).has_passed());
-  CHECK_FALSE(parse_rehearsal(passed, 300s).has_passed());
+  CHECK(parse_rehearsal(passed, 300s).age == 200s);
   CHECK_FALSE(parse_rehearsal(passed, 10s).has_passed());
   for (const char* text : {"", "[]", "{}", R"({"boottime":1})", R"({"boottime":-1e300})"})
     CHECK_FALSE(parse_rehearsal(text, 100s).has_passed());
@@ -200,10 +200,6 @@ TEST_CASE_FIXTURE(Rehearsed_Nodes, "no standby is said to take over after a fail
   }
   SUBCASE("something that --setup corrects") {
     fail(3, {{"needsSetup", true}});
-    CHECK(advice() == Repair::set_up);
-  }
-  SUBCASE("a result that is too old") {
-    at(3)["rehearsal"]["ageSeconds"] = 200;
     CHECK(advice() == Repair::set_up);
   }
   CHECK(verdict() == "n1 accepts writes, but a failover may not work.");
