@@ -8,6 +8,7 @@
 #include "cli/shared_texts.hpp"
 #include "cluster/advice/diagnosis.hpp"
 #include "cluster/advice/doubts.hpp"
+#include "cluster/advice/routing.hpp"
 #include "cluster/advice/settling.hpp"
 
 namespace primgr::checks {
@@ -168,20 +169,12 @@ std::set<std::string> describe_left_out(const Cluster_Status& cluster) {
   return problems;
 }
 
-// Whether every daemon that answers knows that it has not been checked since its start.
-bool has_seen_no_balancer(const Cluster_Status& cluster) {
-  return cluster.balancers.empty() &&
-         std::ranges::all_of(cluster.nodes(), [](const Cluster_Node* node) {
-           return !node->is_reachable || (node->unchecked && *node->unchecked >= node->uptime);
-         });
-}
-
 void check_balancers(const Cluster_Status& before, const Cluster_Status& cluster,
                      Findings& findings) {
   const std::string unseen =
       "no load balancer reports its health checks. HAProxy reports them with `http-check "
       "send-state`, as in the configuration that each node serves at /haproxy.cfg.";
-  if (has_seen_no_balancer(cluster)) {
+  if (find_lack_of_checks(cluster.diagnosed_nodes()).is_since_start) {
     findings.push_back({.level = Level::problem,
                         .check = "load-balancers",
                         .text = unseen + " A virtual IP on the primary needs no load balancer.",

@@ -5,6 +5,22 @@
 
 #include "base/text.hpp"
 
+namespace primgr {
+
+Lack_Of_Checks find_lack_of_checks(const std::vector<Node_Status>& nodes) {
+  std::optional<Time> shortest;
+  bool is_since_start = true;
+  for (const Node_Status& node : nodes) {
+    if (!node.answered) continue;
+    const Time unchecked = node.is_checked() ? 0s : node.unchecked.value_or(0s);
+    is_since_start = is_since_start && node.unchecked && unchecked >= node.uptime;
+    if (!node.is_witness()) shortest = std::min(shortest.value_or(unchecked), unchecked);
+  }
+  return {shortest.value_or(0s), is_since_start};
+}
+
+}  // namespace primgr
+
 namespace primgr::situations {
 
 namespace {

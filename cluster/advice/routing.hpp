@@ -2,8 +2,23 @@
 
 #pragma once
 
+#include <vector>
+
 #include "cluster/advice/advice.hpp"
 #include "cluster/advice/cluster_view.hpp"
+
+namespace primgr {
+
+// What the nodes that answer know of the absence of load balancers.
+struct Lack_Of_Checks {
+  // Since the last check of any database node. Zero: one is being checked, or none answers.
+  Time duration{};
+  bool is_since_start = false;  // no daemon has ever been checked
+};
+
+Lack_Of_Checks find_lack_of_checks(const std::vector<Node_Status>& nodes);
+
+}  // namespace primgr
 
 namespace primgr::situations {
 

@@ -8,6 +8,7 @@
 #include "cluster/advice/diagnosis.hpp"
 #include "cluster/advice/doubts.hpp"
 #include "cluster/advice/guesses.hpp"
+#include "cluster/advice/routing.hpp"
 #include "cluster/advice/settling.hpp"
 #include "cluster/advice/situations.hpp"
 #include "cluster/failover/failover_loss.hpp"
@@ -187,15 +188,10 @@ Site_Status assess_site(const Assessment& assessment, const std::string& name,
 // balancer pauses. This is no part of the verdict, because scripts, a virtual IP and a staged
 // rollout need no load balancer.
 std::string describe_lack_of_balancer(const std::vector<Node_Status>& nodes) {
-  Time unchecked = Time::max();
-  bool do_all_answer = true;
-  for (const Node_Status& node : nodes) {
-    if (node.is_witness()) continue;
-    do_all_answer = do_all_answer && node.answered;
-    if (node.answered)
-      unchecked = std::min(unchecked, node.is_checked() ? 0s : node.unchecked.value_or(0s));
-  }
-  if (unchecked < usual_check_interval || unchecked == Time::max()) return {};
+  const Time unchecked = find_lack_of_checks(nodes).duration;
+  if (unchecked < usual_check_interval) return {};
+  const bool do_all_answer = std::ranges::all_of(
+      nodes, [](const Node_Status& node) { return node.answered || node.is_witness(); });
   return "In the last " + describe_duration(unchecked) + ", no load balancer has checked any node" +
          (do_all_answer ? "" : " that answers") +
          ". primgr protects only the clients that are routed by its answers.";
