@@ -152,12 +152,15 @@ const Node_Status* find_successor(const Cluster_View& view, const Outlook& outlo
 
 void add_loss(const Cluster_View& view, const std::string& site, Site_Failover& failover) {
   if (!view.last || view.last->row.site != site) return;
-  const Promotion& promotion = view.promotion;
-  if (!promotion.veto.empty()) {
-    failover.veto = "primgr vetoes the promotion of " + promotion.by + ": " + promotion.veto + ".";
-  }
   const Node_Status* candidate = find_successor(view, failover);
-  if (!view.primary || !candidate) return;
+  if (!candidate) return;
+  // The election is not foreseen while too little is known of repmgrd, as after a boot.
+  const bool is_next =
+      !view.primary && view.writers.empty() && failover.works && !failover.candidates.empty();
+  const std::string veto = is_next ? find_reported_veto(view.all, *candidate) : view.promotion.veto;
+  if (!veto.empty())
+    failover.veto = "primgr vetoes the promotion of " + candidate->row.name + ": " + veto + ".";
+  if (!view.primary) return;
   const Loss_Forecast forecast = foresee_loss(view.all, *view.primary, *candidate);
   failover.loss = forecast.sentence;
   failover.loss_bytes = forecast.bytes;

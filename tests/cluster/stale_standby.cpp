@@ -2,17 +2,19 @@
 
 #include <doctest/doctest.h>
 
+#include "cli/status.hpp"
 #include "cluster/failover/failover_loss.hpp"
 #include "cluster/failover/validation.hpp"
 #include "cluster/status/outlook.hpp"
-#include "tests/nodes.hpp"
+#include "tests/settled_nodes.hpp"
+#include "tests/support.hpp"
 
 TEST_SUITE_BEGIN("stale_standby");
 
 namespace {
 
 // n1 has written 48 MB that neither standby has received.
-struct Lagging_Nodes : Nodes {
+struct Lagging_Nodes : Settled_Nodes {
   explicit Lagging_Nodes(bool has_veto) {
     for (Json& document : documents) {
       document["uptimeSeconds"] = 9000;
@@ -135,6 +137,19 @@ TEST_CASE("the forecast has the veto only where repmgrd asks primgr") {
                       "more than 10.0 s"
                     : ""));
   }
+}
+
+TEST_CASE(
+    "--status does not say that a vetoed standby can take over while its repmgrd is unknown") {
+  Lagging_Nodes nodes(true);
+  nodes.crash(30);
+  for (const int id : {2, 3}) nodes.at(id)["repmgr"].erase("running");
+  const auto screen = [&] { return print_status(nodes.status(), {}); };
+  CHECK(count(screen(), "primgr vetoes the failover: n2 lacks 48 MB") == 1);
+  CHECK(count(screen(), "can take over") == 0);
+  nodes.set_age(3);
+  CHECK(count(screen(), "vetoes") == 0);
+  CHECK(count(screen(), "can take over") == 1);
 }
 
 TEST_CASE("the wait for a promotion says what it loses, and offers the old primary") {
