@@ -87,14 +87,11 @@ Advices failover_is_vetoed(const Cluster_View& view, const Advices& start,
   }
   // Its return would not bring the missing WAL back.
   if (last.is_standby() || &last == view.lacks_wal) return {};
-  Advice recover(Repair::by_hand, last,
-                 "primgr vetoes the failover: {value}. Start the host of {node}, the last primary, "
-                 "or repair the network to it.");
-  if (!start.empty()) {
-    recover = start.front();
-    recover.why = "primgr vetoes the failover: {value}. Bring PostgreSQL on {node} back.";
-  }
-  recover.value = find_reported_veto(view.all, best);
+  Advice recover = start.empty() ? start_host_of(last) : start.front();
+  const std::string remedy =
+      recover.fill(start.empty() ? recover.why : "Bring PostgreSQL on {node} back.");
+  recover.why = "primgr vetoes the failover: {value}";
+  recover.value = find_reported_veto(view.all, best) + ". " + remedy;
   return or_else({recover}, "Only if that loss is acceptable",
                  {with_consent_if_needed(view, {Repair::promote, best, last, promote_instead})});
 }

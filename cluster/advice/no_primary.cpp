@@ -137,11 +137,6 @@ bool is_proven_lossless(const Cluster_View& view, const Node_Status& standby) {
          find_gap_in_proof(account, *account.find(standby.row.name)).empty();
 }
 
-Advice start_host_of(const Node_Status& last) {
-  return {Repair::by_hand, last,
-          "Start the host of {node}, the last primary, or repair the network to it."};
-}
-
 // Says what the awaited promotion is known to lose, and how to prevent that.
 Advices with_known_loss(const Cluster_View& view, Advice wait, const Advices& start) {
   const Node_Status &winner = *wait.on, &last = *view.last;
@@ -288,6 +283,11 @@ Advices after_switchover(const Cluster_View& view, Advices steps) {
 }
 
 }  // namespace
+
+Advice start_host_of(const Node_Status& last) {
+  return {Repair::by_hand, last,
+          "Start the host of {node}, the last primary, or repair the network to it."};
+}
 
 Advice mount_last_primary(const Node_Status& node) {
   return {Repair::by_hand, node,

@@ -113,10 +113,11 @@ Advices win_quorum(const Cluster_View& view, const Node_Status& writer) {
   if (!choice.steps().empty()) return choice.steps();
   // The primary of another site is no voter, so it is not among the silent ones.
   if (const Node_Status* other = view.find(writer.yields_to); other && !other->answered) {
-    return {{Repair::by_hand, *other, writer,
-             "Start the host of {node}, or repair the network to it: it has been the primary, and "
-             "has commits that {other} lacks. Only if it is gone for good, run primgr "
-             "--forget-timeline on {other} and on each of its voters."}};
+    Advice start = start_host_of_better_primary(*other, writer);
+    start.remark = start.fill(
+        "Only if it is gone for good, run primgr --forget-timeline on {other} and on each of its "
+        "voters.");
+    return {start};
   }
   if (writer.time_in_state < wait_for_leases(view.all, writer) + 16s) {
     return {{Repair::wait, writer, "Wait: {node} is asking the other nodes for their votes."}};

@@ -44,6 +44,7 @@ Advice register_as_primary(const Node_Status& node);
 Advices promotion_is_pending(const Cluster_View& view);
 Advices failover_under_way(const Cluster_View& view);
 Advices no_writer(const Cluster_View& view);
+Advice start_host_of(const Node_Status& last);
 Advice mount_last_primary(const Node_Status& node);
 
 // ---- guesses.cpp: a node fails, and perhaps only because its configuration lacks a key

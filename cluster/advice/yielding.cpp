@@ -42,6 +42,12 @@ bool yields_to_earlier_primary(const Cluster_View& view, const Node_Status& writ
   return is_yielding(writer) && other && writer.reigned() && writer.reigned() < other->reigned();
 }
 
+Advice start_host_of_better_primary(const Node_Status& better, const Node_Status& writer) {
+  return {Repair::by_hand, better, writer,
+          "Start the host of {node}, or repair the network to it: it has been the primary, and "
+          "has commits that {other} lacks."};
+}
+
 Advices resolve_yielding(const Cluster_View& view, const Node_Status& writer) {
   if (!is_yielding(writer)) return {};
   if (writer.decision.reason.cause() == Cause::other_site) return {await_other_site(view, writer)};
@@ -53,11 +59,7 @@ Advices resolve_yielding(const Cluster_View& view, const Node_Status& writer) {
   }
   if (!other || other->is_up() || yields_to_earlier_primary(view, writer))
     return {let_it_lead(writer)};
-  if (!other->answered) {
-    return {{Repair::by_hand, *other, writer,
-             "Start the host of {node}, or repair the network to it: it has been the primary, and "
-             "has commits that {other} lacks."}};
-  }
+  if (!other->answered) return {start_host_of_better_primary(*other, writer)};
   if (is_safe_to_start(*other)) {
     return {{Repair::start, *other, writer,
              "Start the standby {node}: it has been the primary, and may have commits that {other} "

@@ -19,4 +19,7 @@ bool yields_to_earlier_primary(const Cluster_View& view, const Node_Status& writ
 // If the first step is against a node that yields, adds the way to prefer that node instead.
 Advices with_override(const Cluster_View& view, Advices steps);
 
+// `better`: the node that the writer yields to, which does not answer.
+Advice start_host_of_better_primary(const Node_Status& better, const Node_Status& writer);
+
 }  // namespace primgr
