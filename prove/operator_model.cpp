@@ -380,7 +380,6 @@ std::vector<Node_Status> tell(const Cluster& cluster, const Known& known) {
     told.conf.user = "postgres";
     told.conf.no_data = !host.has_data;
     told.consensus = "site";
-    told.can_repair = true;
     told.version = previous_release;
     told.was_stopped_on_purpose = host.was_told_to_stop && known.intent;
     if (const Repair_Definition* failed = find_repair(host.failed)) {

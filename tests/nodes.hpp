@@ -39,7 +39,6 @@ struct Nodes {
       documents.push_back({{"name", "n" + std::to_string(i)},
                            {"version", previous_release},
                            {"stateSeconds", 100},
-                           {"repair", Json::object()},
                            {"configuredSeconds", 9000},
                            {"database", "up"},
                            {"primary", "n1"},
@@ -70,7 +69,10 @@ struct Nodes {
   void follows(int id, const std::string& primary) {
     at(id)["state"] = "Standby";
     at(id)["primary"] = primary;
-    at(id)["replication"] = {{"streaming", true}, {"streamedAgoSeconds", 0}, {"staleSeconds", 0}};
+    at(id)["replication"] = {{"streaming", true},
+                             {"streamedAgoSeconds", 0},
+                             {"staleSeconds", 0},
+                             {"hasRestoreCommand", true}};
   }
   // Its server does not answer its primgr.
   void down(int id, const char* how, const char* reason = "", const char* cause = nullptr) {
@@ -93,8 +95,10 @@ struct Nodes {
   void orphaned() {
     for (Json& other : documents) {
       if (other.is_object() && other["replication"].is_object()) {
-        other["replication"] = {
-            {"streaming", false}, {"streamedAgoSeconds", 1000}, {"staleSeconds", 1000}};
+        other["replication"] = {{"streaming", false},
+                                {"streamedAgoSeconds", 1000},
+                                {"staleSeconds", 1000},
+                                {"hasRestoreCommand", true}};
       }
     }
   }

@@ -40,7 +40,7 @@ Advices wrong_row_of(const Cluster_View& view, const Node_Status& node) {
     return register_again("Register {node} again: it is a standby, but is listed as a primary.");
   }
   // repmgrd elects only among the nodes that have the same upstream.
-  if (primary.can_repair && is_attached(node, primary) && row->upstream != primary.row.id) {
+  if (is_attached(node, primary) && row->upstream != primary.row.id) {
     return {
         Advice(
             Repair::follow, node, primary,

@@ -36,8 +36,7 @@ bool add_command(Step& step) {
 bool may_need_address(const Advice& advice) {
   const bool registers_witness = advice.repair == Repair::register_node &&
                                  advice.on->is_witness() && advice.other != advice.on;
-  return (advice.repair == Repair::rejoin || advice.repair == Repair::clone || registers_witness) &&
-         advice.on->repair_takes_address;
+  return advice.repair == Repair::rejoin || advice.repair == Repair::clone || registers_witness;
 }
 
 // The address of the target's server. Empty: the repair finds it by the target's name and this
@@ -71,10 +70,6 @@ Step make_step(const Advice& advice) {
   const auto add_sentence = [&](std::string_view sentence) {
     step.why += " " + advice.fill(sentence);
   };
-  if (repair->is_planned_on_host() && node.answered && !node.can_repair) {
-    add_sentence("{node} runs an older version of primgr: run primgr --status there.");
-    return step;
-  }
   step.node = node.row.name;
   step.user = "root";  // for systemd, the record of a failure, and the TLS key
   step.repair = repair->name;

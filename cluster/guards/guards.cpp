@@ -77,7 +77,7 @@ bool has_unfinished_attachment(const Cluster_View& view, const Node_Status& self
 }  // namespace
 
 void describe_without_daemon(Node_Status& self, const Local_Server& server) {
-  self.answered = self.can_repair = true;
+  self.answered = true;
   self.error = {};
   self.time_in_state = 1min;
   self.server = server.state;

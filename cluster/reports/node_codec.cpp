@@ -144,9 +144,7 @@ void fields(Fields& f, Reported_Change& change) {
 }
 
 void fields(Fields& f, Load_Balancer& balancer) {
-  Server_State state;
-  state.total_weight = 1 << 30;  // an older version tells no weights: then no server is drained
-  if (balancer.state) state = *balancer.state;
+  Server_State state = balancer.state.value_or(Server_State());
   bool reports = balancer.state.has_value();
   const auto add = [&](const char* key, auto& value) {
     bool is_there = reports;
@@ -174,7 +172,7 @@ void problem_fields(Fields& f, Problems& problems) {
         {std::string(problem_causes[static_cast<std::size_t>(problem.cause)]), problem.subject});
   }
   f("problems", problems)("problemDetails", details);
-  if (details.size() != problems.size()) return;  // an older version has none
+  if (details.size() != problems.size()) return;
   for (std::size_t i = 0; i < details.size(); ++i) {
     const auto* cause = std::ranges::find(problem_causes, details[i].cause);
     if (cause == std::end(problem_causes)) continue;
@@ -273,8 +271,6 @@ void fields(Fields& f, Node_Status& status) {
     r("recoveryTargetTimeline", notes.fixed_timeline)("replayAwaitsWal", notes.replay_awaits_wal);
     r("promotionPending", notes.promotion_pending)("promotionWaitsFor", notes.promotion_waits_for);
     r("applyDelaySeconds", replication.apply_delay)("replayOnSchedule", notes.replay_on_schedule);
-    // An older version does not report it, and its standby may have one.
-    if (!r.writes()) notes.has_restore_command = true;
     r("hasRestoreCommand", notes.has_restore_command);
     r.reason("problem", "cause", lag.problem);
   });
@@ -289,9 +285,9 @@ void fields(Fields& f, Node_Status& status) {
   f("stateFile", status.state_file)("stateDirectory", status.state_directory);
   f("authentication", status.authentication)("certificateSeconds", status.certificate_left);
   f("consensus", status.consensus)("version", status.version)("uptimeSeconds", status.uptime);
-  f("slotDetails", notes.slot_details).object("repair", status.can_repair, [&](Fields& r) {
+  f("slotDetails", notes.slot_details).object("repair", [&](Fields& r) {
     r("config", status.config_file)("failed", status.failed_repair);
-    r("takesAddress", status.repair_takes_address);
+    r.shown("takesAddress", true);  // 2.15.0 advises no address without it
   });
   f("discarded", status.repairs.discarded)("archiveGap", status.repairs.archive_gap);
   f("abandonedHistory", status.repairs.abandoned_history);
@@ -304,7 +300,7 @@ void fields(Fields& f, Node_Status& status) {
   for (const auto& [value, word] : servers) {
     if (word == server) status.server = value;
   }
-  // Version 1.0 does not tell it.
+  // A newer peer may have a word that this version does not know. Its state shows as much.
   const bool is_down = status.decision.state == State::down;
   if (status.answered && status.server == Server::unknown && !is_down) status.server = Server::up;
 }

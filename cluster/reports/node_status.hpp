@@ -120,13 +120,10 @@ struct Node_Status : Report {
   Time uptime{};
   // Until its tls_cert expires, and zero afterwards. None: it has no TLS.
   std::optional<Time> certificate_left;
-  bool can_repair = false;  // its version has --repair
   std::string config_file;  // of its primgr; empty: the default one
   // The timing that its configuration had at the last reload, which a restart would put into force.
   // None: there has been no reload.
   std::optional<Timing> reloaded_timing;
-  // Its version accepts an address after the node that a repair names.
-  bool repair_takes_address = false;
   std::optional<Failed_Repair> failed_repair;
   std::optional<Veto_Record> veto;  // the last one, if it is recent
   Repair_Record repairs;

@@ -251,7 +251,6 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   status.writes_reported = process.balancers.time_since_write_report(now);
   if (const auto expiry = process.tls.expiry())
     status.certificate_left = from_seconds(*expiry - static_cast<double>(time(nullptr)));
-  status.can_repair = status.repair_takes_address = true;
   status.lacks_setup = !has_been_set_up(config.file);
   if (config.file != "/etc/primgr.conf") status.config_file = absolute(config.file);
   status.reloaded_timing = process.reloaded_timing.get();

@@ -100,9 +100,6 @@ TEST_CASE("the old primary continues only while no standby can take up the new t
   SUBCASE("it has a restore_command") {
     nodes.at(3)["replication"]["hasRestoreCommand"] = true;
   }
-  SUBCASE("its version does not report whether it has one") {
-    nodes.at(3)["replication"].erase("hasRestoreCommand");
-  }
   SUBCASE("it has the timeline") {
     nodes.at(3)["timeline"] = 2;
   }

@@ -5,6 +5,7 @@
 #include "cli/cluster_checks.hpp"
 #include "cli/status.hpp"
 #include "cluster/guards/guards.hpp"
+#include "cluster/reports/fields.hpp"
 #include "tests/settled_nodes.hpp"
 #include "tests/support.hpp"
 
@@ -88,6 +89,14 @@ TEST_CASE("the verdict of a daemon that is too old is not believed") {
   CHECK(cluster.verdict.value().health == Health::degraded);
   CHECK(cluster.steps.at(0).why.starts_with("primgr is too old on n1 (2.9.0), n2 (2.9.0) and n3"));
   CHECK(cluster.real_primary == "n1");
+}
+
+TEST_CASE("a report has the fields without which the previous release advises no repair") {
+  Node_Status status;
+  Json document;
+  Fields written(document);
+  fields(written, status);
+  CHECK(document["repair"]["takesAddress"] == true);
 }
 
 TEST_SUITE_END();

@@ -76,7 +76,7 @@ TEST_CASE("the wait for repmgrd ends by the clock of the standby that it would p
 TEST_CASE("a wait for replay lasts while it advances, and then hides no other step") {
   Nodes nodes;
   nodes.at(1)["oldestWal"] = "0/4000000";
-  nodes.at(2)["replication"] = {{"streaming", false}, {"replayIdleSeconds", 1}};
+  nodes.at(2)["replication"].update({{"streaming", false}, {"replayIdleSeconds", 1}});
   nodes.at(1)["standbys"].erase(0);
   nodes.at(3)["repmgr"]["running"] = false;
   CHECK(nodes.steps().front().ends_with("wait while its position advances."));

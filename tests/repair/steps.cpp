@@ -35,7 +35,7 @@ TEST_CASE("a command is built from the fixed list, whatever the answer holds") {
 TEST_CASE("a rejoin has the primary's address where its name would not do") {
   std::vector<Node_Status> nodes = Nodes().told();
   Node_Status &old_primary = nodes[0], &primary = nodes[1];
-  old_primary.lacks_setup = old_primary.repair_takes_address = true;
+  old_primary.lacks_setup = true;
   const auto step = [&](const char* conninfo) {
     primary.row.reached_by = conninfo;
     return make_step({Repair::rejoin, old_primary, primary, "Rejoin it."});
@@ -53,9 +53,6 @@ TEST_CASE("a rejoin has the primary's address where its name would not do") {
   CHECK(step("host=n2").command == "primgr --repair rejoin n2");
   CHECK(step("host=10.0.0.2").command == "primgr --repair rejoin n2 10.0.0.2:5432");
   CHECK(step("").why == "Rejoin it.");
-  // An older version would refuse the command.
-  old_primary.repair_takes_address = false;
-  CHECK(step("host=10.0.0.2").command == "primgr --repair rejoin n2");
 }
 
 TEST_CASE("a witness is registered with the primary's address, which it may have lost") {
@@ -63,7 +60,7 @@ TEST_CASE("a witness is registered with the primary's address, which it may have
   Node_Status &primary = nodes[0], &node = nodes[2];
   primary.row.reached_by = "host=10.0.0.1";
   node.row.reached_by = "host=10.0.0.3";
-  node.lacks_setup = node.repair_takes_address = true;
+  node.lacks_setup = true;
   const auto command = [&](const Node_Status& other) {
     return make_step({Repair::register_node, node, other, "Register it."}).command;
   };
@@ -96,7 +93,7 @@ TEST_CASE("doc/repair.md lists every repair of --repair, with its argument") {
   }
 }
 
-TEST_CASE("a repair is suggested last after it has failed, and not to an older version") {
+TEST_CASE("a repair is suggested last after it has failed") {
   Nodes nodes;
   nodes.down(3, "stopped");
   REQUIRE(nodes.next() == "root@n3 primgr --repair start");
@@ -104,8 +101,6 @@ TEST_CASE("a repair is suggested last after it has failed, and not to an older v
   CHECK(nodes.steps().at(0).find("No disk.") != std::string::npos);
   CHECK(nodes.alternative() == "root@n3 primgr --repair clone n1");
   CHECK(nodes.steps().back() == "root@n3 primgr --repair start");
-  nodes.at(3).erase("repair");
-  CHECK(nodes.next().ends_with("run primgr --status there."));
 }
 
 TEST_CASE("--yes is offered only after a repair was refused for a loss, which is then shown") {
