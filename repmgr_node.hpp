@@ -112,9 +112,9 @@ class Repmgr_Node {
   std::optional<std::string> get_primary() const;
   // Votes: names a node to a candidate. If that node is the candidate, the vote is granted for
   // vote_lease, and the promise has been stored in the Grant_Store. Names none if this node is
-  // Down, if its database names none, if the promise could not be stored, or if the candidate
-  // counts votes for longer than vote_lease. If the cache does not name the candidate, makes run()
-  // query the database again. Blocks for 100 ms at most.
+  // Down, if its database names none, if the promise could not be stored, or if it refuses the
+  // candidate. If the cache does not name the candidate, makes run() query the database again.
+  // Blocks for 100 ms at most.
   Ballot grant_vote(const Vote_Question& question);
   // Passes on an order of the operator. Voters that are declared lost are asked twice first: one
   // that answers is not lost. Names that are in no list are ignored.

@@ -81,12 +81,16 @@ Time max_age_of(const Repmgr_Node& node) {
   return node.read([](const Core& core, Now) { return core.max_peer_age(); });
 }
 
+Vote_Question request_to(const Core& voter, const std::string& candidate, const std::string& token,
+                         const std::string& instance) {
+  const lists::Numbers numbers{voter.id_of(candidate), voter.list_number(), 0, {}};
+  return {candidate, token, {voter.scope, numbers}, instance};
+}
+
 Vote_Question request_to(const Repmgr_Node& voter, const std::string& candidate,
                          const std::string& token, const std::string& instance) {
-  const Candidacy lists = voter.read([&](const Core& core, Now) {
-    return Candidacy{core.scope, {core.id_of(candidate), core.list_number(), 0, {}}};
-  });
-  return {.candidate = candidate, .token = token, .lists = lists, .instance = instance};
+  return voter.read(
+      [&](const Core& core, Now) { return request_to(core, candidate, token, instance); });
 }
 
 std::string request_target(const Repmgr_Node& voter, const std::string& candidate) {
@@ -115,8 +119,8 @@ World::World(Node_Settings settings, Grant_Store grants, History history, Voter_
     : node(std::move(settings), {.ask = as_text(
                                      [this](const Node& peer, const std::string& target, Time,
                                             std::function<void(Http_Reply)> done) {
-                                       asked.emplace_back(peer.name,
-                                                          target.substr(0, target.find("&lease")));
+                                       asked.emplace_back(
+                                           peer.name, target.substr(0, target.find("&accepts")));
                                        if (hold) {
                                          held.push_back({peer.name, target, now, std::move(done)});
                                        } else {
@@ -177,10 +181,11 @@ Ballot World::vote_for(const std::string& candidate, const std::string& token,
 }
 
 void World::primary_reports(Lsn position) {
-  states["n1"] = {200,
-                  R"({"state":"Primary","unbound":null,"position":")" + print_lsn(position) +
-                      R"(","timeline":3})",
-                  {}};
+  const Json body = {
+      {"state", "Primary"}, {"unbound", nullptr},         {"position", print_lsn(position)},
+      {"timeline", 3},      {"wal", print_lsn(position)}, {"walAge", 0},
+      {"walFrom", 1}};
+  states["n1"] = {200, dump(body), {}};
 }
 
 void World::release(const std::string& peer) {

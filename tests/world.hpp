@@ -45,6 +45,8 @@ State_Report report_of(const Repmgr_Node& node);
 Time max_age_of(const Repmgr_Node& node);
 
 // A candidate's request for the vote of that node, under the membership that the node holds.
+Vote_Question request_to(const Core& voter, const std::string& candidate,
+                         const std::string& token = "", const std::string& instance = "");
 Vote_Question request_to(const Repmgr_Node& voter, const std::string& candidate,
                          const std::string& token = "", const std::string& instance = "");
 // The same without a token, as the target of an HTTP request.

@@ -158,7 +158,7 @@ Answer get_reported_primary(Repmgr_Node& node, const Params& params) {
   } else if (vote || handed_back) {
     ballot.names = node.get_primary().value_or("");
   }
-  return primary_answer(ballot, vote && vote->token, node.get_state() == State::down);
+  return primary_answer(ballot, node.get_state() == State::down);
 }
 
 Answer get_lists(const Repmgr_Node& node, const Params& params) {

@@ -27,11 +27,11 @@ namespace primgr {
 Answer get_reported_state(const Repmgr_Node& node, const Params& params = {});
 
 // `/primary`: the node that this node's own database names as primary. With the parameter
-// `candidate` it is a request for a vote. `lease` is how long the candidate counts the vote, in ms.
-// If `lease` is longer than this node's vote_lease, no vote is granted. The exception is
-// `accepts=less`: the candidate then respects the `lease` of the answer. `voter` is the node that
-// the candidate meant to ask. If that is another node, the answer has no name. Thread-safe; reads
-// the cache, and blocks for 100 ms at most while a vote is written to state_file.
+// `candidate` it is a request for a vote. The candidate must state its membership, and counts the
+// vote for no longer than the `lease` of the answer. `voter` is the node that the candidate meant
+// to ask. If that is another node, or if the request is not valid, the answer has no name.
+// Thread-safe; reads the cache, and blocks for 100 ms at most while a vote is written to
+// state_file.
 Answer get_reported_primary(Repmgr_Node& node, const Params& params);
 
 // `/realPrimary`: the one node of the whole cluster whose state is Primary. Thread-safe; reads the

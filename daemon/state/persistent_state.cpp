@@ -12,11 +12,9 @@
 namespace primgr {
 
 int Persistent_State::open(const Config& config) {
-  owner_ = config.node.node_name;
-  if (config.repmgr_id) other_name_ = "node_id " + std::to_string(config.repmgr_id);
-  // Version 2.0 searches for no repmgr.conf. So it knows the node_id only if repmgr_conf is set,
-  // and must find its files after the way back.
-  if (config.repmgr_id && !config.found_repmgr_conf) std::swap(owner_, other_name_);
+  // The node_id outlasts a change of the name.
+  owner_ = config.repmgr_id ? "node_id " + std::to_string(config.repmgr_id) : config.node.node_name;
+  if (config.repmgr_id) other_name_ = config.node.node_name;
   try {
     saved_.authenticator->use_file_keys(read_key_file(config.cluster_key_file));
   } catch (const Input_Error& error) {

@@ -48,7 +48,8 @@ class Persistent_State {
   const Logger log_;
   std::optional<Grant_Keeper> keeper_;
   std::optional<State_Directory> directory_;
-  // This node, as the files name it, and as those of another version may. Empty: it has one name.
+  // This node, as the files name it. If that is by its node_id, a stored file may have its name
+  // instead, which is `other_name_`; else that is empty.
   std::string owner_, other_name_;
   Node_Environment saved_;
 };

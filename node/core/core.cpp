@@ -437,8 +437,8 @@ void Core_Step::watch_staleness() {
     if (report.position && report.timeline && !are_two_clusters(report.system, facts.system)) {
       staleness.reported(asked_at, *report.position, *report.timeline);
     } else if (!report.detailed && !report.id && r.status == "streaming") {
-      // An earlier version sends nothing more. (A present one that was asked by another name than
-      // its own sends its node_id.)
+      // The Python service sends nothing more. (A daemon that was asked by another name than its
+      // own sends its node_id.)
       staleness.fresh(std::min(asked_at, r.asked_at));
     }
   }
@@ -466,7 +466,7 @@ std::optional<Interval> Core::idle_time(Time now) const {
   Interval time{since, now};
   if (!names_equal(last, settings.node_name)) {
     const Known_Node& bound_to = members[id_of(last)];
-    // An earlier version does not say that it was not Primary then.
+    // Only while its latest answer still reports such a time.
     const auto idle = bound_to.report().idle ? bound_to.idle : std::nullopt;
     const auto unbound = promise.unbound_since(now);
     if (unbound && idle && idle->to >= *unbound) {

@@ -260,7 +260,7 @@ struct Core {
     return part() ? part()->held.current.number : lists::Number();
   }
   // That scope as this node stores it. If its system identifier, or this node's, is not known, it
-  // gets this node's: an earlier version sends none, and some nodes cannot read it.
+  // gets this node's: some nodes cannot read it.
   lists::Scope as_held(lists::Scope of) const;
   // The voters of its own scope by its own database.
   Voter_List registered_voters() const { return electorate(nodes, scope.site); }

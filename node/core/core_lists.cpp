@@ -259,10 +259,8 @@ void Core_Step::settle_votes() {
 }
 
 // What this node says as a candidate.
-std::optional<Candidacy> Core_Step::candidacy(const lists::Scope& scope) {
-  lists::Participant* part = find_part(core_.parts, scope);
-  if (!part) return std::nullopt;
-  return Candidacy{scope, lists::ask(*part), core_.timeline, core_.stored_wal(now_)};
+Candidacy Core_Step::candidacy(const lists::Scope& scope) {
+  return {scope, lists::ask(part_of(core_.parts, scope)), core_.timeline, core_.stored_wal(now_)};
 }
 
 // This node has to fetch that node's lists. It fetches them from the node's own address, as anybody

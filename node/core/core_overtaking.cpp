@@ -66,7 +66,7 @@ struct Absence_Report {
   Time kept_until;  // until when this node's vote is known to have kept it Primary
 };
 
-// None: that node has no recent quorum, is of another site, or runs an older version.
+// None: that node has no recent quorum, is of another site, or does not report who is absent.
 std::optional<Absence_Report> find_absence_report(const Core& core, Now now) {
   const Primary_Timeline& voted = core.voted.last;
   if (voted.node == core.id) {

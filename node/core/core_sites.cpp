@@ -81,7 +81,6 @@ void Core_Step::ask_sites() {
   const lists::Members own = core_.voters_in(core_.scope);
   for (const Core::Site& site : core_.sites) {
     if (site.voters.empty()) continue;
-    part_of(core_.parts, site.scope);
     Voter_List others = site.voters;
     std::erase_if(others, [&](const Node& node) { return lists::has(own, node.id); });
     ask_votes(others, candidacy(site.scope));
@@ -92,8 +91,7 @@ void Core_Step::ask_sites() {
 // way to a voter at a time, so it is asked about one scope after the other. Its promise is the same
 // for all of them, so each answer renews its vote.
 lists::Scope Core_Step::scope_to_ask(const Node& voter) const {
-  const auto& lists = core_.members[voter.id].asked_for_vote().lists;
-  const std::optional<lists::Scope> asked = lists ? std::optional(lists->scope) : std::nullopt;
+  const lists::Scope& asked = core_.members[voter.id].asked_for_vote().lists.scope;
   bool is_next = asked == core_.scope;
   for (const Core::Site& site : core_.sites) {
     if (!find_node(site.voters, voter.id)) continue;

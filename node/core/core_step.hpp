@@ -53,7 +53,7 @@ class Core_Step {
   void refuse(const Core::Awaited& asked);
   void give_ballot(Ballot&& ballot, const Core::Awaited& asked);
   void own_ballot(const Ballot& ballot, const Core::Awaited& asked);
-  void ask_votes(const Voter_List& voters, const std::optional<Candidacy>& lists);
+  void ask_votes(const Voter_List& voters, const Candidacy& lists);
   void take_vote(const Replied& event);
   void take_state(const Replied& event, const State_Report& report);
   void hand_votes_back();
@@ -76,7 +76,7 @@ class Core_Step {
   void have_own_part();
   void forget_others();
   void settle_votes();
-  std::optional<Candidacy> candidacy(const lists::Scope& scope);
+  Candidacy candidacy(const lists::Scope& scope);
   void want(int from, const lists::Scope& scope);
   void count(const Core::Voter_Statement& said);
   lists::Participant with_first_list(const lists::Participant& own) const;

@@ -45,16 +45,15 @@ bool is_bound_to_another(const Promise& promise, const Core::Awaited& asked, Tim
 // Whether the candidate has less WAL than a standby has received from it. The request is at most a
 // peer_timeout old, because the candidate would not count a later response.
 bool shows_lost_wal(const Core& core, const Core::Awaited& asked) {
-  const auto& [scope, numbers, timeline, wal] = *asked.question.lists;
+  const auto& [scope, numbers, timeline, wal] = asked.question.lists;
   const Core::Voted::Wal& known = core.voted.wal;
   return wal && numbers.candidate == known.node && timeline == known.timeline &&
          has_lost_wal(known.received, wal->end,
                       asked.asked_at - wal->age - core.settings.peer_timeout);
 }
 
-// REQUIRES: the request has a membership, as all but those of version 1 do.
 Refusal find_refusal(const Core& core, const Core::Awaited& asked, Time now) {
-  const auto& [scope, numbers, timeline, wal] = *asked.question.lists;
+  const auto& [scope, numbers, timeline, wal] = asked.question.lists;
   const Primary_Timeline& voted = core.voted.last;
   // A voter follows its own database, so that repmgr alone chooses the primary.
   if (!names_candidate(asked)) return Refusal::not_named;
@@ -83,18 +82,15 @@ Caller Core_Step::as_caller(int id) const {
 void Core_Step::operator()(const Asked& event) {
   const Vote_Question& question = event.question;
   const std::string& candidate = question.candidate;
-  // The candidate's node_id. Version 1 sends only its name.
-  const int asks = question.lists ? question.lists->numbers.candidate : core_.id_of(candidate);
+  const int asks = question.lists.numbers.candidate;
   const std::optional<const Node*> known = named_for(asks);
   const Node* named = known.value_or(nullptr);
   effects.look = !named || !names_equal(named->name, candidate);
   const bool down = !named && core_.state_at(now_) == State::down;
   // The response names nobody while this node is Down or does not know whom to name. The same holds
-  // for a candidate that only shares the name of the named node, and for one that would count the
-  // vote for longer than the lease lasts.
+  // for a candidate that only shares the name of the named node.
   const bool namesake = named && !effects.look && named->id != asks;
-  const bool too_long = !question.token && question.lease > core_.settings.vote_lease;
-  if (!known || down || namesake || too_long) {
+  if (!known || down || namesake) {
     effects.ballot.emplace();
     return;
   }
@@ -108,8 +104,7 @@ void Core_Step::operator()(const Asked& event) {
   }
   if (must_wait()) return;
   Core::Awaited asked{event, named ? named->name : "", now_.time};
-  if (named && question.lists && named->id == asks &&
-      core_.promise.has_token(question.token.value_or(""))) {
+  if (named && named->id == asks && core_.promise.has_token(question.token)) {
     // The asking process has the token of the promise, and is the node that is named, by its
     // node_id. One of the two nodes has just read a new name of it. The node_id alone is not
     // enough, as it could come from another process.
@@ -159,38 +154,29 @@ void Core_Step::vote(Core::Awaited&& asked) {
   Promise& promise = core_.promise;
   const Primary_Timeline& voted = core_.voted.last;
   const Vote_Question& question = asked.question;
-  if (question.lists) {
-    const auto& [scope, numbers, timeline, wal] = *question.lists;
-    const Refusal refusal = find_refusal(core_, asked, now_.time);
-    const lists::Participant none{.forgetful = !core_.saved.unreadable.empty()};
-    const lists::Participant* part = core_.part(scope);
-    const lists::Stated said =
-        lists::stated(part ? *part : none, numbers, refusal != Refusal::none);
-    if (said.fetch) want(numbers.candidate, scope);
-    asked.says = said.statement;
-    switch (refusal) {
-      case Refusal::none:
-        if (!said.statement.vote) ballot.emplace();  // the two hold different memberships
-        break;
-      case Refusal::not_named:
-      case Refusal::bound:
-        break;  // Promise::vote() names the node that has this vote
-      case Refusal::lost_wal:
-      case Refusal::older_timeline:
-        ballot = {.newer_timeline = voted.number,
-                  .lost_wal = refusal == Refusal::lost_wal || numbers.candidate == voted.lost};
-        refuse(asked);
-        break;
-      case Refusal::overtaken:
-        ballot = {.overtaken = true};
-        break;
-    }
-  } else if (const lists::Participant* own = core_.part();
-             names_candidate(asked) && own &&
-             (own->held.current.number.round.maker || own->held.pending.number)) {
-    // The candidate runs version 1, which takes the voters from its own database. Once a primary
-    // has changed the membership, that could be another quorum, so it gets no vote.
-    ballot.emplace();
+  const auto& [scope, numbers, timeline, wal] = question.lists;
+  const Refusal refusal = find_refusal(core_, asked, now_.time);
+  const lists::Participant none{.forgetful = !core_.saved.unreadable.empty()};
+  const lists::Participant* part = core_.part(scope);
+  const lists::Stated said = lists::stated(part ? *part : none, numbers, refusal != Refusal::none);
+  if (said.fetch) want(numbers.candidate, scope);
+  asked.says = said.statement;
+  switch (refusal) {
+    case Refusal::none:
+      if (!said.statement.vote) ballot.emplace();  // the two hold different memberships
+      break;
+    case Refusal::not_named:
+    case Refusal::bound:
+      break;  // Promise::vote() names the node that has this vote
+    case Refusal::lost_wal:
+    case Refusal::older_timeline:
+      ballot = {.newer_timeline = voted.number,
+                .lost_wal = refusal == Refusal::lost_wal || numbers.candidate == voted.lost};
+      refuse(asked);
+      break;
+    case Refusal::overtaken:
+      ballot = {.overtaken = true};
+      break;
   }
   if (!ballot) ballot = promise.vote(question, asked.named, asked.fresh, now_.time, asked.alone);
   if (ballot) return give_ballot(std::move(*ballot), asked);
@@ -201,7 +187,7 @@ void Core_Step::vote(Core::Awaited&& asked) {
 // Logs why a candidate gets no vote. Any client can claim an old timeline or WAL position in its
 // name, so only what the candidate has reported at its own address is logged.
 void Core_Step::refuse(const Core::Awaited& asked) {
-  const int candidate = asked.question.lists->numbers.candidate;
+  const int candidate = asked.question.lists.numbers.candidate;
   const bool lost_wal = candidate == core_.voted.last.lost;
   const int timeline =
       asked.own ? core_.timeline : core_.members[candidate].report().timeline.value_or(0);
@@ -252,7 +238,7 @@ void Core_Step::vote_for_itself(const Turn& turn) {
   const Node* named = named_primary(core_.facts.nodes);
   const std::string name = named ? named->name : "", token = core_.members[self->id].held.token;
   const Core_Settings& settings = core_.settings;
-  const Vote_Question question{settings.node_name, {}, token, {}, settings.instance};
+  const Vote_Question question{settings.node_name, token, {}, settings.instance};
   Core::Awaited asked{{question, turn.fresh}, name, now_.time, true};
   if (turn.store_is_late) return own_ballot(no_vote(), asked);
   if (!settings.asks_for_votes) return own_ballot({.names = name}, asked);
@@ -296,7 +282,7 @@ void Core_Step::own_ballot(const Ballot& ballot, const Core::Awaited& asked) {
   self.vote->forgetful = asked.says && asked.says->forgetful;
   if (ballot.granted) self.vote->before = core_.promise.history.before(asked.asked_at);
   if (!core_.candidate() || !asked.says) return;
-  count({asked.question.lists->scope, core_.id, *asked.says, votes});
+  count({asked.question.lists.scope, core_.id, *asked.says, votes});
 }
 
 void Core_Step::operator()(const Handed_Back& event) {
@@ -343,15 +329,15 @@ Time vote_interval(const Core& core, Time now) {
   return just_freed && !primary ? std::min(handed_back_interval, interval) : interval;
 }
 
-void Core_Step::ask_votes(const Voter_List& voters, const std::optional<Candidacy>& lists) {
+void Core_Step::ask_votes(const Voter_List& voters, const Candidacy& lists) {
   const Core_Settings& settings = core_.settings;
   const Time interval = vote_interval(core_, now_.time);
   for (const Node& voter : voters) {
     Vote_Question question;  // only whom it names
     if (settings.asks_for_votes) {
-      question = {settings.node_name, settings.vote_lease - settings.check_delay,
-                  core_.members[voter.id].held.token, lists, settings.instance};
-      if (lists && lists->scope == core_.scope) question.lists = candidacy(scope_to_ask(voter));
+      question = {settings.node_name, core_.members[voter.id].held.token,
+                  lists.scope == core_.scope ? candidacy(scope_to_ask(voter)) : lists,
+                  settings.instance};
     }
     ask(std::move(question), voter, interval);
   }
@@ -367,7 +353,7 @@ void Core_Step::operator()(const Replied& event) {
 
 void Core_Step::take_vote(const Replied& event) {
   const Vote_Question asked = core_.members[event.from].asked_for_vote();
-  const lists::Scope& scope = asked.lists ? asked.lists->scope : core_.scope;
+  const lists::Scope& scope = asked.candidate.empty() ? core_.scope : asked.lists.scope;
   const lists::Members before = supporters(scope);
   Known_Node* voter = core_.members.replied(event, now_.time);
   effects.accepted = voter != nullptr;
@@ -381,7 +367,7 @@ void Core_Step::take_vote(const Replied& event) {
   }
   const lists::Participant* part = core_.part(scope);
   if (!core_.candidate() || !core_.settings.asks_for_votes || !part) return;
-  // An older version sends no lists: its vote counts under the current list.
+  // The Python service sends no lists: its vote counts under the current list.
   lists::Statement says =
       ballot->lists.value_or(lists::Statement{.current = part->held.current.number, .vote = true});
   const lists::Members with = supporters(scope);

@@ -236,11 +236,7 @@ void Journal::note_primary_position(const Core& core, Now now) {
     note(state_, core.stored_wal(now), now.time, core.facts.notes.commit_wait);
   } else if (const auto& reported = core.members[primary->id].reported) {
     const auto& [report, asked_at] = *reported;
-    // Version 2.0 reports only its position.
-    const auto position = report.position
-                              ? std::optional(Stored_Wal{*report.position, {}, primary->id})
-                              : std::nullopt;
-    note(report.state, report.wal ? report.wal : position, asked_at, report.commit_wait);
+    note(report.state, report.wal, asked_at, report.commit_wait);
   }
 }
 
@@ -440,7 +436,7 @@ Failover_Votes Journal::failover_votes(const Core& core, Now now) const {
     // The Primary asks for each vote once a second. A voter that is bound by no promise has given
     // it none, so it would give none to another node either.
     if (asked && report.unbound > 2s) return "it is not voting for any node: see its log";
-    // An earlier version does not report its list.
+    // Only a detailed report has the list.
     const bool another = report.detailed && report.list != core.list_digest();
     return another ? "it has a different membership" : "";
   };

@@ -10,7 +10,7 @@ namespace {
 constexpr Time min_interval = 50ms;
 
 // When the node `id` last had a regular role, by a report that was requested at `sent_at`. Its
-// clock may tick 1 % slower. Of an earlier version, only the present state tells.
+// clock may tick 1 % slower. If it reports no such role, only its present state tells.
 std::optional<Regular_Role> last_regular_role(int id, const State_Report& report, Time sent_at) {
   if (const auto& ago = report.regular_role) {
     return Regular_Role{sent_at - ago->age - ago->age / 100, ago->primary};
@@ -52,9 +52,7 @@ void take_answer(Known_Node& member, const Replied& reply, Time now, Time sent_a
     if (answered) member.something_answered = asked_at;
     if (!reply.answered) return;
     if (!report->instance.empty()) member.instance = report->instance;
-    std::optional<Interval> ago = report->idle;
-    if (!ago && report->unbound) ago = {*report->unbound, Time::zero()};  // an earlier version
-    if (ago) {
+    if (const auto& ago = report->idle) {
       // The peer answered between asked_at and now, and its clock may tick 1 % faster.
       const Interval idle{now - (ago->from - ago->from / 100), sent_at - (ago->to + ago->to / 100)};
       if (idle.from <= idle.to) {

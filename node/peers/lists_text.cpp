@@ -226,7 +226,6 @@ std::string print_held(const Voter_Lists& lists) {
   const auto& [system, timeline, primary, without_wal, overtaken, standing] = lists.voted;
   Json voted = {{"system", std::to_string(system)}, {"timeline", timeline}, {"node", primary}};
   if (without_wal) voted["lost"] = without_wal;
-  // Earlier versions ignore these keys, so the format keeps its version.
   if (!overtaken.empty()) voted["overtaken"] = overtaken;
   if (standing != Standing()) voted["standing"] = print_standing(standing);
   return dump({{"version", version},

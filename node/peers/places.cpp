@@ -66,7 +66,8 @@ bool Peer_Places::is_from_peer(const Question& question, const Place& place, Rep
   const Mutex_Lock lock(mutex_);
   const auto last = answered_.find(peer);
   const bool here = last != answered_.end() && last->second.is_at(place);
-  // An earlier version does not say who it is. So it does not count against a place that is known.
+  // The Python service does not say who it is, nor does a daemon that cannot read repmgr.nodes. So
+  // such an answer does not count against a place that is known.
   const bool is = says_so.value_or(here || last == answered_.end());
   if (is) answered_[peer] = place;
   if (!is && here) answered_.erase(last);

@@ -168,7 +168,7 @@ Json print_statement(const lists::Statement& lists) {
   Json said = {{"current", print_number(lists.current)},
                {"noted", print_number({lists.noted, 0})},
                {"vote", lists.vote && !lists.forgetful}};
-  // Version 2.0 would count it like any other.
+  // In the message, a forgetful vote has this key instead of `vote`.
   if (lists.forgetful) said["forgetful"] = true;
   if (lists.newer) said["newer"] = true;
   if (lists.held) said["held"] = print_number(lists.held);
@@ -235,22 +235,19 @@ std::string print_question(const Question& question) {
   }
   const auto& vote = std::get<Vote_Question>(question.content);
   if (vote.candidate.empty()) return "/primary?voter=" + to;
-  std::string target = "/primary?candidate=" + url_encoded(vote.candidate) +
-                       "&lease=" + print_milliseconds(std::chrono::ceil<milliseconds>(vote.lease)) +
-                       "&accepts=less";
-  if (const auto& lists = vote.lists) {
-    const auto& [id, current, round, pending] = lists->numbers;
-    target += "&id=" + std::to_string(id) + "&round=" + std::to_string(round) +
-              "&current=" + print_number(current);
-    if (pending) target += "&pending=" + print_number(pending);
-    target += print_scope(lists->scope);
-    if (lists->timeline) target += "&timeline=" + std::to_string(lists->timeline);
-    if (const auto& wal = lists->wal) {
-      target += "&wal=" + print_lsn(wal->end) + "&walAge=" + print_milliseconds(whole_age(*wal));
-    }
+  const auto& [scope, numbers, timeline, wal] = vote.lists;
+  const auto& [id, current, round, pending] = numbers;
+  // Without `accepts=less`, a voter that runs 2.15.0 states neither its lease nor a token.
+  std::string target = "/primary?candidate=" + url_encoded(vote.candidate) + "&accepts=less" +
+                       "&id=" + std::to_string(id) + "&round=" + std::to_string(round) +
+                       "&current=" + print_number(current);
+  if (pending) target += "&pending=" + print_number(pending);
+  target += print_scope(scope);
+  if (timeline) target += "&timeline=" + std::to_string(timeline);
+  if (wal) {
+    target += "&wal=" + print_lsn(wal->end) + "&walAge=" + print_milliseconds(whole_age(*wal));
   }
-  const std::string token = vote.token.value_or("");
-  if (!token.empty()) target += "&token=" + url_encoded(token);
+  if (!vote.token.empty()) target += "&token=" + url_encoded(vote.token);
   if (!vote.instance.empty()) target += "&instance=" + url_encoded(vote.instance);
   return target + "&voter=" + to;
 }
@@ -258,17 +255,15 @@ std::string print_question(const Question& question) {
 std::variant<std::monostate, Vote_Question, Handed_Back> read_primary_question(
     const Params& params, std::string_view name) {
   const std::string voter = param(params, "voter"), candidate = param(params, "candidate");
-  auto lists = read_candidacy(params);
-  const bool is_valid = lists || !params.contains("current");
-  if (!is_valid || (!voter.empty() && !names_equal(voter, name))) return {};
+  if (!voter.empty() && !names_equal(voter, name)) return {};
   if (params.contains("handback")) {
     return Handed_Back{candidate, param(params, "handback"), milliseconds_param(params, "ago")};
   }
-  Vote_Question question{candidate, milliseconds_param(params, "lease").value_or(Time::zero())};
-  if (param(params, "accepts") == "less") question.token = param(params, "token");
-  question.lists = std::move(lists);
-  question.instance = param(params, "instance").substr(0, longest_token);
-  return question;
+  if (candidate.empty()) return Vote_Question();
+  auto lists = read_candidacy(params);
+  if (!lists) return {};
+  return Vote_Question{candidate, param(params, "token"), std::move(*lists),
+                       param(params, "instance").substr(0, longest_token)};
 }
 
 bool is_state_question(const Params& params, std::string_view name) {
@@ -281,21 +276,21 @@ std::optional<lists::Scope> read_lists_question(const Params& params, std::strin
 
 // ---- answers ------------------------------------------------------------------------------------
 
-Answer primary_answer(const Ballot& ballot, bool tokens, bool down) {
+Answer primary_answer(const Ballot& ballot, bool down) {
   Json without_name = {{"state", to_string(down ? State::down : State::unknown)}};
   if (ballot.newer_timeline) without_name["newerTimeline"] = ballot.newer_timeline;
   if (ballot.lost_wal) without_name["lostWal"] = true;
   if (ballot.overtaken) without_name["overtaken"] = true;
   Json body = name_body("Primary", ballot.names);
   if (ballot.lists) body["lists"] = without_name["lists"] = print_statement(*ballot.lists);
-  if (tokens && ballot.granted) {
+  if (ballot.granted) {
     body["lease"] = ballot.lease / 1ms;
     if (!ballot.token.empty()) body["token"] = ballot.token;
-  } else if (tokens && ballot.bound_for > Time::zero()) {
+  } else if (ballot.bound_for > Time::zero()) {
     body["bound"] = without_name["bound"] = ballot.bound_for / 1ms;
   }
   Json more = body;
-  if (tokens && ballot.granted && !ballot.before.empty()) {
+  if (ballot.granted && !ballot.before.empty()) {
     more["before"] = ballot.before;
     more["since"] = ballot.since / 1ms;
     more["handedBack"] = ballot.handed_back;
@@ -447,7 +442,7 @@ State_Report http_node_reports_state(const Http_Reply& reply) {
 Sync_Report read_standby_reply(const Http_Reply& reply) {
   if (reply.status == 0) return unknown_sync(reply.error.empty() ? "no reply" : reply.error);
   if (reply.status != 200 && reply.status != 503) {
-    return unknown_sync("HTTP status " + std::to_string(reply.status) + " (an older version?)");
+    return unknown_sync("HTTP status " + std::to_string(reply.status));
   }
   const Json body = parse_json(reply.body);
   if (reply.status == 503) {

@@ -105,8 +105,7 @@ struct State_Report {
   State state = State::unknown;
   // How long it has been bound by no promise; none: it is bound, or does not report it.
   std::optional<Time> unbound;
-  // Since when, and until when, see Core::idle_time(): how long ago. None: there is no such time,
-  // or the node has an earlier version.
+  // Since when, and until when, see Core::idle_time(): how long ago. None: there is no such time.
   std::optional<Interval> idle = {};
   // The digest() of each list of voters of its own scope that it holds. If it holds none: the
   // digest() of the voters by its own database.
@@ -115,7 +114,7 @@ struct State_Report {
   // that is longer.
   std::optional<Lsn> position;
   std::optional<int> timeline;    // of its WAL, read at the same time
-  std::optional<Stored_Wal> wal;  // the same for a standby, too; none: an earlier version
+  std::optional<Stored_Wal> wal;  // the same for a standby, too; none: not known
   std::uint64_t system = 0;       // the system identifier of its cluster; 0: it is not known
   std::optional<Commit_Wait> commit_wait;  // of a server that is not in recovery
   std::string instance;                    // Core_Settings::instance of the node that answers
@@ -123,11 +122,12 @@ struct State_Report {
   // How late it learns from its database who the primary is: a standby replays WAL late, or
   // repmgr.nodes is blocked. None: not known, or at once.
   std::optional<Time> late;
-  // it reports the values above where they apply; false: an earlier version
+  // It reports the values above where they apply. False: it was asked under another name, or runs
+  // the Python service.
   bool detailed = false;
   // The name of the node that answers, if it was asked under another name; else empty.
   std::string name = {};
-  // See node/rules/overtaking.hpp. None, or false: not known, or an earlier version.
+  // See node/rules/overtaking.hpp. None, or false: not known.
   std::optional<Regular_Role_Ago> regular_role = {};
   bool promoting = false;                   // Core::is_promoting()
   std::optional<Absentees> absentees = {};  // of a Primary
@@ -173,7 +173,8 @@ struct Question {
 std::string print_question(const Question& question);
 
 // What a request for /primary asks of the node `name`. monostate: it is not valid, or for another
-// node.
+// node. A candidate must state its membership. Its request is never taken for the plain question,
+// because it might count the name in that answer as a vote, which no lease would cover.
 std::variant<std::monostate, Vote_Question, Handed_Back> read_primary_question(
     const Params& params, std::string_view name);
 // Whether a request for /state is another node's question for the state of the node `name`.
@@ -183,9 +184,9 @@ std::optional<lists::Scope> read_lists_question(const Params& params, std::strin
 
 // ---- answers to them
 
-// It names no node if `ballot` names none, or if the name is too long. A candidate with `tokens`
-// also receives the terms of the promise. `down`: the state of the node is Down.
-Answer primary_answer(const Ballot& ballot, bool tokens, bool down);
+// It names no node if `ballot` names none, or if the name is too long. `down`: the state of the
+// node is Down.
+Answer primary_answer(const Ballot& ballot, bool down);
 Answer state_answer(const State_Report& report);
 // For all clients but other nodes. `id` and `name`: of this node, for a node that asked for another
 // node; `id` 0: both are left out.

@@ -374,7 +374,7 @@ struct Grant {
   // a node that shows it ends the promise, see hand_back(); empty: nobody can
   std::string token = {};
   Time kept_until{};  // promises to `to` under other tokens last until then, even if this one ends
-  // That node's Core_Settings::instance; empty: not known, as of an older version.
+  // That node's Core_Settings::instance; empty: not known.
   std::string instance = {};
 
   bool operator==(const Grant&) const = default;

@@ -44,7 +44,7 @@
 
 namespace primgr {
 
-// What a node reports for these rules. An earlier version reports nothing, and is no evidence.
+// What a node reports for these rules. A node that reports nothing is no evidence.
 struct Claim {
   int served = 0;         // the timeline of its server, if it has served on it; else 0
   bool contends = false;  // it is a candidate that has not served yet, and still may

@@ -17,8 +17,8 @@ std::optional<Ballot> Promise::vote(const Vote_Question& question, std::string_v
   const Grant last = grant_.to.empty() && alone ? Grant{} : grant_;
   Ballot ballot = cast_vote(last, named, question.caller(), now);
   if (!ballot.granted) return ballot;
-  Grant promise = promise_vote(last, {ballot.names, question.instance}, question.token.value_or(""),
-                               question.token ? fresh : std::string(), now + vote_lease_);
+  Grant promise = promise_vote(last, {ballot.names, question.instance}, question.token, fresh,
+                               now + vote_lease_);
   ballot.token = promise.token;
   Awaited vote{std::move(promise), std::move(ballot)};
   if (!saved_ || is_stored(vote.promise)) return give(std::move(vote));

@@ -95,9 +95,7 @@ std::string describe_checks(const std::vector<std::vector<Voter>>& lists) {
 }
 
 bool is_vote_only_late(const Report& primary, const Voter& voter) {
-  // An older version reports such a request as awaited.
-  const Cause cause = voter.why.cause();
-  return !voter.counts && (cause == Cause::timed_out || cause == Cause::awaited) && voter.age &&
+  return !voter.counts && voter.why.cause() == Cause::timed_out && voter.age &&
          std::ranges::count(primary.unanswered, voter.name, &Missing_Vote::name) == 0;
 }
 

@@ -33,8 +33,8 @@ struct Ballot {
   std::string names = {};  // the node that it names; empty: none
   bool granted = false;    // `names` is the candidate, and the voter promises to vote for no other
   bool stored = true;      // false: no vote, since the promise could not be stored in time
-  // If granted: for how long. max(): an older voter does not say so, and grants the time that was
-  // asked for. Zero: the value that was sent is not valid.
+  // If granted: for how long. max(): the voter runs the Python service, which sends a name only.
+  // Zero: the value that was sent is not valid.
   Time lease = Time::max();
   std::string token = {};  // if granted: the token to hand the vote back with; empty: it cannot be
   Time bound_for{};        // how long an earlier promise to `names` lasts; zero: it is free
@@ -43,7 +43,7 @@ struct Ballot {
   int newer_timeline = 0;
   bool lost_wal = false;   // it gets no vote since it has lost WAL, see has_lost_wal()
   bool overtaken = false;  // it gets no vote since its promotion is void, see overtaking.hpp
-  // The voter's reply about lists of voters; none: the question has no numbers.
+  // The voter's reply about lists of voters; none: it sends a name only.
   std::optional<lists::Statement> lists = {};
   // If granted: the node that had the vote before, see Promise_History. Empty: there is none to
   // report.
@@ -55,7 +55,7 @@ struct Ballot {
 // Who asks for a vote.
 struct Caller {
   std::string name;
-  std::string instance = {};  // its Core_Settings::instance; empty: an older version sends none
+  std::string instance = {};  // its Core_Settings::instance; empty: not known
 };
 
 // What a candidate says of its cluster's history and of its lists of voters.
@@ -63,7 +63,7 @@ struct Candidacy {
   lists::Scope scope;
   lists::Numbers numbers;
   int timeline = 0;                    // of the candidate's WAL; 0: it is not known
-  std::optional<Stored_Wal> wal = {};  // that it has; none: not known, or an earlier version
+  std::optional<Stored_Wal> wal = {};  // that it has; none: not known
 
   bool operator==(const Candidacy&) const = default;
 };
@@ -71,13 +71,9 @@ struct Candidacy {
 // A candidate asks for a vote.
 struct Vote_Question {
   std::string candidate = {};  // empty: it only asks for the primary that the voter names
-  // For how long it counts the vote, if it has no token: at most an hour.
-  Time lease{};
-  // The token of the voter's last vote, or empty. None: version 1.0.0, which has no tokens, and
-  // does not read in the answer how long it may count the vote.
-  std::optional<std::string> token = {};
-  std::optional<Candidacy> lists = {};  // none: an older version, which sends no lists
-  std::string instance = {};            // as in Caller
+  std::string token = {};      // of the voter's last vote, or empty
+  Candidacy lists = {};
+  std::string instance = {};  // as in Caller
 
   Caller caller() const { return {candidate, instance}; }
 };

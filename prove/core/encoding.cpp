@@ -277,8 +277,7 @@ class Encoder {
     if (settings_.lists) {
       flag(reported.has_value()), text(address.name);
       const auto& candidacy = found->second.asked_for_vote().lists;
-      flag(candidacy.has_value());
-      if (candidacy) of(candidacy->scope);
+      of(candidacy.scope);
       number(static_cast<std::int64_t>(to_fetch.size()));
       for (const lists::Scope& its : to_fetch) of(its);
       number(static_cast<std::int64_t>(fetched.size()));

@@ -307,13 +307,13 @@ Http_Reply Host::serve_vote(const std::string& target, const std::string& fresh,
   Vote_Question question = handed_back ? Vote_Question() : std::get<Vote_Question>(asked_for);
   // The request is treated as if it named the voter's own membership.
   std::optional<lists::Number> another_list;
-  if (left_out == Left_Out::lists_compared && question.lists) {
-    const lists::Participant* part = core.part(question.lists->scope);
-    if (part && part->held.current.number != question.lists->numbers.current) {
-      another_list = std::exchange(question.lists->numbers.current, part->held.current.number);
+  if (left_out == Left_Out::lists_compared && !handed_back) {
+    const lists::Participant* part = core.part(question.lists.scope);
+    if (part && part->held.current.number != question.lists.numbers.current) {
+      another_list = std::exchange(question.lists.numbers.current, part->held.current.number);
     }
   }
-  if (left_out == Left_Out::lost_wal && question.lists) question.lists->wal.reset();
+  if (left_out == Left_Out::lost_wal) question.lists.wal.reset();
   // With any_database, the database may name any node. So it names the candidate while the question
   // is answered.
   const bool obliging = settings->any_database && database.up && database.in_recovery;
@@ -335,7 +335,7 @@ Http_Reply Host::serve_vote(const std::string& target, const std::string& fresh,
               core.is_overtaken(database.names))) {
     if (const Node* named = core.primary_at(moment())) ballot.names = named->name;
   } else {
-    if (left_out == Left_Out::token_shown && question.token) {
+    if (left_out == Left_Out::token_shown) {
       question.token = at(Promise_Grant{}, core.promise).token;
     }
     const Node* primary = core.primary_at(moment());
@@ -356,8 +356,7 @@ Http_Reply Host::serve_vote(const std::string& target, const std::string& fresh,
     if (left_out == Left_Out::kept_promise) at(Promise_Grant{}, core.promise).kept_until = {};
   }
   if (obliging && !handed_back) read_database(database);
-  Http_Reply reply = reply_of(
-      primary_answer(ballot, question.token.has_value(), core.state_at(moment()) == State::down));
+  Http_Reply reply = reply_of(primary_answer(ballot, core.state_at(moment()) == State::down));
   if (left_out == Left_Out::lease_told) erase_key(reply.body, "lease");
   if (left_out == Left_Out::pending_reported) erase_key(reply.body, "held");
   if (left_out == Left_Out::acknowledged_heard && params.contains("pending")) {

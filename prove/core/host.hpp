@@ -52,8 +52,8 @@ enum class Left_Out {
   less_wal,              // a server that is back at once with less WAL does not wait
   name_verified,         // whoever shows the token of a lease can rename it
   instance_kept,         // a request without an instance erases that of the lease
-  overtaking,            // a Primary reports no absent nodes, as in version 2.6
-  look_first,            // a primary returns without waiting for a promotion, as in version 2.6
+  overtaking,            // a Primary reports no absent nodes
+  look_first,            // a primary returns without waiting for a promotion
   record_kept,           // the record of overtaken nodes does not survive a reboot
   pending_seen,          // a standby that has been told to promote counts as following
   refused_for_now,       // a node is refused only when it is in the record

@@ -146,7 +146,7 @@ bool Core_Memory::go_on_alike(const Host& a, const Host& b) {
       }
     };
     const std::string target =
-        "/primary?candidate=n2&lease=1500&accepts=less&id=2&round=2&current="
+        "/primary?candidate=n2&id=2&round=2&current="
         "1.0.0&site=s&token=tk9999999&voter=" +
         host.core.settings.node_name;
     for (int k = 0; k < 3; ++k) {

@@ -515,7 +515,7 @@ void Core_Search::act(State& state, const Action& action) {
       const std::string name = n(k), voter = n(action.b);
       const Core& asked = known(state, action.b).host.core;
       const Candidacy lists{asked.scope, {k + 1, asked.list_number(), 0, {}}};
-      const Vote_Question request{.candidate = name, .token = "", .lists = lists};
+      const Vote_Question request{.candidate = name, .lists = lists};
       Open question{Question_Kind::vote,
                     action.b,
                     memory.text(print_question({{.name = voter}, request})),

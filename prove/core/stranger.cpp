@@ -26,18 +26,15 @@ constexpr std::string_view claimed_instances[] = {"", "&instance=i1", "&instance
 // `@` stands for the number of the membership that the voter holds. A parameter that ends with `=`
 // gets the token. The other forms show none.
 constexpr std::string_view request_forms[] = {
-    "&lease=1500",  // as version 1.0 asks
-    "&accepts=less",
-    "&accepts=less&token=",
-    "&accepts=less&id=1&round=1&current=@&site=s",
-    "&accepts=less&id=1&round=1&current=@&site=s&token=",
-    "&accepts=less&id=3&round=1&current=@&site=s",
-    "&accepts=less&id=3&round=1&current=@&site=s&token=",
-    "&accepts=less&id=1&round=9&current=@&pending=9.1.0&site=s&token=",
-    "&accepts=less&id=1&round=9&current=9.1.0&site=s",
-    "&accepts=less&id=2&round=9&current=9.2.0&site=s",
-    "&accepts=less&id=1&round=1&current=0.0.0&site=t&token=",
-    "&accepts=less&id=1&round=1&current=@&site=s&timeline=1&wal=0/1&walAge=0&token=",
+    "&id=1&round=1&current=@&site=s",
+    "&id=1&round=1&current=@&site=s&token=",
+    "&id=3&round=1&current=@&site=s",
+    "&id=3&round=1&current=@&site=s&token=",
+    "&id=1&round=9&current=@&pending=9.1.0&site=s&token=",
+    "&id=1&round=9&current=9.1.0&site=s",
+    "&id=2&round=9&current=9.2.0&site=s",
+    "&id=1&round=1&current=0.0.0&site=t&token=",
+    "&id=1&round=1&current=@&site=s&timeline=1&wal=0/1&walAge=0&token=",
     "&handback="};
 
 // Takes the lowest digit of `number`, whose base is the size of the table.

@@ -138,8 +138,8 @@ TEST_CASE("the HTTP client and server sign what has to be encoded, and health ch
   keys->restore({{{first_key}}, "an earlier key"});
   Http_Reply reply;
   make_http_client({served.port, {}}, served.tls, make_resolver(), keys)
-      ->get(make_node(2, "n2"), std::string(vote_target) + "&site=a%20b%2B%26%3D%25%C3%A9", 10s,
-            [&](Http_Reply received) { reply = std::move(received); });
+      ->get(make_node(2, "n2"), request_target(world.node, "n1") + "&token=a%20b%2B%26%3D%25%C3%A9",
+            10s, [&](Http_Reply received) { reply = std::move(received); });
   CHECK(reply.error == "");
   CHECK(reply.status == 200);
 }

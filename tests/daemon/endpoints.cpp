@@ -207,6 +207,24 @@ TEST_CASE("/leader, /read-write, /master, OPTIONS and HEAD /primary: 200 on the 
   check(200, R"({"state":"Primary"})");
 }
 
+TEST_CASE("a request for a vote without a membership gets 503, no name and no lease") {
+  World world(World::named("n2"));
+  const Served served(world);
+  auto nodes = make_site(3);
+  world.look(make_facts(nodes, true));
+  for (const char* rest : {"", "&lease=3000&voter=n2", "&accepts=less&token=", "&id=1&round=1",
+                           "&id=1&round=1&current=x"}) {
+    CAPTURE(rest);
+    const auto response = served.ask("GET", std::string("/primary?candidate=n1") + rest);
+    CHECK(response.status == 503);
+    CHECK(response.body == R"({"state":"Unknown"})");
+  }
+  nodes[0].active = false;
+  nodes[2].type = "primary";
+  world.look(make_facts(nodes, true));
+  CHECK(world.vote_for("n3").granted);
+}
+
 TEST_CASE("OPTIONS and HEAD /primary grant no vote, and end no promise") {
   World world(World::named("n2"));
   const Served served(world);

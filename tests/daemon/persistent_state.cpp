@@ -73,19 +73,12 @@ TEST_CASE("what was saved is known at the next start") {
   CHECK(again.drain == Drain{"why", "then"});
 }
 
-// Version 2.0 searches for no repmgr.conf, and version 1 names no node in its history.
-TEST_CASE("a history and a promise stay over an upgrade, and over the way back") {
+TEST_CASE("a history and a promise are read under either name, and stored under the node_id") {
   Config config;
   config.node.node_name = "n1";
   config.repmgr_id = 1;
-  std::string owner;  // in version 2.0
-  SUBCASE("repmgr_conf is set") {
-    owner = "node_id 1";
-  }
-  SUBCASE("repmgr.conf was found") {
-    config.found_repmgr_conf = true;
-    owner = "n1";
-  }
+  config.found_repmgr_conf = true;
+  const std::string owner = "node_id 1";
   for (const std::string before : {R"("node":"n1",)", R"("node":"node_id 1",)", ""}) {
     CAPTURE(before);
     const State_Folder state;
@@ -95,11 +88,18 @@ TEST_CASE("a history and a promise stay over an upgrade, and over the way back")
           R"({"version":"primgr 1",)" + before +
               R"("changes":[{"at":1,"to":"Primary","lasted":0}]})");
     const Grant grant{"n2", boottime() + 30s, "token", {}};
+    {
+      Grant_File file(state.path(), before.find("n1") == std::string::npos ? owner : "n1");
+      std::string why;
+      file.load(why);
+      REQUIRE(file.save({"n3", boottime() + 30s, "", {}}) == "");
+    }
     std::string log;
     {
       Persistent_State saved([&](Log_Level, const std::string& line) { log += line + "\n"; });
       REQUIRE(saved.open(config) == 0);
       CHECK(saved.environment().history.size() == 2);  // with the end of that run
+      CHECK(saved.environment().grants.load().value().to == "n3");
       CHECK(saved.environment().grants.save(grant, Steady::now() + 10s) == grant);
       saved.end(saved.environment().history);
     }
@@ -112,9 +112,7 @@ TEST_CASE("a history and a promise stay over an upgrade, and over the way back")
     CHECK(stored.until > grant.until);  // see on_kernel_clock()
     stored.until = grant.until;
     CHECK(stored == grant);
-    // Each earlier version takes a history without this for its own.
     const std::string text = read_file(state.path(history_file));
-    CHECK(text.find(R"("node":)") == std::string::npos);
     CHECK(parse_history(text, "n1").size() == 2);
     CHECK(parse_history(text, "node_id 1").size() == 2);
     CHECK(error_of([&] { parse_history(text, "n2", "node_id 2"); }) ==

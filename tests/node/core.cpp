@@ -175,7 +175,7 @@ TEST_CASE("a ballot leaves when its promise is stored, and none is given meanwhi
   Core core = make_core("n2", true);
   look(core, make_facts(make_site(3), true), {start});
   turn(core, {start});
-  const Asked n1{{"n1", 3s, ""}, "t1"};
+  const Asked n1{request_to(core, "n1"), "t1"};
   Effects effects = step(core, n1, {start});
   REQUIRE(effects.store);
   CHECK_FALSE(effects.ballot);
@@ -191,11 +191,11 @@ TEST_CASE("a ballot leaves when its promise is stored, and none is given meanwhi
   CHECK(effects.ballot->token == "t1");
   CHECK_FALSE(core.promise.unbound_since(start));
   // Stored ahead, so the next one need not be.
-  CHECK(step(core, Asked{{"n1", 3s, "t1"}, "t2"}, {start + 500ms}).ballot->granted);
+  CHECK(step(core, Asked{request_to(core, "n1", "t1"), "t2"}, {start + 500ms}).ballot->granted);
 
   // A store that holds something else, or failed, stops votes.
   for (const std::optional<Grant>& saved : {std::optional(Grant{}), std::optional<Grant>()}) {
-    const Asked later{{"n1", 3s, "t1"}, "t3"};
+    const Asked later{request_to(core, "n1", "t1"), "t3"};
     REQUIRE(step(core, later, {start + 3s}).store);
     effects = step(core, Stored{saved}, {start + 3s});
     REQUIRE(effects.ballot);
@@ -219,7 +219,7 @@ TEST_CASE("a node votes for itself by the rule by which it votes for others") {
   CHECK(core.members[1].held.token == "own");
   step(core, Turn{Phase::decision}, {start});
   // Bound to itself, it votes for no other.
-  CHECK(step(core, Asked{{"n2", 3s, ""}, "t"}, {start}).ballot->names == "n1");
+  CHECK(step(core, Asked{request_to(core, "n2"), "t"}, {start}).ballot->names == "n1");
 }
 
 TEST_CASE("a list stands when it is stored, and nothing else is decided meanwhile") {
@@ -228,7 +228,7 @@ TEST_CASE("a list stands when it is stored, and nothing else is decided meanwhil
   turn(core, {start});
   const lists::Number current = core.part()->held.current.number;
   const Candidacy numbers{{"default"}, {1, current, 7, {}}};
-  const Asked asked{{"n1", 3s, "", numbers}, "t1"};
+  const Asked asked{{"n1", "", numbers}, "t1"};
   Effects effects = step(core, asked, {start});
   REQUIRE(effects.ballot);
   CHECK(effects.ballot->granted);

@@ -136,7 +136,7 @@ TEST_CASE("who has the name of the primary, and is another node, gets no vote") 
   n1.turn(began);
   for (const int asks : {3, 9}) {
     const lists::Numbers numbers{asks, n1.agrees().current, 2, {}};
-    const Asked asked{{"n3", 3s, "", Candidacy{n1.core.scope, numbers}}, "t"};
+    const Asked asked{{"n3", "", Candidacy{n1.core.scope, numbers}}, "t"};
     const Effects effects = step(n1.core, asked, {began});
     REQUIRE(effects.ballot);
     CHECK(effects.ballot->granted == (asks == 3));

@@ -300,12 +300,12 @@ TEST_CASE("a voter takes a last 200 with a hand-back that ends its promise, and 
 TEST_CASE("a vote with long names goes without who had it before") {
   World world(World::named("n3"));
   auto nodes = make_site(3);
-  nodes[0].name = std::string(700, 'a');
+  nodes[0].name = std::string(640, 'a');
   nodes[1].name = std::string(300, 'b');
   world.look(make_facts(nodes, true));
   const auto vote = [&](const Node& node) {
     const Answer answer =
-        get_reported_primary(world.node, {{"candidate", node.name}, {"accepts", "less"}});
+        get_reported_primary(world.node, parameters_of(request_target(world.node, node.name)));
     CHECK(answer.body.size() <= max_reply_size);
     return Json::parse(answer.body);
   };

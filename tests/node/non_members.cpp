@@ -27,7 +27,7 @@ struct Follower {
   // The response to a vote request for node_id 1 under the current membership.
   Json request_vote(const std::string& arguments) {
     const lists::Number number = lists::first_list({1, 2, 3}).number;
-    const std::string target = "/primary?accepts=less&lease=3000&id=1&round=1&site=default" +
+    const std::string target = "/primary?id=1&round=1&site=default" +
                                ("&current=1.0." + std::to_string(number.count)) + "&" + arguments;
     return parse_json(get_reported_primary(world.node, parameters_of(target)).body);
   }

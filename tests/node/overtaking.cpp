@@ -75,7 +75,6 @@ class Overtaking_Cluster {
   std::map<int, Database> databases;
   std::set<std::pair<int, int>> cut;  // the lower node_id first
   std::map<int, Time> served;         // for how long each node has been Primary
-  bool has_older_n1 = false;          // n1 reports what version 2.6 does
   bool is_idle = false;
   Time now = 1000s;
 
@@ -101,11 +100,7 @@ class Overtaking_Cluster {
     const Answer said = target.starts_with("/primary") ? get_reported_primary(node, params)
                         : target.starts_with("/lists") ? get_lists(node, params)
                                                        : get_reported_state(node, params);
-    Json body = Json::parse(said.body);
-    for (const char* key : {"absent", "overtaken", "followed", "followedAge"}) {
-      if (to == 1 && has_older_n1) body.erase(key);
-    }
-    return {said.status, dump(body), {}};
+    return {said.status, said.body, {}};
   }
 
   Facts facts_of(int id) {
@@ -580,16 +575,7 @@ TEST_CASE("a voter reports the last Primary that had its vote, also after a rebo
   CHECK(nodes.report(3).last_vote.timeline == 0);
 }
 
-TEST_CASE("a primary of an older version overtakes nobody") {
-  Overtaking_Cluster nodes;
-  nodes.has_older_n1 = true;
-  nodes.promote(2);
-  nodes.pass(20s);
-  CHECK(nodes.primary() == 1);
-  CHECK(nodes.report(3).overtaken.empty());
-}
-
-TEST_CASE("the record of overtaken nodes is an addition that version 2.6 does not need") {
+TEST_CASE("a file of voters is read with and without the record of overtaken nodes") {
   const std::string of_2_6 =
       R"({"version":"primgr 2","lists":[{"site":"default","system":"7","noted":[0,0],)"
       R"("current":{"number":[1,0,9],"carries":false,"members":[1,2,3]}}],"addresses":[],)"
@@ -605,8 +591,6 @@ TEST_CASE("the record of overtaken nodes is an addition that version 2.6 does no
   Json written = Json::parse(print_held(*lists));
   written["voted"]["overtaken"] = {3, 2};
   CHECK_FALSE(parse_held(dump(written), false, why));
-  written["voted"].erase("overtaken");
-  CHECK(written == Json::parse(of_2_6));
 }
 
 TEST_CASE("a report of absent nodes counts only if it is whole") {

@@ -94,7 +94,7 @@ TEST_CASE("a primary that answers to another name than its own proves nothing") 
   };
   answers(R"({"state":"Primary","id":1})");
   CHECK_FALSE(standby.serves());
-  answers(R"({"state":"Primary"})");  // version 1.0 says no more
+  answers(R"({"state":"Primary"})");  // the Python service says no more
   CHECK(standby.serves());
 }
 
@@ -413,7 +413,7 @@ TEST_CASE("what a voter reported of its promise is no news for ever") {
   CHECK_FALSE(n3.serves());
 }
 
-TEST_CASE("a primary of an earlier version reports no position: a stream from it has to do") {
+TEST_CASE("the Python service reports no position: a stream from it has to do") {
   Standby n3;
   World& world = n3.world;
   world.states["n1"] = {200, R"({"state":"Primary"})", {}};

@@ -92,7 +92,7 @@ TEST_CASE("what a primary's answer tells: all of it, or nothing") {
   CHECK(read(503, R"({"reason":"it is not a primary with a quorum"})").why ==
         "it is not a primary with a quorum");
   CHECK(read(503, R"({"reason":")" + std::string(900, 'x') + "\"}").why.size() == 200);
-  CHECK(read(404, "").why == "HTTP status 404 (an older version?)");
+  CHECK(read(404, "").why == "HTTP status 404");
   CHECK(read_standby_reply({0, "", Cause::timed_out, {}}).why == "timed out");
 }
 

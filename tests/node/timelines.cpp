@@ -366,7 +366,7 @@ TEST_CASE("a primary that has lost no WAL that anybody has is Primary again") {
     nodes.turn(10);
     nodes.snapshot();
   }
-  SUBCASE("it has an earlier version, and does not say what it has") {
+  SUBCASE("it does not say what it has") {
     nodes.silent = true;
     nodes.snapshot();
   }
@@ -402,7 +402,7 @@ TEST_CASE("a question alone teaches a voter no timeline") {
   const Voter_Lists before = nodes.stored("w");
   for (const char* system : {"", "&system=7", "&system=8"}) {
     const std::string target =
-        "/primary?candidate=n1&accepts=less&id=1&round=1&current=1.0.0&site=default&timeline=9";
+        "/primary?candidate=n1&id=1&round=1&current=1.0.0&site=default&timeline=9";
     get_reported_primary(nodes["w"].node, parameters_of(target + system + "&voter=w"));
     nodes.turn(4);
     CHECK(nodes.state("n1") == State::primary);
@@ -410,9 +410,8 @@ TEST_CASE("a question alone teaches a voter no timeline") {
   }
   // Nor does a refusal bind it.
   const Answer said = get_reported_primary(
-      nodes["w"].node,
-      parameters_of("/primary?candidate=n1&accepts=less&id=1&round=1&current=1.0.0&"
-                    "site=default&timeline=0&voter=w"));
+      nodes["w"].node, parameters_of("/primary?candidate=n1&id=1&round=1&current=1.0.0&"
+                                     "site=default&timeline=0&voter=w"));
   CHECK(said.status == 503);  // for its list
   nodes.turn(4);
   CHECK(nodes.state("n1") == State::primary);
@@ -501,8 +500,7 @@ TEST_CASE("a timeline that cannot be stored leaves a Primary Primary") {
 
 TEST_CASE("what is no system identifier or timeline is none, and no crash") {
   Pair nodes;
-  const std::string good =
-      "/primary?candidate=n1&accepts=less&id=1&round=1&current=1.0.0&site=default&voter=w";
+  const std::string good = "/primary?candidate=n1&id=1&round=1&current=1.0.0&site=default&voter=w";
   for (const char* odd :
        {"-1", "1.5", "x", "", "0x1", "%20", "2147483648", "18446744073709551616", "1e3", "7 "}) {
     for (const char* key : {"system", "timeline"}) {
@@ -512,7 +510,7 @@ TEST_CASE("what is no system identifier or timeline is none, and no crash") {
       const auto asked = read_primary_question(parameters_of(good + parameter), "w");
       const auto* vote = std::get_if<Vote_Question>(&asked);
       const bool large_system = key == std::string("system") && odd == std::string("2147483648");
-      CHECK((vote && vote->lists) == large_system);
+      CHECK((vote != nullptr) == large_system);
       get_reported_primary(nodes["w"].node, parameters_of(good + parameter));
       const Answer lists = get_lists(nodes["w"].node, parameters_of("/lists?node=w" + parameter));
       CHECK((lists.status == 400) == (key == std::string("system") && !large_system));
@@ -555,7 +553,6 @@ TEST_CASE("a file without a system identifier or a timeline has none") {
   lists.held[0].scope = {"a", 18446744073709551615U};
   lists.voted = {18446744073709551615U, 2147483647, 3};
   CHECK(parse_held(print_held(lists), false, why) == lists);
-  // An earlier version reads only what it knows, and votes for nobody on that timeline either.
   lists.voted = {7, 2, 0, 1};
   CHECK(parse_held(print_held(lists), false, why) == lists);
   CHECK(print_held(lists).find(R"("voted":{"system":"7","timeline":2,"node":0,"lost":1})") !=

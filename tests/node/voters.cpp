@@ -1,5 +1,5 @@
 // A node and its lists of voters while repmgr.nodes changes: nodes that answer each other, and one
-// among made-up peers of an earlier version, which say nothing of lists.
+// among made-up peers that say nothing of lists, like the Python service.
 
 #include <doctest/doctest.h>
 
@@ -641,7 +641,7 @@ TEST_CASE("a question alone changes nothing that lasts, and is short") {
   nodes.turn(4);
   const Voter_Lists before = nodes["n2"].stored;
   Params forged = parameters_of(
-      "/primary?candidate=n1&accepts=less&id=1&round=1000000000000000&current=900000.7.0&"
+      "/primary?candidate=n1&id=1&round=1000000000000000&current=900000.7.0&"
       "pending=900001.7.0&site=default&voter=n2");
   const Answer said = get_reported_primary(nodes["n2"].node, forged);
   CHECK(said.status == 503);
@@ -703,7 +703,7 @@ TEST_CASE("what a node holds of lists outlives a restart") {
   CHECK(lists_of(nodes["n3"].node, {"default"}).held.current.members == Members{1, 3, 4});
 }
 
-TEST_CASE("peers of an earlier version leave a Primary Primary") {
+TEST_CASE("peers that run the Python service leave a Primary Primary") {
   World n1(World::named("n1"), {[] { return Grant{}; }, nullptr}, {}, known_site(3));
   n1.names("n2", "n1");
   n1.look(Alone::with_primary({1, 2, 3}));
@@ -714,12 +714,6 @@ TEST_CASE("peers of an earlier version leave a Primary Primary") {
     CHECK(n1.node.get_state() == State::primary);
   }
   CHECK(lists_of(n1.node, {"default"}).held.current.members == Members{1, 2, 3});
-  // A candidate of an earlier version has a vote.
-  World n2(World::named("n2"), {[] { return Grant{}; }, nullptr}, {}, known_site(3));
-  Facts facts = Alone::with_primary({1, 2, 3});
-  facts.in_recovery = true;
-  n2.look(facts);
-  CHECK(n2.vote_for("n1").granted);
 }
 
 TEST_CASE("an operator who declares voters lost makes it Primary, and is told if one lives") {

@@ -36,22 +36,24 @@ TEST_CASE("a question for a vote is read as it was written") {
                           {3, {{7, 2}, 1}, 9, {{9, 3}, 4294967295}},
                           2147483647,
                           Stored_Wal{0x1234567890, 12ms, 3}};
-    const auto asked = std::get<Vote_Question>(read(Vote_Question{name, 2999500us, "t0k", lists}));
+    const auto asked = std::get<Vote_Question>(read(Vote_Question{name, "t0k", lists}));
     CHECK(asked.candidate == name);
-    CHECK(asked.lease == 3s);  // never less than the candidate counts the vote for
     CHECK(asked.token == "t0k");
     CHECK(asked.lists == lists);
     CHECK(read(Vote_Question{name}, "n3").index() == 0);
   }
   const auto whom = std::get<Vote_Question>(read(Vote_Question()));
   CHECK(whom.candidate.empty());
-  CHECK_FALSE(whom.lists);
   const auto back = std::get<Handed_Back>(read(Handed_Back{"n1", "t0k", 1500ms}));
   CHECK(back.by == "n1");
   CHECK(back.token == "t0k");
   CHECK(back.ago == 1500ms);
   CHECK_FALSE(std::get<Handed_Back>(read(Handed_Back{"n1", "t0k", {}})).ago);
   CHECK(read(Handed_Back{"n1", "t0k", {}}, "n3").index() == 0);
+}
+
+TEST_CASE("a request for a vote has the parameter without which 2.15.0 states no lease") {
+  CHECK(param(parameters_for(Vote_Question{"n1"}), "accepts") == "less");
 }
 
 TEST_CASE("a ballot is read as it was written") {
@@ -66,8 +68,8 @@ TEST_CASE("a ballot is read as it was written") {
   ballot.since = 1500ms;
   ballot.handed_back = true;
   Reason why;
-  const auto read = [&](const Ballot& sent, bool tokens = true, bool down = false) {
-    return http_node_reports_primary(received(primary_answer(sent, tokens, down)), why);
+  const auto read = [&](const Ballot& sent, bool down = false) {
+    return http_node_reports_primary(received(primary_answer(sent, down)), why);
   };
   Ballot terms = read(ballot);
   CHECK(terms.names == "N_1");
@@ -81,10 +83,6 @@ TEST_CASE("a ballot is read as it was written") {
   CHECK_FALSE(read(nobody).lists);
   nobody.lists = ballot.lists;
   CHECK(read(nobody).lists == ballot.lists);
-  terms = read(ballot, false);  // a candidate of the original is sent a name only
-  CHECK(terms.names == "N_1");
-  CHECK(terms.lease == Time::max());
-  CHECK(terms.token.empty());
   ballot = {};
   ballot.names = "n3";
   ballot.bound_for = 2700ms;
@@ -93,7 +91,7 @@ TEST_CASE("a ballot is read as it was written") {
   CHECK(terms.bound_for == 2700ms);
   CHECK(terms.lease == Time::max());
 
-  CHECK(read(nobody, true, true).names.empty());
+  CHECK(read(nobody, true).names.empty());
   CHECK(why == "its PostgreSQL is down");
   nobody.newer_timeline = 5;
   CHECK(read(nobody).names.empty());
@@ -102,7 +100,7 @@ TEST_CASE("a ballot is read as it was written") {
   CHECK(read(nobody).names.empty());
   CHECK(why == Reason(Cause::lost_wal));
   ballot.names = std::string(max_reply_size, 'x');
-  CHECK(primary_answer(ballot, true, false).status == 503);
+  CHECK(primary_answer(ballot, false).status == 503);
 }
 
 TEST_CASE("a state is read as it was written") {

@@ -143,8 +143,8 @@ void Simulation::fail_over() {
 void Simulation::forge(std::size_t j) {
   const std::string candidate = hosts_[primary_of(j)].name;
   if (!hosts_[j].node || hosts_[j].paused) return;
-  const Answer said = get_reported_primary(
-      *hosts_[j].node, {{"candidate", candidate}, {"accepts", "less"}, {"lease", "1"}});
+  Repmgr_Node& voter = *hosts_[j].node;
+  const Answer said = get_reported_primary(voter, parameters_of(request_target(voter, candidate)));
   const Json body = Json::parse(said.body);
   const std::string token = body.contains("token") ? body["token"].get<std::string>() : "?";
   serve(j, j, 0, "/primary?candidate=" + candidate + "&handback=" + (chance(0.8) ? token : "1"),

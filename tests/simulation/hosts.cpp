@@ -182,10 +182,10 @@ void Simulation::serve(std::size_t i, std::size_t j, std::uint64_t id, const std
 void Simulation::use_list_of(const Repmgr_Node& voter, Params& params) {
   const auto question = read_primary_question(params, voter.name());
   const auto* vote = std::get_if<Vote_Question>(&question);
-  if (!vote || !vote->lists) return;
+  if (!vote || vote->candidate.empty()) return;
   const auto& asked = vote->lists;
-  const lists::Number current = lists_of(voter, asked->scope).held.current.number;
-  if (current <= asked->numbers.current) return;
+  const lists::Number current = lists_of(voter, asked.scope).held.current.number;
+  if (current <= asked.numbers.current) return;
   params.erase("current");
   params.emplace("current", std::to_string(current.round.number) + "." +
                                 std::to_string(current.round.maker) + "." +

@@ -50,7 +50,7 @@ class Simulation {
     wall_clock,
     one_clock,
     timelines_ignored,
-    // Of one history, as in version 2.6.
+    // Of one history.
     nobody_overtaken,
     returns_without_looking,
     // Of precedence between two sites.
