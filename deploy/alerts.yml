@@ -45,8 +45,8 @@ groups:
                                   and on (cluster) primgr_load_balancer_up{server=~"postgres_write(_[0-9]+)?/.+"})[65m:1m]) > 2
 
       # HAProxy is off, or does not reach the Primary. What no HAProxy has reported within an hour is not seen here.
-      # postgres_write has a branch of its own: older daemons do not say which section is for writes, and to the
-      # primary, a section that accepts any 2xx of /state looks like one for writes too.
+      # postgres_write has a branch of its own: to the primary, a section that accepts any 2xx of /state looks
+      # like one for writes too.
       - alert: PrimgrNoWrites
         expr: >-
           (max by (cluster) (max_over_time(primgr_load_balancer_up{server=~"postgres_write(_[0-9]+)?/.+"}[1h]))
