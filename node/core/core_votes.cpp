@@ -238,7 +238,10 @@ void Core_Step::vote_for_itself(const Turn& turn) {
   const Node* named = named_primary(core_.facts.nodes);
   const std::string name = named ? named->name : "", token = core_.members[self->id].held.token;
   const Core_Settings& settings = core_.settings;
-  const Vote_Question question{settings.node_name, token, {}, settings.instance};
+  Vote_Question question;
+  question.candidate = settings.node_name;
+  question.token = token;
+  question.instance = settings.instance;
   Core::Awaited asked{{question, turn.fresh}, name, now_.time, true};
   if (turn.store_is_late) return own_ballot(no_vote(), asked);
   if (!settings.asks_for_votes) return own_ballot({.names = name}, asked);
