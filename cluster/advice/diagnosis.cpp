@@ -23,7 +23,6 @@ constexpr Situation by_urgency[] = {
     situations::two_primaries,            // one of them must stop
     situations::primary_lost_wal,         // a standby has that WAL, and must be promoted
     situations::promotion_is_pending,     // it would discard what another primary commits now
-    situations::primgr_is_too_old,        // the rest would take what it does not report for fine
     situations::guess_has_failed,         // what that node reports may be untrue
     situations::votes_do_not_count,       // no wait would help
     situations::failover_under_way,       // it resolves by itself
@@ -39,6 +38,7 @@ constexpr Situation by_urgency[] = {
     situations::primary_is_unreachable,   // no standby could follow it
     situations::writes_are_not_routed,    // clients cannot write
     situations::link_is_broken,           // that standby could take over without the last commits
+    situations::primgr_is_too_old,        // it reports too little, and its repairs may be unsafe
     situations::detached_node,            // stop, start, follow, rejoin, clone
     situations::checks_are_too_slow,      // a failover could cause split brain
     situations::timing_differs,           // a new primary would get no quorum

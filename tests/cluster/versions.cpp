@@ -65,6 +65,21 @@ TEST_CASE("a node that is too old does not hide the step that ends a split brain
   CHECK(count(nodes.screen(), upgrade_n3) == 1);
 }
 
+TEST_CASE("a node that is too old does not hide the step that ends an outage") {
+  Mixed_Nodes nodes;
+  nodes.no_repmgrd();
+  nodes.down(1, "stopped");
+  SUBCASE("the primary is stopped") {
+    CHECK(nodes.next() == "root@n1 primgr --repair start");
+  }
+  SUBCASE("a promoted node lacks its vote") {
+    nodes.promoted(2);
+    nodes.writes(2, "Unknown", 0);
+    CHECK(nodes.next() == "root@n3 primgr --repair follow n2");
+  }
+  CHECK(count(nodes.screen(), upgrade_n3) == 1);
+}
+
 TEST_CASE("no repair runs unattended while any node is too old") {
   Settled_Nodes nodes;
   nodes.at(1)["standbys"].erase(0);
