@@ -323,7 +323,7 @@ TEST_CASE("the forecast has a time after a crash, and one if the host is lost") 
   CHECK_FALSE(site.promotion().after_lost_host);
   CHECK(site.outlook().summary.find("a quarter of an hour") != std::string::npos);
   CHECK(site.problems().find("no tcp_user_timeout on n1 and n2. ") != std::string::npos);
-  // An older version does not tell them.
+  // They are not known if the conninfo cannot be parsed.
   for (Node& node : site.nodes) node.connect_timeout = node.user_timeout = std::nullopt;
   CHECK(site.problems() == "");
 }

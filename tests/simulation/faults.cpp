@@ -146,6 +146,7 @@ void Simulation::forge(std::size_t j) {
   Repmgr_Node& voter = *hosts_[j].node;
   const Answer said = get_reported_primary(voter, parameters_of(request_target(voter, candidate)));
   const Json body = Json::parse(said.body);
+  if (body.contains("token")) ++forged_;
   const std::string token = body.contains("token") ? body["token"].get<std::string>() : "?";
   serve(j, j, 0, "/primary?candidate=" + candidate + "&handback=" + (chance(0.8) ? token : "1"),
         {});

@@ -233,7 +233,7 @@ TEST_CASE(
     "is followed becomes Primary in time, and reads outlive it") {
   const std::uint64_t first = from_environment("SIM_SEED", 1);
   const std::uint64_t seeds = getenv("SIM_SEED") ? 1 : from_environment("SIM_SEEDS", 100);
-  long steps = 0, primaries = 0, outlived = 0;
+  long steps = 0, primaries = 0, outlived = 0, forged = 0;
   std::uint64_t trace = 0;
   for (std::uint64_t seed = first; seed < first + seeds; ++seed) {
     Simulation simulation(seed);
@@ -241,6 +241,7 @@ TEST_CASE(
     steps += simulation.steps();
     primaries += simulation.primaries();
     outlived += simulation.outlived();
+    forged += simulation.forged();
     trace = trace * 31 + simulation.trace();
     if (Simulation::is_traced)
       std::printf("%llu %016llx\n", static_cast<unsigned long long>(seed),
@@ -254,6 +255,7 @@ TEST_CASE(
   if (seeds >= 100) CHECK(steps >= 2'000 * static_cast<long>(seeds));
   CHECK(primaries > steps / 20);  // without a Primary the test proves nothing
   CHECK(outlived > static_cast<long>(seeds) / 4);
+  if (seeds >= 100) CHECK(forged > 0);
 }
 
 TEST_CASE(

@@ -83,6 +83,7 @@ class Simulation {
   long steps() const { return steps_; }
   long primaries() const { return primaries_; }
   long outlived() const { return outlived_; }
+  long forged() const { return forged_; }
   const std::string& what() const { return what_; }
   // Of all that happened, in order: each event and the states after it, each question, answer, line
   // of the log, change of state, and list that was stored. Tokens are random and left out. The same
@@ -417,6 +418,7 @@ class Simulation {
   double primary_time_ = 0;     // for how long there has been a Primary
   Slip slip_ = Slip::none;
   long outlived_ = 0;  // standbys that served when the primary was gone
+  long forged_ = 0;    // forged requests that got a token
   std::map<std::pair<std::size_t, std::size_t>, Http_Reply> states_;  // the last reply to /state
   std::multimap<double, std::function<void()>> events_;
   std::uint64_t ids_ = 0;
