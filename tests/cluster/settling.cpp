@@ -25,7 +25,7 @@ TEST_CASE("a vote that the primary has not waited for is no fault while its vote
   Settled_Nodes nodes;
   nodes.at(1)["votes"]["counted"] = 2;
   nodes.at(1)["votes"]["voters"][2] = {
-      {"name", "n3"}, {"counts", false}, {"error", "no answer yet"}, {"cause", "awaited"}};
+      {"name", "n3"}, {"counts", false}, {"error", "timed out"}, {"cause", "timedOut"}};
   nodes.at(1)["votes"]["voters"][2]["ageSeconds"] = 3;
   const auto has_problem = [&] {
     return std::ranges::count(find_problems(nodes.told().front()), Problem::Kind::missing_votes,

@@ -82,7 +82,7 @@ TEST_CASE("three nodes, one 200, two 202, and HAProxy follows") {
   CHECK(lab.sql("n1",
                 "SELECT string_agg(table_name || ' ' || privilege_type, ',' ORDER BY table_name)"
                 " FROM information_schema.role_table_grants WHERE grantee = 'primgr'") ==
-        "nodes SELECT,settings SELECT");
+        "settings SELECT");
   check_reload(lab);
 }
 

@@ -313,7 +313,7 @@ TEST_CASE("--setup corrects a pg_bindir and a timeout for which --status suggest
 TEST_CASE("a failover or a clock that cannot be checked is not reported as fine") {
   const Cluster_Status cluster =
       read_cluster_status(parse_json(R"({"sites": [{"failover": {"candidates": ["n2"]},
-      "nodes": [{"name": "n2", "repmgr": {"running": false}}]}]})"));
+      "nodes": [{"name": "n2", "state": "Standby", "repmgr": {"running": false}}]}]})"));
   const std::string text =
       checks::print_findings(checks::check_answers(cluster, cluster, true), {});
   CHECK(count(text, "PROBLEM  repmgrd is not running on n2") == 1);
