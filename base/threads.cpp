@@ -63,10 +63,10 @@ bool Thread_Pool::add_thread() {
   pthread_attr_t attributes;
   pthread_attr_init(&attributes);
   pthread_attr_setstacksize(&attributes, limits_.stack_size);
-  pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
   pthread_t thread;
   const auto run = [](void* pool) -> void* {
-    static_cast<Thread_Pool*>(pool)->run_jobs();
+    if (const auto earlier = static_cast<Thread_Pool*>(pool)->run_jobs())
+      pthread_join(*earlier, nullptr);
     return nullptr;
   };
   const int error = pthread_create(&thread, &attributes, run, this);
@@ -81,9 +81,10 @@ void Thread_Pool::shut_down() {
   ending_ = true;
   changed_.notify_all();
   while (threads_ > 0) free_.wait(mutex_);
+  if (last_ended_) pthread_join(*last_ended_, nullptr);
 }
 
-void Thread_Pool::run_jobs() {
+std::optional<pthread_t> Thread_Pool::run_jobs() {
   const Mutex_Lock lock(mutex_);
   for (;; ++idle_) {
     free_.notify_one();
@@ -105,6 +106,7 @@ void Thread_Pool::run_jobs() {
     }
   }
   if (--threads_ == 0) free_.notify_all();
+  return std::exchange(last_ended_, pthread_self());
 }
 
 }  // namespace primgr

@@ -3,6 +3,8 @@
 
 #pragma once
 
+#include <pthread.h>
+
 #include <chrono>
 #include <cstddef>
 #include <deque>
@@ -37,7 +39,8 @@ class Thread_Pool {
 
   // Throws std::system_error if `min` threads cannot be started.
   explicit Thread_Pool(const Limits& limits);
-  // Blocks until all jobs, also those not begun yet, are done.
+  // Blocks until all jobs, also those not begun yet, are done, and all threads have ended. A thread
+  // that is still ending would crash in OpenSSL when the process exits.
   ~Thread_Pool();
 
   // Queues `job` and returns at once. An exception that the job throws is ignored. Throws
@@ -54,7 +57,8 @@ class Thread_Pool {
   // False if the system has no thread.
   bool add_thread() REQUIRES(mutex_);
   void shut_down() REQUIRES(mutex_);
-  void run_jobs();
+  // Returns the thread that has ended before this one, which the caller must join.
+  std::optional<pthread_t> run_jobs();
 
   const Limits limits_;
   Mutex mutex_;
@@ -64,6 +68,7 @@ class Thread_Pool {
   std::size_t threads_ GUARDED_BY(mutex_) = 0;
   std::size_t idle_ GUARDED_BY(mutex_) = 0;  // those that have no job, or have just been started
   bool ending_ GUARDED_BY(mutex_) = false;
+  std::optional<pthread_t> last_ended_ GUARDED_BY(mutex_);  // the next to end joins it
 };
 
 // The data that an object shares with its Worker; derive from it. The mutex guards all members that

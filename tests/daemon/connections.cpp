@@ -7,6 +7,7 @@
 #include <atomic>
 #include <condition_variable>
 #include <future>
+#include <latch>
 #include <list>
 #include <nlohmann/json.hpp>
 #include <thread>
@@ -202,6 +203,30 @@ TEST_CASE("a thread pool grows while jobs wait, also if no address space need be
     CHECK(threads.run_within([] {}, 20s));
   }
   CHECK(running == 4);
+}
+
+// OpenSSL frees a thread's data when that thread ends, and everybody's when the process exits. Both
+// at once crash.
+TEST_CASE("no thread of a pool is still ending when the pool is gone") {
+  static std::atomic<int> freed;
+  struct Slow_To_Free {
+    ~Slow_To_Free() {
+      std::this_thread::sleep_for(50ms);
+      ++freed;
+    }
+  };
+  freed = 0;
+  std::latch all_run(3);
+  {
+    Thread_Pool threads({3, 3, std::size_t{256} << 10U, 0});
+    for (int i = 0; i < 3; ++i) {
+      threads.run([&] {
+        thread_local const Slow_To_Free data;
+        all_run.arrive_and_wait();
+      });
+    }
+  }
+  CHECK(freed.load() == 3);
 }
 
 TEST_CASE("a thread pool goes on when a job throws") {

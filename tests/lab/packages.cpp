@@ -43,6 +43,7 @@ TEST_CASE("the service reloads without /bin/kill, and the RPM's removal stops it
   hosts.must("n3", "root", before_removal + " - 1");
   CHECK(systemctl_says("is-active") == "active");
   hosts.must("n3", "root", before_removal + " - 0");
+  INFO(hosts.run("n3", "root", "journalctl -u primgr -n 20").output);
   CHECK(systemctl_says("is-active") == "inactive");
   CHECK(systemctl_says("is-enabled") == "disabled");
 }
