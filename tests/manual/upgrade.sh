@@ -83,7 +83,7 @@ remove() {
   if is_managed; then
     step 'the failover is turned on again'
     for node in "${nodes[@]}"; do
-      must "$node" root "grep \"^failover = 'manual'\" $conf && printf '%s\\n' failover=automatic reconnect_interval=1 >>$conf && systemctl restart repmgrd"
+      must "$node" root "grep \"^failover *= *'manual'\" $conf && printf '%s\\n' failover=automatic reconnect_interval=1 >>$conf && systemctl restart repmgrd"
     done
     for node in "${standbys[@]}"; do await "repmgrd on $node watches the primary" watches_primary "$node"; done
   fi
