@@ -46,13 +46,14 @@ files-of = $(or $(wildcard $(1)/$(2)),$(wildcard $(1)/*/$(2)))
 UNITS   = repmgr_node $(FOLDERS:=/all)
 
 # The prefix map keeps the path of the checkout out of the program, so that the build is reproducible.
-STD      = -std=c++20 -pthread -ffile-prefix-map=$(CURDIR)=. -DPRIMGR_VERSION='"$(VERSION)"'
+STD      = -std=c++23 -pthread -ffile-prefix-map=$(CURDIR)=. -DPRIMGR_VERSION='"$(VERSION)"'
 WARNINGS = -Wall -Wextra -Wpedantic -Wshadow -Wconversion $(if $(filter-out 0,$(WERROR)),-Werror)
 INCLUDES = -I. -I$(TOP) $(LIBRARY_INCLUDES) $(CPPFLAGS)
-# The directories above node/ use little processor time. Unless CXXFLAGS was given, they are optimized for size in the
-# static binary, and otherwise for the time that compiling takes.
-LIGHT     = $(and $(filter file,$(origin CXXFLAGS)),$(filter-out base/% node/%,$(filter $(FOLDERS:=/%),$<)),$(if $(STATIC),-Os,-Og))
-FLAGS_obj = $(WARNINGS) -ffunction-sections -fdata-sections $(CXXFLAGS) $(LIGHT)
+# The static binary must stay under 10 MB. Unless CXXFLAGS was given, it is optimized for size, except for the units in
+# which the simulation and the model checkers spend their time.
+SMALL     = $(filter-out base/% node/core/% node/rules/%,primgr.cpp repmgr_node.cpp $(FOLDERS:=/%))
+FOR_SIZE  = $(and $(STATIC),$(filter file,$(origin CXXFLAGS)),$(filter $(SMALL),$<),-Os)
+FLAGS_obj = $(WARNINGS) -ffunction-sections -fdata-sections $(CXXFLAGS) $(FOR_SIZE)
 
 # A source file embeds deploy/NAME, web/NAME or ./NAME as a string literal with #include "NAME.inc".
 EMBEDDED := $(addprefix $(TOP)/,$(sort $(shell sed -n 's/^.include "\(.*\.inc\)"$$/\1/p' /dev/null $(foreach d,$(FOLDERS),$(call files-of,$(d),*.?pp)))))

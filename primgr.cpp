@@ -205,16 +205,10 @@ Http_Reply no_reply(const Reason& why) {
   return {0, {}, why, {}};
 }
 
-// cpp-httplib matches a status line, which may have 4,096 bytes, with std::regex. Its recursion
-// needs 1 MB of stack. It needs 2.3 MB where each call reserves space for registers, as on s390x.
-// It needs more with clang and its sanitizers.
-#if defined(__clang__)
-constexpr std::size_t client_stack = 16 * 1024 * 1024;
-#elif defined(__x86_64__)
-constexpr std::size_t client_stack = 1280 * 1024;
-#else
-constexpr std::size_t client_stack = 3 * 1024 * 1024;
-#endif
+// cpp-httplib matches a peer's status line with std::regex. An older libstdc++ does that by
+// recursion, so a long line would overflow the stack.
+static_assert(_GLIBCXX_RELEASE >= 16, "primgr needs the C++ library of GCC 16 or later");
+constexpr std::size_t client_stack = 1024 * 1024;
 constexpr std::size_t max_client_threads = 2048;  // more requests wait for a thread
 
 // Ends requests whose time is over: it shuts their sockets down. It is needed because cpp-httplib's

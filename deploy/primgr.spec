@@ -15,7 +15,7 @@ Requires(pre): /usr/sbin/useradd
 AutoReqProv: no
 %else
 Source0:   primgr-%{version}.tar.gz
-BuildRequires: gcc-c++ >= 11
+BuildRequires: gcc-c++ >= 16
 BuildRequires: make
 BuildRequires: json-devel
 BuildRequires: pkgconfig(libpq) >= 13

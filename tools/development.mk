@@ -14,6 +14,10 @@ ALONE        = $(filter-out tests/lab/%,$(TESTS_OF))
 # The model checkers, which the tests run in part: over step(), over what an operator types, and over --max-loss 0.
 SEARCHES     = prove/core/all prove/operator prove/operator_model prove/loss
 
+# clang must use the C++ library of $(CXX), because their objects are linked together.
+GCC_LIBRARY = --gcc-install-dir=$(dir $(shell $(CXX) -print-libgcc-file-name))
+CLANG       = clang++-22 $(GCC_LIBRARY)
+
 # Some distributions package the sanitizers' libraries with clang, so they are looked for after it is installed.
 $(TOP)/clang.stamp: | $(B)/packages.stamp
 	@$(TOOLCHAIN) tools/prerequisites --sudo require doctest clang
@@ -26,15 +30,14 @@ PCH        = $(B)/test/tests/precompiled.pch
 FLAGS_test = $(FLAGS_pch) $(if $(filter tests/simulation/%,$<),-O1,-include-pch $(PCH))
 FLAGS_pch  = $(WARNINGS) -Wno-sign-conversion -Wno-shadow -g1 $(TRIPLE:%=--target=%)
 $(PCH): tests/precompiled.hpp tools/development.mk $(COMPILE_INPUTS) | $(TOP)/clang.stamp
-	$(call compile,clang++,$(FLAGS_pch) -fpch-instantiate-templates -Xclang -sys-header-deps -x c++-header)
-$(call add-flavor,test,clang++,$(TEST_FOLDERS),$(PCH))
+	$(call compile,$(CLANG),$(FLAGS_pch) -fpch-instantiate-templates -Xclang -sys-header-deps -x c++-header)
+$(call add-flavor,test,$$(CLANG),$(TEST_FOLDERS),$(PCH))
 
-# At -O0 a std::regex of cpp-httplib takes more stack than a client thread has.
 ASAN       = -fsanitize=address,undefined -fno-sanitize-recover=all
 TSAN       = -fsanitize=thread
-FLAGS_asan = -g1 -Wthread-safety -Werror=thread-safety $(if $(filter primgr.cpp,$<),-O1,-O0) $(ASAN) -fsanitize=fuzzer-no-link
-FLAGS_tsan = $(filter -g1 -W% -O%,$(FLAGS_asan)) $(TSAN)
-$(foreach f,asan tsan,$(call add-flavor,$(f),clang++,$(FOLDERS) prove/core $(TEST_FOLDERS),$(TOP)/clang.stamp tools/development.mk))
+FLAGS_asan = -g1 -Wthread-safety -Werror=thread-safety $(ASAN) -fsanitize=fuzzer-no-link
+FLAGS_tsan = $(filter -g1 -W%,$(FLAGS_asan)) $(TSAN)
+$(foreach f,asan tsan,$(call add-flavor,$(f),$$(CLANG),$(FOLDERS) prove/core $(TEST_FOLDERS),$(TOP)/clang.stamp tools/development.mk))
 
 # $(call link-test,compiler and flags). The C library is linked dynamically, which the sanitizers need, except in a cross
 # build, which runs under qemu.
@@ -51,15 +54,15 @@ $(B)/tests: $(B)/obj/primgr.o $(TEST_OBJECTS)
 # atomic variable, which it would not see otherwise. What is inline in several objects is taken from the first.
 ATOMIC   := $(filter $(ALONE),$(addsuffix all,$(sort $(dir $(shell grep -ls 'std::atomic\|http_client.hpp' tests/*.cpp tests/*/*.cpp)))))
 $(B)/tests-asan: $(call objects,asan,primgr $(UNITS) $(SEARCHES)) $(call objects,test,$(ALONE))
-	$(call link-test,clang++ $(ASAN) $(WRAP_NEW))
+	$(call link-test,$(CLANG) $(ASAN) $(WRAP_NEW))
 $(B)/tests-tsan: $(call objects,tsan,primgr $(UNITS) $(SEARCHES) $(ATOMIC)) $(call objects,test,$(filter-out $(ATOMIC),$(ALONE)))
-	$(call link-test,clang++ $(TSAN) $(WRAP_NEW))
+	$(call link-test,$(CLANG) $(TSAN) $(WRAP_NEW))
 $(B)/primgr-asan: $(call objects,asan,primgr $(UNITS))
-	$(call link-test,clang++ $(ASAN))
+	$(call link-test,$(CLANG) $(ASAN))
 $(B)/primgr-tsan: $(call objects,tsan,primgr $(UNITS))
-	$(call link-test,clang++ $(TSAN))
+	$(call link-test,$(CLANG) $(TSAN))
 $(B)/fuzzer: $(call objects,asan,fuzz/fuzz primgr $(UNITS))
-	$(call link-test,clang++ $(ASAN) -fsanitize=fuzzer)
+	$(call link-test,$(CLANG) $(ASAN) -fsanitize=fuzzer)
 
 # ---- tests --------------------------------------------------------------------------------------
 
@@ -248,7 +251,7 @@ check-style:
 	@tools/install-packages clang-format shellcheck
 	@tools/check-style $(FILES)
 tidy: $(HEADERS) $(EMBEDDED) $(TOP)/clang.stamp ## run only clang-tidy and the lock analysis
-	@tools/tidy $(FILES) -- $(STD) $(INCLUDES)
+	@tools/tidy $(FILES) -- $(GCC_LIBRARY) $(STD) $(INCLUDES)
 
 docs: $(B)/tests ## write the keys of the man page and the manual from primgr.conf.example, and the fields of doc/http.md from the answers
 	WRITE_DOCUMENTS=yes $(B)/tests --test-case='documents:*'

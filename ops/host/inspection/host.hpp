@@ -142,7 +142,7 @@ struct Repmgrd {
 // primgr itself.
 struct Agent {
   std::string config_path = {};  // which need not exist
-  Config config = Config();      // as the file has it; {} draws a false warning from GCC 14
+  Config config = {};            // as the file has it
   User config_editor = {};
   std::string instance = {};  // the NAME of primgr@NAME; empty: primgr.service
   Unit unit = {};

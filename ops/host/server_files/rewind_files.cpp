@@ -56,10 +56,12 @@ bool is_own_and_readable(const fs::path& entry) {
 
 Rewind_Files::Rewind_Files(fs::path data_directory) : data_(std::move(data_directory)) {
   const fs::path real = fs::weakly_canonical(data_);
-  work_ = is_writable(real.parent_path())
-              ? fs::path(real.string() + ".primgr-repair")
-              : home_outside({{Data_Area::Kind::data, data_}}) /
-                    ("primgr-repair" + joined(split(real.string(), '/'), "-"));
+  if (is_writable(real.parent_path())) {
+    work_ = real.string() + ".primgr-repair";
+  } else {
+    work_ = home_outside({{Data_Area::Kind::data, data_}}) /
+            ("primgr-repair" + joined(split(real.string(), '/'), "-"));
+  }
 }
 
 Rewind_Stage Rewind_Files::stage() const {

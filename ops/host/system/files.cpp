@@ -192,8 +192,8 @@ File_State inspect_file(const User& user, const std::string& path) {
     }
   };
   const bool needs_child = geteuid() == 0 && !user.is_root();
-  const Call_Result result =
-      needs_child ? call_all({{user, inspect}}).front() : Call_Result{inspect(), {}};
+  const std::vector<Call> calls = {{user, inspect}};
+  const Call_Result result = needs_child ? call_all(calls).front() : Call_Result{inspect(), {}};
   if (!result.error.empty()) return {.exists = true, .error = path + ": " + result.error};
   const Strings& found = result.values;
   if (found.size() != 4) return {};
