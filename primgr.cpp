@@ -10,19 +10,13 @@
 #define CPPHTTPLIB_LISTEN_BACKLOG 4096
 #define CPPHTTPLIB_MAX_LINE_LENGTH 4096
 #define CPPHTTPLIB_OPENSSL_SUPPORT
-// Without this, cpp-httplib waits with select(), which fails for every descriptor from 1,024 on.
-#define CPPHTTPLIB_USE_POLL
-// cpp-httplib would initialise OpenSSL before main(), which takes 1.5 MB of memory. OpenSSL does so
-// itself when it is first used; without TLS, it may never be.
-#include <openssl/ssl.h>
-#define OPENSSL_init_ssl(options, settings) static_cast<void>(0)
 #include <httplib.h>
-#undef OPENSSL_init_ssl
 
 #include <fcntl.h>
 #include <malloc.h>
 #include <netdb.h>
 #include <nss.h>
+#include <openssl/ssl.h>
 #include <signal.h>
 
 #include <optional>
@@ -43,30 +37,9 @@
 
 namespace primgr {
 
-// ---- differences between the versions of cpp-httplib --------------------------------------------
-//
-// Everything that depends on the version is in this section. It tests for features instead of
-// version numbers, because distributions backport changes. `make check-httplib` tests the oldest
-// and the newest supported version.
-
-// Only the library can limit the status line and the header fields that its client reads. Without
-// these limits, a peer can overflow the stack or exhaust the memory. Upstream has had both since
-// 0.22.0, and Debian has patched them into 0.18.7. tools/check-source makes the same test,
-// and also looks for the limit on a line, whose macro this file defines.
-#ifndef CPPHTTPLIB_HEADER_MAX_COUNT
-#error "this cpp-httplib does not limit what it reads: use 0.22.0 or later, or Debian's 0.18.7"
-#endif
+// ---- adapting cpp-httplib -----------------------------------------------------------------------
 
 namespace {
-
-// Newer versions support several TLS libraries, and return an untyped context.
-SSL_CTX* ssl_context_of(auto& client) {
-  if constexpr (requires { client.tls_context(); }) {
-    return static_cast<SSL_CTX*>(client.tls_context());
-  } else {
-    return client.ssl_context();
-  }
-}
 
 // The parameters of the query. Newer versions keep them in a container of their own, which is
 // copied.
@@ -78,28 +51,25 @@ decltype(auto) params_of(const auto& request) {
   }
 }
 
-// A stream whose read() and write() block, so that nobody has to wait before calling them. It has
-// the remaining pure virtual functions of every version. No version has them all, so none is marked
-// `override`.
+// A stream whose read() and write() block, so that nobody has to wait before calling them.
 class Blocking_Stream : public httplib::Stream {
  public:
-  virtual bool is_readable() const { return true; }
-  virtual bool is_writable() const { return true; }
-  virtual bool wait_readable() const { return true; }
-  virtual bool wait_writable() const { return true; }
-  virtual time_t duration() const { return 0; }
-  virtual void get_remote_ip_and_port(std::string&, int&) const {}
-  virtual void get_local_ip_and_port(std::string&, int&) const {}
+  bool is_readable() const override { return true; }
+  bool wait_readable() const override { return true; }
+  bool wait_writable() const override { return true; }
+  time_t duration() const override { return 0; }
+  void get_remote_ip_and_port(std::string&, int&) const override {}
+  void get_local_ip_and_port(std::string&, int&) const override {}
 };
 
-// A server may ignore Range and Upgrade. Newer versions treat an upgrade to WebSocket specially,
-// and then send the response without its Content-Length.
+// A server may ignore Range and Upgrade. cpp-httplib treats an upgrade to WebSocket specially,
+// and then sends the response without its Content-Length.
 void ignore_optional_features(httplib::Request& request) {
   request.ranges.clear();
   request.headers.erase("Upgrade");
 }
 
-// Newer versions add "Connection: close" to every response with an error status. For primgr, 503
+// cpp-httplib adds "Connection: close" to every response with an error status. For primgr, 503
 // and 509 are ordinary answers, after which a client keeps its connection. Only a request that
 // could not be parsed, which gets 400, ends it.
 void keep_connection_after_error(const httplib::Request& request, httplib::Response& response) {
@@ -108,7 +78,7 @@ void keep_connection_after_error(const httplib::Request& request, httplib::Respo
   }
 }
 
-// No version lets a handler choose the reason phrase, and an unregistered status gets that of 500,
+// A handler cannot choose the reason phrase, and an unregistered status gets that of 500,
 // which HAProxy would log for a node that works. `begin`: where the last write to `out` begins.
 void correct_reason_phrase(std::string& out, std::size_t begin) {
   constexpr std::string_view status_line = "HTTP/1.1 509 Internal Server Error\r\n";
@@ -144,7 +114,9 @@ std::unique_ptr<httplib::ClientImpl> make_client(const Tls& tls, const Target& t
   if (!target.ip.empty()) client->set_hostname_addr_map({{host, target.ip}});
   client->enable_server_certificate_verification(!tls.verifies() && !target.expected_host.empty());
   if (!client->is_valid()) throw Input_Error("tls: out of memory");
-  if (tls.enabled()) tls.configure_client(ssl_context_of(*client), target.expected_host);
+  if (tls.enabled()) {
+    tls.configure_client(static_cast<SSL_CTX*>(client->tls_context()), target.expected_host);
+  }
   return client;
 }
 
