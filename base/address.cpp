@@ -32,7 +32,7 @@ Address parse_address(const std::string& text, bool port_needed) {
 }
 
 std::string print_address(const Address& address) {
-  const bool brackets = address.host.find(':') != std::string::npos;
+  const bool brackets = address.host.contains(':');
   return (brackets ? "[" + address.host + "]" : address.host) +
          (address.port ? ":" + std::to_string(address.port) : "");
 }

@@ -8,7 +8,7 @@ namespace primgr {
 namespace {
 
 bool is_one_of(char c, std::string_view characters) {
-  return characters.find(c) != characters.npos;
+  return characters.contains(c);
 }
 
 // The character that ends the quotation or substitution which `text` begins. 0: it begins none.

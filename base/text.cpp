@@ -134,7 +134,7 @@ std::string listed(const std::vector<std::string>& names) {
 bool is_word(std::string_view text, std::string_view others) {
   return !text.empty() && std::ranges::all_of(text, [&](char c) {
     const bool is_letter = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z');
-    return is_letter || (c >= '0' && c <= '9') || others.find(c) != std::string_view::npos;
+    return is_letter || (c >= '0' && c <= '9') || others.contains(c);
   });
 }
 

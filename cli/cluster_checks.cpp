@@ -252,7 +252,7 @@ void excuse_passing_problems(const Findings& earlier, const Cluster_Status& afte
     return node->took_over().value_or(1e9) < in_seconds(time_to_switch_over);
   });
   for (Finding& finding : findings) {
-    if (is_switchover || std::ranges::count(earlier, finding.text, &Finding::text) == 0)
+    if (is_switchover || !std::ranges::contains(earlier, finding.text, &Finding::text))
       finding.level = std::min(finding.level, Level::warning);
   }
 }

@@ -33,7 +33,7 @@ using Setting = std::variant<Mode, bool Options::*, std::string Options::*,
 void check_kept_file(const std::string& value) {
   const std::vector<std::string> names = {"repmgr.conf", "primgr.conf", "pg_hba.conf",
                                           "postgresql.conf", "postgresql.auto.conf"};
-  if (value.starts_with('/') || std::ranges::count(names, value) > 0) return;
+  if (value.starts_with('/') || std::ranges::contains(names, value)) return;
   throw Input_Error("\"" + value + "\" is neither an absolute path nor one of " + joined(names));
 }
 
@@ -117,7 +117,7 @@ void apply(Options& options, int letter, char** argv) {
   if (option == std::end(option_table)) {
     // Within a group such as -zs, getopt(3) has not moved on to the next argument yet.
     const bool is_letter =
-        optopt != 0 && std::ranges::count(option_table, optopt, &Option::letter) == 0;
+        optopt != 0 && !std::ranges::contains(option_table, optopt, &Option::letter);
     throw Input_Error("unknown option " +
                       (is_letter ? std::string{'-', static_cast<char>(optopt)} : found));
   }
@@ -294,7 +294,7 @@ Options parse_options(int argc, char** argv) {
   }
   if (optind < argc) {
     const std::string found = argv[optind];
-    const bool is_option = std::ranges::count(option_table, found, &Option::name) > 0;
+    const bool is_option = std::ranges::contains(option_table, found, &Option::name);
     throw Input_Error("unexpected argument " + found +
                       (is_option ? ": did you mean --" + found + "?" : ""));
   }

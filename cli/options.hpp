@@ -59,7 +59,7 @@ struct Options {
   bool auto_rejoin = false;              // with --setup
   bool yes = false, unattended = false;  // with --repair
 
-  bool is(std::initializer_list<Mode> modes) const { return std::ranges::count(modes, mode) > 0; }
+  bool is(std::initializer_list<Mode> modes) const { return std::ranges::contains(modes, mode); }
 };
 
 // Parses the command line. Throws Input_Error on wrong usage. Not thread-safe: getopt(3).

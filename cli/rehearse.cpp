@@ -160,7 +160,7 @@ bool needs_follow_fallback(const ops::Host& host, std::vector<Node_Status> nodes
   if (!is_plain_follow(command) && !has_follow_fallback(command)) {
     for (Node_Status& node : nodes) node.conf.lacks_follow_fallback = true;
   }
-  return std::ranges::count(find_needed_fallbacks(nodes), host.name()) > 0;
+  return std::ranges::contains(find_needed_fallbacks(nodes), host.name());
 }
 
 // Returns false for a failure, which has to repeat before it is recorded.

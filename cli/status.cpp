@@ -105,7 +105,7 @@ Table::Cell lag_cell(const Cluster_Node& node) {
 
 Table::Row node_row(const Cluster_Status& cluster, const Site_Status& site,
                     const Cluster_Node& node) {
-  const bool is_old_primary = std::ranges::count(cluster.old_primaries, node.row.name) > 0;
+  const bool is_old_primary = std::ranges::contains(cluster.old_primaries, node.row.name);
   const std::string role = is_old_primary ? "old primary" : node.row.type;
   Table::Cell state = state_cell(node.answered ? std::string(to_string(node.decision.state)) : "");
   // Unknown is the normal state of a witness.
@@ -188,7 +188,7 @@ bool is_forecast_moot(const Cluster_Status& cluster, const Site_Status& site) {
 // Whether a standby that would get a quorum would be promoted, unless that is vetoed.
 bool has_successor(const Site_Failover& failover) {
   return failover.works ? !failover.candidates.empty()
-                        : std::ranges::count(failover.candidates, failover.promotes) > 0;
+                        : std::ranges::contains(failover.candidates, failover.promotes);
 }
 
 // Empty if the cluster is not healthy, or its primary reports no timing.

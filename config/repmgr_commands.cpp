@@ -82,7 +82,7 @@ std::string without_follow_fallback(std::string command) {
 }
 
 bool has_follow_fallback(const std::string& command) {
-  return command.find(follow_preparation) != command.npos && command.ends_with(follow_fallback) &&
+  return command.contains(follow_preparation) && command.ends_with(follow_fallback) &&
          without_shell_comment(command) == command;
 }
 

@@ -143,7 +143,7 @@ Advices find_repairs_for(const Cluster_View& view, const Node_Status& node) {
   add(situations::reattach(view, node));
   for (const Situation situation : by_urgency) add(situation(view));
   // Only its operator knows whether it is meant to be a node, so --status does not advise this.
-  if (std::ranges::count(find_unregistered_replicas(*view.primary), node.row.name) > 0) {
+  if (std::ranges::contains(find_unregistered_replicas(*view.primary), node.row.name)) {
     repairs.emplace_back(Repair::register_node, node, *view.primary,
                          "{node} follows {other}, but has no vote because repmgr.nodes does not "
                          "list it. If it is meant to be a node, register it.");

@@ -34,7 +34,7 @@ bool needs_setup(const Rehearsal& rehearsal) {
 
 bool has_failed_login(const Node_Status& node) {
   return has_failed_rehearsal(node) &&
-         std::ranges::count(node.rehearsal->failures, "node-logins", &Rehearsal_Failure::check) > 0;
+         std::ranges::contains(node.rehearsal->failures, "node-logins", &Rehearsal_Failure::check);
 }
 
 std::string registered_database(const Node_Status& node) {

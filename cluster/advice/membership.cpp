@@ -13,7 +13,7 @@ Advices wrong_row_of(const Cluster_View& view, const Node_Status& node) {
   const auto register_again = [&](std::string_view why) {
     return Advices{{Repair::register_node, node, primary, why}};
   };
-  if (std::ranges::count(primary.elsewhere, node.row.name, &Elsewhere::name) > 0) {
+  if (std::ranges::contains(primary.elsewhere, node.row.name, &Elsewhere::name)) {
     return {Advice(Repair::register_node, node, primary,
                    "Register {node} again: repmgr.nodes has another host for it.")
                 .with_symptom(Symptom::wrong_host)};
@@ -36,7 +36,7 @@ Advices wrong_row_of(const Cluster_View& view, const Node_Status& node) {
         "which would delay a failover.");
   }
   if (!node.is_standby()) return {};
-  if (row->type == "primary" || std::ranges::count(primary.primary_rows, row->name) > 0) {
+  if (row->type == "primary" || std::ranges::contains(primary.primary_rows, row->name)) {
     return register_again("Register {node} again: it is a standby, but is listed as a primary.");
   }
   // repmgrd elects only among the nodes that have the same upstream.
@@ -64,11 +64,11 @@ const Node_Status* find_gone_node(const Cluster_View& view, bool declared_lost) 
   const Node_Status& primary = *view.primary;
   const Node_Status* gone = nullptr;
   for (const Node_Status& node : view.all) {
-    const bool is_lost = std::ranges::count(primary.lost, node.row.name) > 0;
+    const bool is_lost = std::ranges::contains(primary.lost, node.row.name);
     if (node.answered || is_lost != declared_lost) continue;
     if (is_reached(view.all, node)) continue;
     // repmgr does not unregister a node that is the upstream of another.
-    if (!gone || std::ranges::count(primary.nodes, gone->row.id, &Node::upstream) > 0) gone = &node;
+    if (!gone || std::ranges::contains(primary.nodes, gone->row.id, &Node::upstream)) gone = &node;
   }
   return gone;
 }

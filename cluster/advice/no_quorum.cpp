@@ -34,7 +34,7 @@ Advices forget_vanished_timeline(const Cluster_View& view, const Node_Status& vo
                                  const Node_Status& writer) {
   const bool none_is_newer = std::ranges::all_of(view.all, [&](const Node_Status& node) {
     return node.is_up() ? timeline_of(node) <= timeline_of(writer)
-                        : std::ranges::count(writer.lost, node.row.name) > 0;
+                        : std::ranges::contains(writer.lost, node.row.name);
   });
   if (!none_is_newer) return {};
   return {{Repair::forget_timeline, voter, writer,
@@ -96,7 +96,7 @@ Advices win_quorum(const Cluster_View& view, const Node_Status& writer) {
     if (!voter->answered) silent.push_back(voter->row.name);
     const Node_Status* named = view.find(voter->primary);
     const bool names_newer = writer.reigned() && named && !named->answered &&
-                             std::ranges::count(writer.lost, named->row.name) == 0;
+                             !std::ranges::contains(writer.lost, named->row.name);
     if (names_newer) newer = named;
     // A witness that knows of a newer primary must not be registered with this one.
     if (voter->is_witness() && (names_newer || knows_newer_timeline(*missing))) continue;
@@ -275,7 +275,7 @@ Advices no_quorum(const Cluster_View& view) {
   if (view.primary || view.writers.size() != 1) return {};
   const Node_Status& writer = *view.writers.front();
   Advices advices = keep_or_replace(view, writer);
-  if (std::ranges::count(advices, Repair::forget_timeline, &Advice::repair) > 0) return advices;
+  if (std::ranges::contains(advices, Repair::forget_timeline, &Advice::repair)) return advices;
   return or_else(advices, "Only if no other node was the primary after {other}",
                  overrule_refusal(view, writer));
 }

@@ -30,7 +30,7 @@ constexpr std::string_view add_time_limits =
     "On each node, the primary first, add `keepalives_idle=1 keepalives_interval=1 "
     "tcp_user_timeout=3000` to conninfo in repmgr.conf, and run `primgr --repair restart-repmgrd` "
     "and `primgr --repair register` as root.";
-static_assert(add_time_limits.find(conninfo_timeouts) != std::string_view::npos);
+static_assert(add_time_limits.contains(conninfo_timeouts));
 
 // After a long restart of a primary, its repmgrd occasionally reconnects without registering. In
 // the server, that looks like a repmgrd that has stopped during the restart.

@@ -25,8 +25,7 @@ bool accepts_count(Targets targets, std::size_t count) {
 }
 
 bool is_plain_conf_path(std::string_view path) {
-  return path.ends_with(".conf") && is_word(path, "_-./") &&
-         path.find("..") == std::string_view::npos;
+  return path.ends_with(".conf") && is_word(path, "_-./") && !path.contains("..");
 }
 
 }  // namespace

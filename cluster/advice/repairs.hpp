@@ -167,7 +167,7 @@ constexpr bool consults_servers(Repair repair) {
                                Repair::restart,         Repair::promote,
                                Repair::register_node,   Repair::unregister_node,
                                Repair::unpause_repmgrd, Repair::raise_limits};
-  return makes_standby(repair) || std::ranges::count(others, repair) > 0;
+  return makes_standby(repair) || std::ranges::contains(others, repair);
 }
 
 // Null for Repair::wait and Repair::by_hand, or if there is no such name.

@@ -171,7 +171,7 @@ Advices two_primaries(const Cluster_View& view) {
   }
   const auto declared_other_lost = std::ranges::find_if(primaries, [&](const Node_Status* node) {
     return std::ranges::any_of(primaries, [&](const Node_Status* other) {
-      return std::ranges::count(node->lost, other->row.name) > 0;
+      return std::ranges::contains(node->lost, other->row.name);
     });
   });
   const Node_Status* keep = declared_other_lost == primaries.end() ? writer_to_keep(view, primaries)

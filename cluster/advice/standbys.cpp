@@ -102,14 +102,14 @@ Advices replace_recycled_wal(const Cluster_View& view, const Node_Status& standb
 Advices restore_streaming(const Cluster_View& view, const Node_Status& standby,
                           const Node_Status& writer) {
   if (!standby.lag.streaming &&
-      std::ranges::count(standby.unanswered, writer.row.name, &Missing_Vote::name) > 0) {
+      std::ranges::contains(standby.unanswered, writer.row.name, &Missing_Vote::name)) {
     return or_else({Advice(Repair::by_hand, standby, writer,
                            "{node} does not reach {other}: repair the network between them.")
                         .with_symptom(Symptom::does_not_reach_primary)},
                    "If only port 5999 is closed", {follow(standby, writer)});
   }
   const std::string& slot = standby.notes.slot;
-  if (!slot.empty() && writer.notes.slots && std::ranges::count(*writer.notes.slots, slot) == 0) {
+  if (!slot.empty() && writer.notes.slots && !std::ranges::contains(*writer.notes.slots, slot)) {
     return {Advice(Repair::follow, standby, writer,
                    "{other} lacks the replication slot that primary_slot_name on {node} names.")
                 .with_symptom(Symptom::lacks_slot)};
@@ -263,7 +263,7 @@ Advices win_vote(const Cluster_View& view, const Node_Status& voter, const Node_
   }
   if (voter.server != Server::stopped) return {};
   Advices back = bring_back(view, voter, writer);
-  if (std::ranges::count(writer.replication.standbys, "backup", &Attached_Standby::state) == 0) {
+  if (!std::ranges::contains(writer.replication.standbys, "backup", &Attached_Standby::state)) {
     return back;
   }
   // primgr sees neither whom the backup is for, nor how far it has come.

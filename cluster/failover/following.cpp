@@ -75,7 +75,7 @@ bool is_counted_in(const Failover_Votes& votes, const std::vector<Node_Status>& 
                    const Node_Status& node, const Node_Status& winner) {
   return (node.is_standby() || node.is_witness()) && node.row.id != winner.row.id &&
          !names_equal(node.row.name, winner.primary) && have_same_voters(nodes, winner, node) &&
-         std::ranges::count(votes.missing, node.row.name, &Missing_Vote::name) == 0;
+         !std::ranges::contains(votes.missing, node.row.name, &Missing_Vote::name);
 }
 
 // Those of the voters that the winner's daemon has counted.

@@ -98,7 +98,7 @@ Repmgrd_Times deciding_times(const std::vector<Node_Status>& nodes,
     times.notification_timeout = std::min(times.notification_timeout, other.notification_timeout);
     for (const std::string& name : other.commands) {
       const bool is_run = name != "promote_command" && name != "service_promote_command";
-      if (is_run && !std::ranges::count(times.commands, name)) times.commands.push_back(name);
+      if (is_run && !std::ranges::contains(times.commands, name)) times.commands.push_back(name);
     }
   }
   const std::optional<Failover_Votes> votes = foresee_quorum(nodes, chosen);
@@ -160,7 +160,7 @@ struct Electorate {
   bool is_known = false, is_automatic = false;  // on some standby
 
   bool lacks_repmgrd(const Node_Status& node) const {
-    return std::ranges::count(stopped, node.row.name) > 0;
+    return std::ranges::contains(stopped, node.row.name);
   }
 };
 

@@ -29,7 +29,7 @@ const Standby_Wal* find_winner(const Wal_Account& account,
   const Standby_Wal* winner = nullptr;
   for (const Standby_Wal& standby : account.standbys) {
     if (standby.priority <= 0 || standby.is_cascading) continue;
-    if (std::ranges::count(running, standby.name) == 0) continue;
+    if (!std::ranges::contains(running, standby.name)) continue;
     if (!winner || rank(standby) > rank(*winner)) winner = &standby;
   }
   return winner;

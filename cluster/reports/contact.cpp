@@ -6,7 +6,7 @@ namespace primgr {
 
 bool reaches(const Node_Status& node, const Node_Status& other) {
   return node.is_up() &&
-         std::ranges::count(node.unanswered, other.row.name, &Missing_Vote::name) == 0;
+         !std::ranges::contains(node.unanswered, other.row.name, &Missing_Vote::name);
 }
 
 bool is_reached(const std::vector<Node_Status>& nodes, const Node_Status& other) {

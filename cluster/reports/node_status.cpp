@@ -13,7 +13,7 @@ namespace {
 bool is_primary_in_sight(const Node_Status& node) {
   // A WAL receiver notices a lost host only after wal_receiver_timeout.
   const bool is_silent = (node.primary_position && node.primary_position->age > 10s) ||
-                         std::ranges::count(node.unanswered, node.primary, &Missing_Vote::name) > 0;
+                         std::ranges::contains(node.unanswered, node.primary, &Missing_Vote::name);
   return !is_silent && (node.is_witness() ? node.primary_ages.has_value() : node.lag.streaming);
 }
 

@@ -35,7 +35,7 @@ void limit_size(Rehearsal& rehearsal) {
 bool Rehearsal::stops_failover() const {
   constexpr std::string_view of_restart[] = {"database-login", "hba-syntax", "server-start"};
   return std::ranges::any_of(failures, [&](const Rehearsal_Failure& failure) {
-    return std::ranges::count(of_restart, failure.check) == 0;
+    return !std::ranges::contains(of_restart, failure.check);
   });
 }
 

@@ -143,9 +143,9 @@ const Node_Status* find_successor(const Cluster_View& view, const Outlook& outlo
   if (!view.promotion.by.empty()) return view.find(view.promotion.by);
   const Node_Status* best = view.best_standby();
   const std::vector<std::string>& able = outlook.candidates;
-  if (!best || std::ranges::count(able, best->row.name) > 0) return best;
+  if (!best || std::ranges::contains(able, best->row.name)) return best;
   const auto other = std::ranges::find_if(view.standbys, [&](const Node_Status* standby) {
-    return std::ranges::count(able, standby->row.name) > 0;
+    return std::ranges::contains(able, standby->row.name);
   });
   return other == view.standbys.end() ? best : *other;
 }

@@ -22,7 +22,7 @@ std::vector<Node_Status> Cluster_Status::diagnosed_nodes() const {
     Node_Status& node = all.emplace_back(*member);
     const std::string& name = node.row.name;
     node.is_claimant =
-        !node.answered && (name == real_primary || std::ranges::count(claimants, name) > 0);
+        !node.answered && (name == real_primary || std::ranges::contains(claimants, name));
     if (name == from) own_rows = node.nodes;
   }
   if (all.empty()) return all;

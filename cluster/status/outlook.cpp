@@ -212,7 +212,7 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
   for (const Node_Status& member : nodes) {
     const std::optional<Failover_Votes> promoted = foresee_quorum(nodes, member);
     const bool is_lost = std::ranges::any_of(nodes, [&](const Node_Status& other) {
-      return std::ranges::count(other.lost, member.row.name) > 0;
+      return std::ranges::contains(other.lost, member.row.name);
     });
     if (!member.answered && !is_lost) silent.push_back(member.row.name);
     if (member.is_primary() && member.votes.of > 0) now = count_available_votes(nodes, member);
@@ -237,7 +237,7 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
   const auto& candidates = outlook.candidates;
   const bool is_ruled_out =
       by_repmgrd && !candidates.empty() &&
-      (promotion.obstacle || std::ranges::count(candidates, promotion.by) == 0);
+      (promotion.obstacle || !std::ranges::contains(candidates, promotion.by));
   std::string doubt = primary ? find_failover_doubt(nodes, *primary) : "";
   if (doubt.empty() && by_repmgrd) doubt = find_election_doubt(nodes);
   outlook.is_in_doubt = !is_ruled_out && !candidates.empty() && !doubt.empty();

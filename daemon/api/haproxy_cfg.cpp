@@ -49,7 +49,7 @@ std::string replaced(std::string_view text, const Replacements& replacements) {
 
 bool is_plain(char c) {
   return (c >= '0' && c <= '9') || (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
-         std::string_view("-._:").find(c) != std::string_view::npos;
+         std::string_view("-._:").contains(c);
 }
 
 // HAProxy's name for each node: that of the node, with _ for each character that HAProxy does not
@@ -113,7 +113,7 @@ std::map<std::string, std::string> addresses_of(const std::set<std::string>& hos
     for (const std::string& address : resolve(host, std::max<Time>(left, Time::zero()))) {
       const bool is_own = address != host && (address.starts_with("127.") || address == "::1");
       if (is_own) own.push_back(host);
-      if (!is_own && address.find('%') == address.npos) known.emplace(host, address);
+      if (!is_own && !address.contains('%')) known.emplace(host, address);
     }
   }
   const std::string towards = known.empty() ? "" : address_towards(known.begin()->second);
@@ -306,7 +306,7 @@ Replacements generated_binds(const std::string& bind) {
   };
   Replacements binds = {{"bind 127.0.0.1:5000", lines("5000")},
                         {"bind 127.0.0.1:5001", lines("5001")}};
-  if (bind.find(':') != std::string::npos) binds.emplace_back("bind :::", "#bind :::");
+  if (bind.contains(':')) binds.emplace_back("bind :::", "#bind :::");
   return binds;
 }
 
@@ -336,7 +336,7 @@ std::vector<std::string> addition_commands(const std::string& server, const std:
 std::optional<std::string> parse_bind_address(const std::string& text) {
   if (text == "*" || text == "0.0.0.0") return "*";
   if (!is_host(text)) return std::nullopt;
-  const int family = text.find(':') == std::string::npos ? AF_INET : AF_INET6;
+  const int family = !text.contains(':') ? AF_INET : AF_INET6;
   in6_addr address{};  // has room for either family
   if (inet_pton(family, text.c_str(), &address) != 1) return std::nullopt;
   if (family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&address)) return std::nullopt;

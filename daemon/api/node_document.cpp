@@ -79,7 +79,7 @@ bool has_plain_conninfo(const std::string& path, const Repmgr_Conf& conf) {
   for (const std::string& each : split(read_file(path), '\n')) {
     if (trimmed(each).starts_with("conninfo")) line = each;
   }
-  const auto has = [&](std::string_view text) { return line.find(text) != std::string::npos; };
+  const auto has = [&](std::string_view text) { return line.contains(text); };
   const bool is_quoted = line.starts_with("conninfo") && has("'" + conf.conninfo + "'");
   const bool is_uri = conf.conninfo.starts_with("postgres");
   return is_quoted && !is_uri &&

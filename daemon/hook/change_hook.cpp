@@ -75,8 +75,8 @@ int start(const std::string& path, const Told& told, int output, pid_t& pid) {
   arguments.pop_back();  // the conninfo
   for (char** variable = environ; variable && *variable; ++variable) {
     const std::string name(*variable, strcspn(*variable, "="));
-    if (std::ranges::count(told, name, &Told::value_type::first) == 0 &&
-        std::ranges::count(not_inherited, name) == 0) {
+    if (!std::ranges::contains(told, name, &Told::value_type::first) &&
+        !std::ranges::contains(not_inherited, name)) {
       environment.emplace_back(*variable);
     }
   }

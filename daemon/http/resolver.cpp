@@ -37,7 +37,7 @@ Resolve make_resolver() {
   return [known = Look_Ups<std::vector<std::string>>()](const std::string& host,
                                                         Time timeout) mutable {
     in6_addr address{};
-    const bool has_zone = host.find(':') != host.npos && host.find('%') != host.npos;  // of IPv6
+    const bool has_zone = host.contains(':') && host.contains('%');  // of IPv6
     if (has_zone || inet_pton(AF_INET, host.c_str(), &address) == 1 ||
         inet_pton(AF_INET6, host.c_str(), &address) == 1) {
       return std::vector{host};

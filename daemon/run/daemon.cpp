@@ -174,7 +174,7 @@ bool listen(Http_Server& server, const Address& address) {
     fcntl(given.get(), F_SETFD, FD_CLOEXEC);
     if (name == own_name) {
       server.use(std::move(given));
-    } else if (name.find(' ') != name.npos) {
+    } else if (name.contains(' ')) {
       notify_systemd("FDSTOREREMOVE=1\nFDNAME=" + name);
     } else if (!of_unit && port_of(given) == address.port) {
       of_unit = std::move(given);

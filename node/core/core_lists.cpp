@@ -274,7 +274,7 @@ void Core_Step::want(int from, const lists::Scope& scope) {
     const bool has_nodes = !members_of(core_.nodes, of.site).empty();
     return (has_nodes && of.system == core_.scope.system) || find_part(core_.parts, of);
   };
-  if (!std::ranges::count(wanted, held)) {
+  if (!std::ranges::contains(wanted, held)) {
     wanted.push_back(held);
     // The first one may be under way, see take_lists().
     std::stable_partition(wanted.begin() + 1, wanted.end(), is_known);

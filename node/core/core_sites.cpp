@@ -32,7 +32,7 @@ std::vector<std::pair<lists::Scope, lists::Members>> listed_elsewhere(const Core
   for (const lists::Participant& part : core.parts) {
     if (!is_voter_elsewhere(core, part)) continue;
     for (const lists::List* list : {&part.held.current, &part.held.pending}) {
-      if (std::ranges::count(counted, list->members, &lists::List::members)) continue;
+      if (std::ranges::contains(counted, list->members, &lists::List::members)) continue;
       if (lists::has(list->members, part.id)) found.emplace_back(part.held.scope, list->members);
     }
   }
@@ -46,7 +46,7 @@ void Core_Step::watch_sites() {
       core_.scope.site && core_.names_itself() && core_.state_at(now_) == State::primary;
   for (const Node& node : makes_lists ? core_.nodes : Voter_List()) {
     const lists::Scope scope{node.site, core_.scope.system};
-    if (scope == core_.scope || std::ranges::count(sites, scope, &Core::Site::scope)) continue;
+    if (scope == core_.scope || std::ranges::contains(sites, scope, &Core::Site::scope)) continue;
     sites.push_back({scope, electorate(core_.nodes, node.site), {}});
   }
   for (const lists::Participant& part : core_.parts) {
@@ -56,7 +56,7 @@ void Core_Step::watch_sites() {
     sites.push_back({scope, wished_voters(), {}});
   }
   for (Core::Site& known : core_.sites) {
-    if (!std::ranges::count(sites, known.scope, &Core::Site::scope)) end_site(known);
+    if (!std::ranges::contains(sites, known.scope, &Core::Site::scope)) end_site(known);
   }
   for (Core::Site& site : sites) {
     const auto known = std::ranges::find(core_.sites, site.scope, &Core::Site::scope);

@@ -324,20 +324,20 @@ void Journal::settled_lists(const Core& core, Now now) {
                         (member.state() == State::primary
                              ? ": two nodes accept writes (split brain). Stop one of them"
                              : ""));
-    if (!std::ranges::count(logged_answering_lost_, answering.back())) {
+    if (!std::ranges::contains(logged_answering_lost_, answering.back())) {
       made.emplace_back(Log_Level::error, answering.back());
     }
   }
   std::vector<std::string> primaries = other_primaries(core, now);
   for (const std::string& name : primaries) {
-    if (std::ranges::count(logged_other_primaries_, name)) continue;
+    if (std::ranges::contains(logged_other_primaries_, name)) continue;
     made.emplace_back(
         Log_Level::error,
         name +
             " is Primary too: two nodes of one site accept writes (split brain). Stop one of them");
   }
   for (const std::string& name : logged_other_primaries_) {
-    if (std::ranges::count(primaries, name)) continue;
+    if (std::ranges::contains(primaries, name)) continue;
     made.emplace_back(
         Log_Level::error,
         (state_ == State::primary ? name + " no longer reports the state Primary"
@@ -505,7 +505,7 @@ Report Journal::report(const Core& core, Now at) const {
       report.votes_for_unreachable = node.name;
     const std::string& host = member.address.host;
     const std::vector<Node_Host> hosts = hosts_of(node);
-    const bool listed = node.host == host || std::ranges::count(hosts, host, &Node_Host::name);
+    const bool listed = node.host == host || std::ranges::contains(hosts, host, &Node_Host::name);
     if (member.reported && !listed) report.elsewhere.push_back({node.name, host, node.host});
   }
   report.last_vote = last_vote_of(core);

@@ -45,7 +45,7 @@ std::string quoted_value(const std::string& value) {
 // nothing in `text` looks like a secret.
 std::string describe_conninfo_error(const std::string& text, std::string_view message) {
   constexpr std::string_view option = "invalid connection option \"";
-  const auto has = [&](const char* part) { return text.find(part) != std::string::npos; };
+  const auto has = [&](const char* part) { return text.contains(part); };
   const bool may_hold_secret = has("pass") || has("scram") || has("secret") || has(":") || has("@");
   if (message.starts_with(option) && !may_hold_secret) {
     const std::string keyword = split(message, '"')[1];
@@ -89,7 +89,7 @@ Conninfo_Values connection_values(const std::string& conninfo, std::string& erro
   const std::unique_ptr<PGconn, decltype(&PQfinish)> connection(
       PQconnectStartParams(keywords, given, 1), PQfinish);
   error = connection ? one_line(PQerrorMessage(connection.get())) : "out of memory";
-  if (error.find(last) == error.npos) return {};
+  if (!error.contains(last)) return {};
   error.clear();
   return values_of({PQconninfo(connection.get()), PQconninfoFree});
 }
@@ -103,7 +103,7 @@ Node conninfo_host(const std::string& conninfo) {
   const std::string given = values["host"];
   // No host name contains an @. It comes from a password that was not escaped in a URL, and the
   // result is shown to other hosts.
-  std::vector<std::string> names = split(given.find('@') == given.npos ? given : "", ',');
+  std::vector<std::string> names = split(!given.contains('@') ? given : "", ',');
   std::vector<std::string> addresses = split(values["hostaddr"], ',');
   names.resize(std::max(names.size(), addresses.size()));
   addresses.resize(names.size());
@@ -184,7 +184,7 @@ std::string parse_conninfo(const std::string& text) {
     if (keyword == "port" && value.find_first_not_of("0123456789,") != value.npos) {
       throw Input_Error("its port is not a number: is the part from user to host complete?");
     }
-    if (value.find("://") != value.npos) {
+    if (value.contains("://")) {
       throw Input_Error("its " + std::string(keyword) +
                         " is a URL: give the URL alone, without keyword=");
     }

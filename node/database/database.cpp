@@ -168,7 +168,7 @@ std::string resolve_hosts(const Resolve& resolve, Time budget, Conninfo_Values& 
 bool is_refusal(const std::set<std::string>& sqlstates) {
   return !sqlstates.empty() && std::ranges::none_of(sqlstates, [](const std::string& sqlstate) {
     constexpr std::string_view others = "08 57 58 F0 XX";
-    return others.find(sqlstate.substr(0, 2)) != others.npos;
+    return others.contains(sqlstate.substr(0, 2));
   });
 }
 
@@ -198,7 +198,7 @@ std::set<std::string> Database::take_sqlstates(std::string& message) {
   std::string plain;
   for (std::string& line : split(message, '\n')) {
     if (line.starts_with("LOCATION:  ")) {
-      if (line.find(knows_no_role) != line.npos) states.insert(knows_no_role);
+      if (line.contains(knows_no_role)) states.insert(knows_no_role);
       continue;
     }
     const auto at = line.find(":  ");
@@ -523,7 +523,7 @@ void Database::connection_lost(Exchange& exchange) {
                  Cause::login};
   }
   // PgBouncer refuses the options of the session, unless it is configured to ignore them.
-  if (problem.find("unsupported startup parameter") != problem.npos) {
+  if (problem.contains("unsupported startup parameter")) {
     problem += std::string(": ") + pooled;
   }
   // libpq gives no message if socket(2) fails.
@@ -548,8 +548,7 @@ void Database::connection_lost(Exchange& exchange) {
     // libpq has closed the socket if the server has: one that is stopping does so without a word. A
     // TLS alert is one, such as for a certificate that has expired. 57P03: the server is starting
     // up or shutting down.
-    const bool closed =
-        PQsocket(exchange.connection) < 0 && message.find(" alert ") == message.npos;
+    const bool closed = PQsocket(exchange.connection) < 0 && !message.contains(" alert ");
     exchange.gone = !was_open && problem.cause() != Cause::other_socket &&
                     (!exchange.contacted || closed || sqlstates.contains("57P03"));
     exchange.connect_error = problem;

@@ -21,8 +21,7 @@ bool libpq_has_keyword(const char* keyword) {
 
 bool wants_password(const PGconn* connection) {
   return PQconnectionNeedsPassword(connection) ||
-         std::string_view(PQerrorMessage(connection)).find("authentication method requirement") !=
-             std::string_view::npos;
+         std::string_view(PQerrorMessage(connection)).contains("authentication method requirement");
 }
 
 #ifdef LIBPQ_HAS_ASYNC_CANCEL

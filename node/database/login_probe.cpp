@@ -16,7 +16,7 @@ constexpr Time look_up_limit = 100ms;  // of the host name, which blocks the ref
 // meets. The others may concern only primgr's role or database, and so may a limit on connections.
 bool is_error_of_server(const std::string& sqlstate) {
   constexpr std::string_view classes[] = {"53", "58", "F0", "XX"};
-  return sqlstate != "53300" && std::ranges::count(classes, sqlstate.substr(0, 2)) > 0;
+  return sqlstate != "53300" && std::ranges::contains(classes, sqlstate.substr(0, 2));
 }
 
 }  // namespace

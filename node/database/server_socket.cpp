@@ -74,7 +74,7 @@ bool is_bound(const std::string& path) {
 std::string find_server_port(const std::string& directory, const std::string& expected_port,
                              const std::string& data_directory) {
   const std::vector<int> ports = numbered_entries(directory, socket_prefix);
-  if (ports.empty() || std::ranges::count(ports, whole_number(expected_port).value_or(0)) > 0) {
+  if (ports.empty() || std::ranges::contains(ports, whole_number(expected_port).value_or(0))) {
     return {};
   }
   // The processes come first, so that other clusters get no connections while this one is down.

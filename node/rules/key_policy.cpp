@@ -31,7 +31,7 @@ Key_Policy with_keys(const Key_Policy& policy, std::vector<std::string> keys) {
   // A node that has been away for several rotations has only the oldest of them.
   std::vector<std::string> former;
   for (const std::string& key : accepted) {
-    if (std::ranges::count(keys, key) == 0) former.push_back(key);
+    if (!std::ranges::contains(keys, key)) former.push_back(key);
   }
   const auto kept = static_cast<std::ptrdiff_t>(std::min(former.size(), most_former_keys));
   keys.insert(keys.end(), former.end() - kept, former.end());

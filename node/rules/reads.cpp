@@ -264,7 +264,7 @@ bool has_fallen_behind(const Lag& lag, std::optional<Time> max_delay, Time recen
 // ---- whether it is synchronous ------------------------------------------------------------------
 
 bool is_sync_state(std::string_view word) {
-  return std::ranges::count(sync_states, word) > 0;
+  return std::ranges::contains(sync_states, word);
 }
 
 Sync_Report find_standby(const Replication& replication, std::string_view name, Time now) {

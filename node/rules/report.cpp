@@ -28,7 +28,7 @@ void add_primary_problems(const Report& report, Problems& problems) {
       problems.push_back(name + " also reports the state Primary");
   }
   for (const std::string& name : report.other_primaries) {
-    if (std::ranges::count(report.claimants, name)) continue;
+    if (std::ranges::contains(report.claimants, name)) continue;
     problems.push_back(name + " also reports the state Primary");
   }
 }
@@ -84,7 +84,7 @@ std::string describe_checks(const std::vector<std::vector<Voter>>& lists) {
       if (check.empty()) continue;
       auto same = std::ranges::find(checks, check, [](const auto& c) { return c.first; });
       if (same == checks.end()) same = checks.insert(same, {check, {}});
-      if (!std::ranges::count(same->second, voter.name)) same->second.push_back(voter.name);
+      if (!std::ranges::contains(same->second, voter.name)) same->second.push_back(voter.name);
     }
   }
   std::string text;
@@ -96,7 +96,7 @@ std::string describe_checks(const std::vector<std::vector<Voter>>& lists) {
 
 bool is_vote_only_late(const Report& primary, const Voter& voter) {
   return !voter.counts && voter.why.cause() == Cause::timed_out && voter.age &&
-         std::ranges::count(primary.unanswered, voter.name, &Missing_Vote::name) == 0;
+         !std::ranges::contains(primary.unanswered, voter.name, &Missing_Vote::name);
 }
 
 std::string describe_missing_votes(const Report& primary) {

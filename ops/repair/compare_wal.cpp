@@ -110,7 +110,7 @@ Wal_Comparison compare_wal(const Repair_Context& context, const Wal_Segments& se
   Wal_Comparison wal;
   const Strings own = names_on(evidence.self);
   for (const Wal_Segment& segment : segments) {
-    if (std::ranges::count(own, segment.name) == 0) continue;
+    if (!std::ranges::contains(own, segment.name)) continue;
     const std::string path = host.postgres.data_directory + "/pg_wal/" + segment.name;
     add_digest(part, host.digest(host.postgres.owner, path, part.length).sums, wal.own);
   }
@@ -120,7 +120,7 @@ Wal_Comparison compare_wal(const Repair_Context& context, const Wal_Segments& se
   for (const std::string& name : theirs) {
     if (!wal.is_same()) add_digest_on_server(host, login, part, name, wal.theirs);
   }
-  wal.may_be_own_copy = wal.theirs.empty() && std::ranges::count(own, theirs.front()) > 0;
+  wal.may_be_own_copy = wal.theirs.empty() && std::ranges::contains(own, theirs.front());
   complete_from_archive(theirs, wal.theirs);
 
   if (!ends_segment || wal.is_same() || wal.is_different()) return wal;

@@ -30,7 +30,7 @@ Strings read_keys_of_other_servers(const Host& host) {
   for (const Query_Result& result : host.queries(queries, inspection_limit)) {
     for (const Strings& row : result.rows) {
       const std::string& key = row.at(0);
-      if (key.size() >= shortest_key && std::ranges::count(keys, key) == 0) keys.push_back(key);
+      if (key.size() >= shortest_key && !std::ranges::contains(keys, key)) keys.push_back(key);
     }
   }
   return keys;

@@ -15,8 +15,8 @@ namespace {
 bool is_controlled_by_unit(const Host& host) {
   const Unit& unit = host.postgres.unit;
   const std::string command = host.repmgr.conf.value("service_start_command");
-  const bool is_equivalent = command.empty() || command.find(unit.name) != std::string::npos ||
-                             command.find("pg_ctlcluster") != std::string::npos;
+  const bool is_equivalent =
+      command.empty() || command.contains(unit.name) || command.contains("pg_ctlcluster");
   return host.is_root && unit.exists && is_equivalent;
 }
 

@@ -78,7 +78,7 @@ void check_unattended_upgrades(const Host& host, Plan& plan) {
     return matches_beginning(pattern, package);
   };
   if (std::ranges::any_of(read_values("Unattended-Upgrade::Package-Blacklist"), holds_back)) return;
-  if (std::ranges::count(ask_apt(host, {"apt-mark", "showhold"}, plan), package) > 0) return;
+  if (std::ranges::contains(ask_apt(host, {"apt-mark", "showhold"}, plan), package)) return;
   plan.note("unattended-upgrades" + std::string(consequence) +
             "`Unattended-Upgrade::Package-Blacklist { \"postgresql-\"; };` to "
             "/etc/apt/apt.conf.d/51postgresql.");

@@ -20,8 +20,7 @@ std::string print_changes_by_hand(Plan plan) {
     if (std::holds_alternative<Wait_For_Repmgrd>(action.operation)) continue;
     text += "  " + print_action(action, ++number, host.name());
   }
-  if (text.find(secret_mask) != text.npos)
-    text += "  Keep your own values in place of the stars.\n";
+  if (text.contains(secret_mask)) text += "  Keep your own values in place of the stars.\n";
   return text;
 }
 

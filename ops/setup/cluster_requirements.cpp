@@ -265,7 +265,7 @@ void compare_logical_slots(const Inputs& inputs, Plan& plan) {
 // node, because --setup on its standbys sets them, too.
 bool seems_set_up(const Inputs& inputs, const Registered_Node& node) {
   const bool is_upstream =
-      std::ranges::count(inputs.database().nodes, node.id, &Registered_Node::upstream) > 0;
+      std::ranges::contains(inputs.database().nodes, node.id, &Registered_Node::upstream);
   const std::optional<Server_Probe>& server = server_of(inputs, node);
   return has_time_limits(inputs, node) && !(is_upstream && server && !server->has_daemon);
 }

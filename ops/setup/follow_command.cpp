@@ -23,7 +23,7 @@ std::string read_follow_script(const Host& host, const std::string& command) {
     if (word == "repmgr" && !is_user) break;
     if (!word.starts_with('/') || word == host.repmgr.conf_path) continue;
     const std::string file = host.file(host.postgres.owner, word).text.value_or("");
-    if (file.find('\0') == file.npos) {
+    if (!file.contains('\0')) {
       for (const std::string& line : split(file, '\n')) text += without_shell_comment(line) + "\n";
     }
     if (word.ends_with("/repmgr")) break;
@@ -32,15 +32,14 @@ std::string read_follow_script(const Host& host, const std::string& command) {
 }
 
 bool assigns_password(const std::string& text) {
-  return text.find("PGPASSWORD=") != text.npos || text.find("PGPASSFILE=") != text.npos;
+  return text.contains("PGPASSWORD=") || text.contains("PGPASSFILE=");
 }
 
 }  // namespace
 
 bool has_fallback_in_script(const Host& host, const std::string& command) {
   const std::string text = read_follow_script(host, command);
-  return text.find(" --prepare-follow ") != text.npos &&
-         text.find(" --repair follow --unattended") != text.npos;
+  return text.contains(" --prepare-follow ") && text.contains(" --repair follow --unattended");
 }
 
 std::optional<Environment> find_follow_variables(const Host& host) {
@@ -59,7 +58,7 @@ std::optional<Environment> find_follow_variables(const Host& host) {
     if (has_program || !name.starts_with("PG")) continue;
     const std::string value = word.substr(name.size() + 1);
     // Whether the shell expands a tilde depends on quotes, which are gone here.
-    if (value.starts_with('~') || value.find(":~") != value.npos) return std::nullopt;
+    if (value.starts_with('~') || value.contains(":~")) return std::nullopt;
     variables[name] = value;
   }
   return variables;

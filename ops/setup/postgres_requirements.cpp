@@ -49,7 +49,7 @@ void compare_rewind_config(const Inputs& inputs, Plan& plan) {
   if (present.exists && !is_ours) return;
   // A server that repmgr starts with a bare pg_ctl has come to depend on that file.
   const std::string start = inputs.host.repmgr.conf.value("service_start_command");
-  if (present.exists && start.find("pg_ctl ") != start.npos) return;
+  if (present.exists && start.contains("pg_ctl ")) return;
   plan.add(Action{"Write a postgresql.conf for pg_rewind into the data directory", postgres.owner,
                   Write_File{path, header + include +
                                        "hba_file = '/postgresql.conf-is-only-for-pg_rewind'\n"}});
@@ -311,7 +311,7 @@ void compare_repmgr_library(const Inputs& inputs, Plan& plan) {
                          (inputs.is_witness() && inputs.has_automatic_failover);
   if (!is_needed) return plan.skip("failover is not automatic");
   const bool is_reported =
-      std::ranges::count(plan.tasks(), "restart-settings", &Task::requirement) > 0;
+      std::ranges::contains(plan.tasks(), "restart-settings", &Task::requirement);
   const auto next = inputs.probes.next_settings.find("shared_preload_libraries");
   if (!inputs.database().preloads_repmgr()) {
     if (is_reported) return;

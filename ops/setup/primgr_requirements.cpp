@@ -59,7 +59,7 @@ void check_names_for_systemd(const Host& host) {
                    Syntax::primgr, "listen")
           .has_value();
   if (!agent.instance.empty() && !sets_listen &&
-      std::ranges::count(agent.other_units, primgr_name)) {
+      std::ranges::contains(agent.other_units, primgr_name)) {
     throw Input_Error(agent.config_path +
                       ": primgr.service already has the default port: set listen to another one");
   }
@@ -160,7 +160,7 @@ bool has_unit_from_before_package(const Host& host) {
   const Agent& agent = host.agent;
   const std::string present = host.file({}, unit_path(agent)).text.value_or("");
   return agent.is_packaged && agent.program != copied_program &&
-         present.find(std::string("\nExecStart=") + copied_program) != present.npos;
+         present.contains(std::string("\nExecStart=") + copied_program);
 }
 
 // Returns whether the unit that was there before the package is removed.

@@ -34,7 +34,7 @@ bool is_known_program(const std::string& path) {
 }
 
 bool has_word(const Strings& words, const std::string& word) {
-  return std::ranges::count(words, word) > 0;
+  return std::ranges::contains(words, word);
 }
 
 // The path of the program that the owner would run; empty: there is none that it may run.
@@ -124,8 +124,8 @@ Judgement judge_simple_command(const Host& host, Strings words) {
                                                  "exec", "exit",   "export", "for",   "if",
                                                  "set",  "source", "umask",  "until", "while"};
   if (harmless.contains(words[0])) return {};
-  const bool is_relative = words[0].find('/') != words[0].npos && !words[0].starts_with('/');
-  const bool is_assignment = words[0].find('=') != words[0].npos;
+  const bool is_relative = words[0].contains('/') && !words[0].starts_with('/');
+  const bool is_assignment = words[0].contains('=');
   if (of_shell.contains(words[0]) || is_relative || is_assignment)
     return {Verdict::unknown, needs_shell};
   const std::string program = find_owners_program(host, words[0]);
@@ -181,7 +181,7 @@ bool is_other_version(const Host& host, const std::string& path) {
 Command_Probe probe_command(const Host& host, const std::string& key, const std::string& command) {
   const std::string line = without_own_alternative(command);
   const auto commands = split_commands(line);
-  if (!commands || line.find("||") != line.npos) return {key, Verdict::unknown, needs_shell};
+  if (!commands || line.contains("||")) return {key, Verdict::unknown, needs_shell};
   Command_Probe probe{key};
   if (!has_only_plain_words(line))
     probe = {key, Verdict::unknown, "has a redirection or other syntax that only a shell can try"};

@@ -65,7 +65,7 @@ void add_failures(const Requirement& requirement, const Inputs& inputs, bool wit
     rehearsal.failures.push_back({requirement.name, describe_unmet(requirement, inputs), true});
   for (const Task& task : plan.tasks()) {
     // Each node rehearses its own part.
-    if (!task.nodes.empty() && std::ranges::count(task.nodes, inputs.host.name()) == 0) continue;
+    if (!task.nodes.empty() && !std::ranges::contains(task.nodes, inputs.host.name())) continue;
     const bool needs_setup = task.commands.size() == 1 && task.commands[0].is_setup;
     rehearsal.failures.push_back({requirement.name,
                                   describe_task(with_output ? task.with_output() : task),

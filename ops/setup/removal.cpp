@@ -69,7 +69,7 @@ void remove_service(const Host& host, Plan& plan) {
     // later installation from choosing a timing.
     if (!is_last && !is_instance) {
       for (const std::string name : {"voters", "history", "keys"}) {
-        if (std::ranges::count(agent.other_units, "primgr@" + name) == 0)
+        if (!std::ranges::contains(agent.other_units, "primgr@" + name))
           remove("this cluster's " + name, "/var/lib/primgr/" + name);
       }
     }

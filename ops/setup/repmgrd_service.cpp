@@ -59,7 +59,7 @@ bool plan_debian_defaults(const Host& host, Plan& plan) {
   // If repmgrd made itself a daemon, the init script would not know its process.
   const std::string foreground = "--daemonize=false";
   const std::string options = shell_variable(text, "REPMGRD_OPTS").value_or(foreground);
-  if (options.find(foreground) == options.npos) {
+  if (!options.contains(foreground)) {
     want("REPMGRD_OPTS", options + (options.empty() ? "" : " ") + foreground);
   }
   return set.settings.empty() ||

@@ -87,7 +87,7 @@ Inputs gather_inputs(Host host) {
 bool is_part_of_health_check(const Requirement& requirement) {
   const Strings names = {"program",         "unit",  "configuration", "timing", "service",
                          "follow-fallback", "voters"};
-  return std::ranges::count(names, requirement.name) > 0;
+  return std::ranges::contains(names, requirement.name);
 }
 
 void plan_setup(const Inputs& inputs, Plan& plan) {
@@ -132,11 +132,11 @@ bool require_repmgrd_environment(const Host& host, Plan& plan) {
 }
 
 bool has_action(const Plan& plan, const std::string& requirement) {
-  return std::ranges::count(plan.actions(), requirement, &Action::requirement) > 0;
+  return std::ranges::contains(plan.actions(), requirement, &Action::requirement);
 }
 
 bool has_task(const Plan& plan, const std::string& requirement) {
-  return std::ranges::count(plan.tasks(), requirement, &Task::requirement) > 0;
+  return std::ranges::contains(plan.tasks(), requirement, &Task::requirement);
 }
 
 std::string planned_value(const Plan& plan, const std::string& key) {

@@ -83,7 +83,7 @@ Sudo_Probe probe_sudo(const Host& host, const Strings& words) {
   };
   const Strings command(std::find_if_not(words.begin() + 1, words.end(), is_harmless_option),
                         words.end());
-  if (command.empty() || command[0].starts_with('-') || command[0].find('=') != std::string::npos)
+  if (command.empty() || command[0].starts_with('-') || command[0].contains('='))
     return without_permission("gives sudo an option or a variable that primgr does not try");
   if (host.is_rehearsal && !does_host_name_resolve(host))
     return without_permission("needs sudo, which sends mail while the host name does not resolve");

@@ -19,7 +19,7 @@ std::string without_directory(const std::string& command) {
 // A rule without arguments allows any.
 bool rule_allows(const std::string& rule, const std::string& command) {
   const std::string pattern = without_directory(rule), typed = without_directory(command);
-  const bool has_arguments = pattern.find(' ') != pattern.npos;
+  const bool has_arguments = pattern.contains(' ');
   const std::string compared = has_arguments ? typed : typed.substr(0, typed.find(' '));
   return rule == "ALL" || fnmatch(pattern.c_str(), compared.c_str(), 0) == 0;
 }
@@ -28,8 +28,8 @@ bool rule_allows(const std::string& rule, const std::string& command) {
 std::optional<bool> read_authenticate(std::string line) {
   std::erase(line, ',');
   const std::vector<std::string> words = split(line, ' ');
-  if (std::ranges::count(words, "!authenticate") > 0) return false;
-  return std::ranges::count(words, "authenticate") > 0 ? std::optional(true) : std::nullopt;
+  if (std::ranges::contains(words, "!authenticate")) return false;
+  return std::ranges::contains(words, "authenticate") ? std::optional(true) : std::nullopt;
 }
 
 // Whether the users of an entry include root. None: they are not all plain names.

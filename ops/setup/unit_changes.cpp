@@ -47,7 +47,7 @@ std::optional<Daemon_Arguments> parse_daemon_arguments(const std::string& comman
   for (std::size_t i = 1; i < words.size(); ++i) {
     Strings option = words[i].starts_with("--") ? split(words[i], '=') : Strings{words[i]};
     if (option.size() == 1 && ++i < words.size()) option.push_back(words[i]);
-    if (option.size() != 2 || std::ranges::count(names, option[0]) == 0) return std::nullopt;
+    if (option.size() != 2 || !std::ranges::contains(names, option[0])) return std::nullopt;
     if (option[0] != "--config" && option[0] != "-c") {
       arguments.others.insert(arguments.others.end(), option.begin(), option.end());
     } else if (is_safe_path(option[1])) {
@@ -99,8 +99,7 @@ Start_Line find_start_line(const Host& host) {
 // Whether a login or the access to a key may depend on the setting. primgr's own units have none.
 bool may_carry_credentials(const Unit_Setting& setting) {
   const std::string& key = setting.first;
-  return key.find("Environment") != key.npos || key.find("Credential") != key.npos ||
-         key == "SupplementaryGroups";
+  return key.contains("Environment") || key.contains("Credential") || key == "SupplementaryGroups";
 }
 
 // Other values may contain a secret.
@@ -133,7 +132,7 @@ bool plan_unit_arguments(const Host& host, bool is_replaced, Plan& plan) {
   const bool reads_config =
       has_usual_config(agent) ||
       (arguments ? arguments->config == agent.config_path
-                 : agent.unit.command.find(" " + agent.config_path + " ") != std::string::npos);
+                 : agent.unit.command.contains(" " + agent.config_path + " "));
   if (reads_config && (file != unit_file || !is_replaced)) return true;
 
   if (!file.empty() && file != unit_file && file != own_file) {
@@ -168,7 +167,7 @@ void require_no_lost_variables(const Host& host, const Plan& plan) {
     const auto* written = std::get_if<Write_File>(&action.operation);
     const auto kept = list_unit_settings(written ? written->contents : "");
     const auto lost = std::ranges::find_if(settings, [&](const Unit_Setting& setting) {
-      return may_carry_credentials(setting) && std::ranges::count(kept, setting) == 0;
+      return may_carry_credentials(setting) && !std::ranges::contains(kept, setting);
     });
     if (lost == settings.end()) continue;
     throw Input_Error(
@@ -184,8 +183,7 @@ void note_lost_unit_settings(const Host& host, Plan& plan) {
     std::vector<Unit_Setting> settings = list_unit_settings(text);
     std::erase_if(settings, [](const Unit_Setting& setting) {
       return setting.first == "User" || setting.first == "ExecStart" ||
-             (setting.first == "ExecReload" &&
-              setting.second.find(" --check-config") != std::string::npos);
+             (setting.first == "ExecReload" && setting.second.contains(" --check-config"));
     });
     return settings;
   };
@@ -195,7 +193,7 @@ void note_lost_unit_settings(const Host& host, Plan& plan) {
   if (present.empty() || present == shipped) return;
   Strings lost;
   for (const Unit_Setting& setting : present) {
-    if (std::ranges::count(shipped, setting) == 0) lost.push_back(print_unit_setting(setting));
+    if (!std::ranges::contains(shipped, setting)) lost.push_back(print_unit_setting(setting));
   }
   plan.note(
       "Warning: " + path + " has been edited, or is that of another version, and is replaced" +

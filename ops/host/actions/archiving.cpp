@@ -65,7 +65,7 @@ Strings unmark_wrong_files(const Host& host, const Timeline_End& fork) {
   for (const std::string& name : marked) {
     if (is_damaged_segment(wal / name, system_identifier_of(host))) {
       damaged.push_back(name);
-    } else if (std::ranges::count(wanted, name) > 0) {
+    } else if (std::ranges::contains(wanted, name)) {
       continue;
     }
     fs::remove(status_file(wal, name, "ready"));

@@ -47,8 +47,7 @@ std::string find_instance(const Host& host) {
   const std::filesystem::path path = host.agent.config_path;
   if (path == default_config) return {};
   if (is_instance_config(path)) return path.stem();
-  const bool is_in_use =
-      inspect_unit(primgr_name).command.find(" " + path.string() + " ") != std::string::npos;
+  const bool is_in_use = inspect_unit(primgr_name).command.contains(" " + path.string() + " ");
   if (is_in_use) return {};
   const bool has_own_port = host.agent.config.listen.port != Config().listen.port;
   return has_own_port || default_unit_serves_other_cluster(host) ? path.stem() : "";
@@ -174,7 +173,7 @@ std::string find_agent_unit(const std::string& config_file) {
   const std::filesystem::path path = config_path_of(config_file);
   const std::string instance = "primgr@" + path.stem().string();
   const bool is_enabled =
-      path != default_config && std::ranges::count(find_other_units(""), instance) > 0;
+      path != default_config && std::ranges::contains(find_other_units(""), instance);
   return (is_instance_config(path) || is_enabled) && is_safe_unit_name(instance) ? instance
                                                                                  : primgr_name;
 }

@@ -202,7 +202,7 @@ bool starts_postgres(const Unit& unit) {
   if (!unit.command.starts_with(prefix)) return false;
   const std::string program = split(unit.command.substr(prefix.size()), ' ').front();
   const Strings names = {"postgres", "postmaster", "pg_ctl", "pg_ctlcluster"};
-  return std::ranges::count(names, std::filesystem::path(program).filename().string()) > 0 &&
+  return std::ranges::contains(names, std::filesystem::path(program).filename().string()) &&
          !find_program(program, true).empty();
 }
 

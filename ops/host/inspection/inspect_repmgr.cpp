@@ -65,7 +65,7 @@ void check_control(const Host& host) {
   }
   const uid_t config_owner = control_of(host.agent.config_path).owner;
   if (config_owner != 0 && config_owner != owner.uid &&
-      std::ranges::count(find_repmgr_confs(), path) == 0) {
+      !std::ranges::contains(find_repmgr_confs(), path)) {
     throw Input_Error(host.agent.config_path + " sets repmgr_conf, but is controlled by " +
                       user_with_id(config_owner).name + ": give it to root");
   }
@@ -128,9 +128,9 @@ std::string find_administrators_unit(const Host& host) {
   for (const auto& entry : std::filesystem::directory_iterator("/etc/systemd/system", error)) {
     if (entry.path().extension() != ".service" || entry.is_symlink(error)) continue;
     for (const std::string& line : split(inspect_file({}, entry.path()).text.value_or(""), '\n')) {
-      if (!line.starts_with("ExecStart=") || line.find("/repmgrd") == line.npos) continue;
-      if (line.find(host.repmgr.conf_path) != line.npos) return entry.path().stem();
-      if (host.agent.instance.empty() && line.find(".conf") == line.npos) {
+      if (!line.starts_with("ExecStart=") || !line.contains("/repmgrd")) continue;
+      if (line.contains(host.repmgr.conf_path)) return entry.path().stem();
+      if (host.agent.instance.empty() && !line.contains(".conf")) {
         found = entry.path().stem();
       }
     }
@@ -222,7 +222,7 @@ void inspect_repmgrd(Host& host) {
   // The server's owner chooses that process, and could choose one in any unit.
   const bool is_its_process =
       running.main_pid == repmgrd.pid || running.user == host.postgres.owner.name;
-  if (!is_its_process || running.command.find("repmgrd") == std::string::npos) running = {};
+  if (!is_its_process || !running.command.contains("repmgrd")) running = {};
 
   const std::string version = std::to_string(host.postgres.version), pgdg = "repmgr-" + version;
   const auto exists = [](const std::string& path) { return access(path.c_str(), F_OK) == 0; };

@@ -21,7 +21,7 @@ int find_postmaster_without_files(const Postgres& postgres) {
     const std::vector<int> processes = find_processes_of(postgres.owner, "post");
     std::error_code error;
     for (const int pid : processes) {
-      if (std::ranges::count(processes, inspect_process(pid).value_or(Process_Info()).parent) > 0)
+      if (std::ranges::contains(processes, inspect_process(pid).value_or(Process_Info()).parent))
         continue;
       const fs::path directory = fs::read_symlink("/proc/" + std::to_string(pid) + "/cwd", error);
       if (error) continue;
@@ -85,8 +85,7 @@ std::optional<Control_Data> parse_control_data(const std::string& output) {
   Control_Data control;
   control.system_identifier = fields["Database system identifier"];
   // pg_controldata exits with 0 and prints all fields even if they fail the CRC.
-  if (control.system_identifier.empty() || output.find(" CRC ") != std::string::npos)
-    return std::nullopt;
+  if (control.system_identifier.empty() || output.contains(" CRC ")) return std::nullopt;
   const std::string& state = fields["Database cluster state"];
   if (state.starts_with("shut down")) control.shutdown = Control_Data::Shutdown::clean;
   control.was_in_recovery = state == "in archive recovery" || state == "shut down in recovery";
@@ -127,8 +126,8 @@ bool shows_progress(const Strings& titles, std::set<std::string>& segments) {
   std::string segment;
   for (const std::string& title : titles) {
     const Strings words = split(trimmed(title), ' ');
-    if (std::ranges::count(words, "streaming") > 0) return true;
-    if (std::ranges::count(words, "startup") == 0) continue;
+    if (std::ranges::contains(words, "streaming")) return true;
+    if (!std::ranges::contains(words, "startup")) continue;
     if (segment_named(words.back(), any_size)) segment = words.back();
   }
   return segment.empty() || segments.insert(segment).second;
@@ -139,7 +138,7 @@ bool waits_for_archive(const Host& host) {
   const int postmaster = find_postmaster(host);
   if (postmaster == 0) return false;
   for (const int child : children_of(postmaster)) {
-    if (std::ranges::count(split(read_title(child), ' '), "startup") == 0) continue;
+    if (!std::ranges::contains(split(read_title(child), ' '), "startup")) continue;
     for (const int command : children_of(child)) {
       if (inspect_process(command).value_or(Process_Info()).age > 2s) return true;
     }

@@ -53,12 +53,12 @@ std::vector<Setting_Place> find_overrides(const Host& host, const Settings& defa
     const std::string path = files[next];
     for (const auto& [key, value] : read_setting_lines(host, path)) {
       for (const std::string& file : find_included_files(host, path, key, value)) {
-        if (std::ranges::count(files, file) == 0) files.push_back(file);
+        if (!std::ranges::contains(files, file)) files.push_back(file);
       }
       const Setting_Place place{path, key};
       for (const auto& [name, usual] : defaults) {
         const bool overrides = is_parameter(key, name) && (path == auto_conf || value != usual);
-        if (overrides && std::ranges::count(places, place) == 0) places.push_back(place);
+        if (overrides && !std::ranges::contains(places, place)) places.push_back(place);
       }
     }
   }

@@ -41,11 +41,11 @@ Trial_Start judge_trial(const Program_Result& result) {
   const Strings lines = split(result.output, '\n');
   Strings errors;
   for (const std::string& line : lines) {
-    if (line.find("required WAL directory") != line.npos) return {};
+    if (line.contains("required WAL directory")) return {};
     // The reason for a wrong setting or rule is logged before the error.
-    const bool is_progress = line.find("starting PostgreSQL") != line.npos ||
-                             line.find("listening on") != line.npos ||
-                             line.find("database system is shut down") != line.npos;
+    const bool is_progress = line.contains("starting PostgreSQL") ||
+                             line.contains("listening on") ||
+                             line.contains("database system is shut down");
     const std::size_t level = line.find(":  ");
     if (!is_progress && !line.empty())
       errors.push_back(line.substr(level == line.npos ? 0 : level + 3));

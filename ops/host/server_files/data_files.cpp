@@ -151,7 +151,7 @@ bool belongs_to_node(const fs::path& entry) {
                                              "standby.signal",
                                              "tablespace_map",
                                              "tablespace_map.old"};
-  if (std::ranges::count(of_cluster, entry.filename().string()) > 0) return false;
+  if (std::ranges::contains(of_cluster, entry.filename().string())) return false;
   const fs::file_status status = fs::symlink_status(entry);
   return fs::is_regular_file(status) || fs::is_directory(status) || fs::is_symlink(status);
 }

@@ -90,7 +90,7 @@ std::optional<Span> find_keyword_value(const std::string& conninfo, const std::s
     const std::size_t begin = at = skip(conninfo, equals + 1, blanks);
     const bool is_quoted = conninfo[at] == '\'';
     const std::string_view ends = is_quoted ? "'" : blanks;
-    for (at += is_quoted; at < conninfo.size() && ends.find(conninfo[at]) == ends.npos; ++at) {
+    for (at += is_quoted; at < conninfo.size() && !ends.contains(conninfo[at]); ++at) {
       if (conninfo[at] == '\\') ++at;
     }
     at = std::min(at + is_quoted, conninfo.size());
@@ -199,7 +199,7 @@ std::optional<std::string> conninfo_with(const std::string& conninfo, const Conn
     if (old) {
       result.replace(old->begin, old->end - old->begin, value);
     } else {
-      result += !is_uri ? ' ' : result.find('?') == result.npos ? '?' : '&';
+      result += !is_uri ? ' ' : !result.contains('?') ? '?' : '&';
       result += keyword + "=" + value;
     }
   }

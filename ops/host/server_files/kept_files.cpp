@@ -215,9 +215,8 @@ Kept_Directory inspect_kept(const fs::path& directory) {
 std::string describe_kept(const std::string& name) {
   if (name.starts_with(diverged_prefix)) return "the WAL of discarded commits";
   if (name.starts_with(unarchived_prefix)) return "WAL that could not be archived";
-  if (name.find(old_data_prefix) != name.npos) return "the data from before a clone";
-  const bool is_work_directory =
-      name.find("primgr-repair") != name.npos && name.find("-old-") != name.npos;
+  if (name.contains(old_data_prefix)) return "the data from before a clone";
+  const bool is_work_directory = name.contains("primgr-repair") && name.contains("-old-");
   return is_work_directory ? "files from a rewind that did not finish" : "";
 }
 

@@ -71,7 +71,7 @@ std::map<std::string, std::set<std::string>> read_own_databases(const std::strin
 // The 4 or 16 bytes of an IP address; empty if the text is none.
 std::string address_bytes(std::string text) {
   constexpr std::string_view mapped = "::ffff:";
-  if (text.starts_with(mapped) && text.find('.') != text.npos) text.erase(0, mapped.size());
+  if (text.starts_with(mapped) && text.contains('.')) text.erase(0, mapped.size());
   char bytes[16];
   if (inet_pton(AF_INET, text.c_str(), bytes) == 1) return {bytes, 4};
   if (inet_pton(AF_INET6, text.c_str(), bytes) == 1) return {bytes, 16};

@@ -50,7 +50,7 @@ std::string read_program(const std::string& path) {
 
 bool may_write(const User& user, const struct stat& status) {
   return user.is_root() || status.st_uid == user.uid ||
-         ((status.st_mode & S_IWGRP) && std::ranges::count(user.groups, status.st_gid) > 0);
+         ((status.st_mode & S_IWGRP) && std::ranges::contains(user.groups, status.st_gid));
 }
 
 // The path with those symbolic links resolved that only root can change.

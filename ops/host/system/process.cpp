@@ -317,7 +317,7 @@ std::string search_path() {
 }
 
 std::string find_program(const std::string& name, bool for_root, const std::string& directories) {
-  const bool is_path = name.find('/') != name.npos;
+  const bool is_path = name.contains('/');
   for (const std::string& directory : is_path ? Strings{""} : split(directories, ':')) {
     if (!is_path && !directory.starts_with('/')) continue;
     const std::string path = is_path ? name : directory + "/" + name;

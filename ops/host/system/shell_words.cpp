@@ -11,7 +11,7 @@ namespace primgr::ops {
 namespace {
 
 bool is_among(char c, std::string_view characters) {
-  return characters.find(c) != characters.npos;
+  return characters.contains(c);
 }
 
 // Whether the name at the end of the text is that of a secret, as PGPASSWORD and --api-token are.
@@ -19,7 +19,7 @@ bool ends_with_secret_name(std::string_view text) {
   std::string name;
   for (; !text.empty() && !is_among(text.back(), " \t;&|'\"=?/"); text.remove_suffix(1))
     name.insert(name.begin(), static_cast<char>(std::tolower(text.back() & 0xff)));
-  const auto has = [&](std::string_view part) { return name.find(part) != name.npos; };
+  const auto has = [&](std::string_view part) { return name.contains(part); };
   if (name.ends_with("file") || name.starts_with("--no-")) return false;
   return has("pass") || has("secret") || has("token") || name.ends_with("key");
 }

@@ -88,7 +88,7 @@ Ping ping_server(const Login& login, Time limit) {
 
 std::string quote_literal(const std::string& text) {
   const std::string quoted = "'" + joined(split(text, '\''), "''") + "'";
-  return text.find('\\') == text.npos ? quoted : "E" + joined(split(quoted, '\\'), "\\\\");
+  return !text.contains('\\') ? quoted : "E" + joined(split(quoted, '\\'), "\\\\");
 }
 
 }  // namespace primgr::ops

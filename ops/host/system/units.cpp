@@ -17,8 +17,7 @@ namespace {
 
 bool consists_of(const std::string& text, std::string_view besides_alphanumerics) {
   return !text.empty() && text.size() <= 200 && std::ranges::all_of(text, [&](char c) {
-    return std::isalnum(static_cast<unsigned char>(c)) ||
-           besides_alphanumerics.find(c) != besides_alphanumerics.npos;
+    return std::isalnum(static_cast<unsigned char>(c)) || besides_alphanumerics.contains(c);
   });
 }
 
