@@ -14,9 +14,10 @@ ALONE        = $(filter-out tests/lab/%,$(TESTS_OF))
 # The model checkers, which the tests run in part: over step(), over what an operator types, and over --max-loss 0.
 SEARCHES     = prove/core/all prove/operator prove/operator_model prove/loss
 
-# clang must use the C++ library of $(CXX), because their objects are linked together.
+# clang must use the C++ library of $(CXX), because their objects are linked together. That library has a #warning in
+# <ciso646>, which Debian's doctest includes.
 GCC_LIBRARY = --gcc-install-dir=$(dir $(shell $(CXX) -print-libgcc-file-name))
-CLANG       = clang++-22 $(GCC_LIBRARY)
+CLANG       = clang++-22 $(GCC_LIBRARY) -Wno-cpp
 
 # Some distributions package the sanitizers' libraries with clang, so they are looked for after it is installed.
 $(TOP)/clang.stamp: | $(B)/packages.stamp
@@ -25,10 +26,10 @@ $(TOP)/clang.stamp: | $(B)/packages.stamp
 	@touch $@
 
 # clang compiles the tests, in two thirds of the time that g++ takes. They are not optimized, except the simulation,
-# which computes for long. The files of a directory may use the same names.
+# which computes for long. The files of a directory may use the same names. doctest's macros use __COUNTER__, an extension.
 PCH        = $(B)/test/tests/precompiled.pch
 FLAGS_test = $(FLAGS_pch) $(if $(filter tests/simulation/%,$<),-O1,-include-pch $(PCH))
-FLAGS_pch  = $(WARNINGS) -Wno-sign-conversion -Wno-shadow -g1 $(TRIPLE:%=--target=%)
+FLAGS_pch  = $(WARNINGS) -Wno-sign-conversion -Wno-shadow -Wno-missing-designated-field-initializers -Wno-c2y-extensions -g1 $(TRIPLE:%=--target=%)
 $(PCH): tests/precompiled.hpp tools/development.mk $(COMPILE_INPUTS) | $(TOP)/clang.stamp
 	$(call compile,$(CLANG),$(FLAGS_pch) -fpch-instantiate-templates -Xclang -sys-header-deps -x c++-header)
 $(call add-flavor,test,$$(CLANG),$(TEST_FOLDERS),$(PCH))
