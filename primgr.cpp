@@ -69,6 +69,15 @@ void ignore_optional_features(httplib::Request& request) {
   request.headers.erase("Upgrade");
 }
 
+// The request to answer in place of one that cpp-httplib has refused. It is empty, unless the
+// Accept field cannot be parsed, which must not fail a health check.
+httplib::Request recover_refused(httplib::Request request) {
+  std::vector<std::string> types;
+  if (httplib::detail::parse_accept_header(request.get_header_value("Accept"), types)) return {};
+  request.is_connection_closed = [] { return false; };
+  return request;
+}
+
 // cpp-httplib adds "Connection: close" to every response with an error status. For primgr, 503
 // and 509 are ordinary answers, after which a client keeps its connection. Only a request that
 // could not be parsed, which gets 400, ends it.
@@ -114,9 +123,10 @@ std::unique_ptr<httplib::ClientImpl> make_client(const Tls& tls, const Target& t
   if (!target.ip.empty()) client->set_hostname_addr_map({{host, target.ip}});
   client->enable_server_certificate_verification(!tls.verifies() && !target.expected_host.empty());
   if (!client->is_valid()) throw Input_Error("tls: out of memory");
-  if (tls.enabled()) {
-    tls.configure_client(static_cast<SSL_CTX*>(client->tls_context()), target.expected_host);
-  }
+  auto* const context = static_cast<SSL_CTX*>(client->tls_context());
+  // Otherwise cpp-httplib withholds a complete reply until the server has ended the connection.
+  SSL_CTX_set_quiet_shutdown(context, 1);
+  if (tls.enabled()) tls.configure_client(context, target.expected_host);
   return client;
 }
 
@@ -555,15 +565,12 @@ class Stream : public Blocking_Stream {
   std::string out_;  // not sent yet
 };
 
-// Whether other software could see the next request anywhere but behind the head: it has content,
-// or a field name that not everybody understands (RFC 9112 11.2).
+// Whether other software could see the next request anywhere but behind the head, because it may
+// have content (RFC 9112 11.2). cpp-httplib itself refuses a malformed field name.
 bool has_unclear_end(const httplib::Request& request) {
   const auto [length, end] = request.headers.equal_range("Content-Length");
   return request.has_header("Transfer-Encoding") ||
-         std::any_of(length, end, [](const auto& field) { return field.second != "0"; }) ||
-         std::ranges::any_of(request.headers, [](const auto& field) {
-           return std::ranges::any_of(field.first, [](unsigned char c) { return c <= ' '; });
-         });
+         std::any_of(length, end, [](const auto& field) { return field.second != "0"; });
 }
 
 // The IP address at the other end of a connection. Empty if the client is already gone.
@@ -606,10 +613,10 @@ class Httplib_Server : public Http_Server, private httplib::Server {
       return HandlerResponse::Handled;
     });
     // What cpp-httplib does not understand does not reach the other handler.
-    set_error_handler([this](const httplib::Request&, httplib::Response& to) {
+    set_error_handler([this](const httplib::Request& request, httplib::Response& to) {
       if (!to.body.empty()) return;
       to.set_header("Connection", "close");
-      answer({}, to);
+      answer(recover_refused(request), to);
     });
     set_post_routing_handler(keep_connection_after_error);
   }

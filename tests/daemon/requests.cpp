@@ -233,6 +233,19 @@ TEST_CASE("a valid request is answered, and the connection stays open") {
   CHECK(answers[0].head.find("Connection: close") == std::string::npos);
 }
 
+TEST_CASE("a check is answered whatever its Accept field says") {
+  World world(World::named("n2"));
+  world.look(make_facts(make_site(3), true));
+  const Served served(world);
+  for (const std::string accept : {"json", "application/json,", "*/*;q=x"}) {
+    CAPTURE(accept);
+    const auto answers =
+        parse_answers(served.raw("GET /state HTTP/1.1\r\nAccept: " + accept + "\r\n\r\n"));
+    REQUIRE(answers.size() == 1);
+    CHECK(answers[0].status == 202);
+  }
+}
+
 TEST_CASE("the answer does not wait for content that a request announces") {
   World world;
   const Served served(world);

@@ -12,6 +12,7 @@
 
 #include "tests/asker.hpp"
 #include "tests/certificates.hpp"
+#include "tests/raw_server.hpp"
 #include "tests/served.hpp"
 
 using namespace primgr;
@@ -291,6 +292,28 @@ TEST_CASE("TLS: a node is asked at its hostaddr, and shows a certificate for its
   both.served.config.peers.by_name["peer"] = {"127.0.0.1", both.served.port};
   both.client->use_addresses(both.served.config.peers);
   CHECK(both.ask("elsewhere.example", "127.0.0.1").error == another);
+}
+
+TEST_CASE("TLS: a complete reply counts although the server does not end the connection") {
+  const Certificates certificates;
+  const Config config = certificates.config("node");
+  const Context context{SSL_CTX_new(TLS_server_method()), SSL_CTX_free};
+  REQUIRE(SSL_CTX_use_certificate_chain_file(context.get(), config.tls.cert.c_str()));
+  REQUIRE(SSL_CTX_use_PrivateKey_file(context.get(), config.tls.key.c_str(), SSL_FILETYPE_PEM));
+  std::promise<void> asked;
+  const Raw_Server lingering([&, end = asked.get_future().share()](int socket) {
+    const std::unique_ptr<SSL, void (*)(SSL*)> ssl(SSL_new(context.get()), SSL_free);
+    const std::string reply = "HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}";
+    char request[4096];
+    SSL_set_fd(ssl.get(), socket);
+    if (SSL_accept(ssl.get()) != 1 || SSL_read(ssl.get(), request, sizeof request) <= 0) return;
+    SSL_write(ssl.get(), reply.data(), static_cast<int>(reply.size()));
+    end.wait();
+  });
+  Asker asker;
+  asker.config = config;
+  CHECK(asker.ask({"127.0.0.1", lingering.port()}, 10s).status == 200);
+  asked.set_value();
 }
 
 TEST_CASE("TLS: the system's authorities are not trusted where tls_ca is set") {
