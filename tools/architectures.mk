@@ -41,7 +41,7 @@ else
 $(error ARCH=$(ARCH): what can be built here is $(KNOWN))
 endif
 
-# The code for POWER is a quarter larger than that for x86. With -O2, the static binary would exceed 10 MB.
+# The code for POWER is a quarter larger than that for x86. So all of it is optimized for size.
 ifeq ($(ARCH)-$(origin CXXFLAGS),ppc64el-file)
 CXXFLAGS += -Os
 endif

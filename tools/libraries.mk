@@ -7,7 +7,7 @@
 # The pinned Debian source packages. They are looked for in these suites, in this order. If no suite has the pinned
 # version any more, the build takes another version of that package, or else stable's major version, and warns.
 HTTPLIB_PIN       = cpp-httplib=0.41.0+ds-3
-HTTPLIB_SUITES    = forky testing stable
+HTTPLIB_SUITES    = forky testing
 POSTGRESQL_PIN    = postgresql-18=18.6-3
 POSTGRESQL_SUITES = forky trixie stable testing
 
