@@ -18,13 +18,14 @@ struct Scene {
   std::chrono::milliseconds round_trip;
   bool has_tls = false;
   bool is_witness = false;
+
+  bool needs_more_time() const { return has_tls && round_trip > 200ms; }
 };
 
 std::string options_of(const Scene& scene) {
-  const bool needs_more_time = scene.has_tls && scene.round_trip > 200ms;
   return std::string("--timing tolerant --state-file --names n1,n2,n3") +
          (scene.is_witness ? " --nodes 2 --witness" : "") + (scene.has_tls ? " --tls" : "") +
-         (needs_more_time ? " --set peer_timeout=1500ms" : "");
+         (scene.needs_more_time() ? " --set peer_timeout=1500ms" : "");
 }
 
 void await_health(const Lab& lab) {
@@ -52,8 +53,16 @@ primgr::Json status_of_primary(const Lab& lab) {
   return primgr::Json::parse(response.substr(response.find('{')));
 }
 
+// A check with TLS must fit into HAProxy's interval too, or it never reaches a distant standby.
+void lengthen_check_interval(const Lab& lab) {
+  const std::string edit = "s/inter 500ms .* fall 11/inter 1s fastinter 500ms fall 3/";
+  REQUIRE(shell("sed -i '" + edit + "' " + lab_folder() + "/haproxy.cfg").status == 0);
+  lab.run("haproxy restart");
+}
+
 void play(const Scene& scene) {
   const Lab lab(options_of(scene));
+  if (scene.needs_more_time()) lengthen_check_interval(lab);
   lab.run("degrade n3 " + std::to_string(scene.round_trip.count() / 2) + " 0 0");
   // The first request to a daemon that has restarted needs a new challenge, and is the slowest.
   lab.run("primgr n3 restart");
