@@ -105,11 +105,11 @@ time_until_streaming() {
 
 next_host() { echo "n$((${1#n} % 3 + 1))"; }
 
-# lose_host HOST UNITS: it loses its network, and those units are killed.
+# lose_host HOST UNITS: it loses its network, and those units are killed. The server comes first, or systemd would restart it.
 lose_host() {
   lab cut "$1"
-  on "$1" root "systemctl kill -s KILL ${2% *.timer}; systemctl stop $2"
   lab kill "$1"
+  on "$1" root "systemctl kill -s KILL ${2% *.timer}; systemctl stop $2"
 }
 
 # cgroup_of HOST: its directory in the hierarchy of cgroup v2.

@@ -32,11 +32,25 @@ postmaster_pid() {
 kill_postgres() {
   local postmaster
   postmaster=$(postmaster_pid "$1") || true
+  ! is_hosts || [[ -z $postmaster ]] || end_without_restart "$1" "$postmaster"
   eventually none_left "$1" || fail "PostgreSQL of $1 does not end, not even by SIGKILL"
   forget_shared_memory "$1"
   # Until process 1 has reaped it, the dead postmaster's lock files would keep the next one from starting.
   [[ ! -e /proc/${postmaster:-none} ]] || rm -f "$DIR/$1"/data/postmaster.pid "$DIR/$1"/.s.PGSQL.*.lock
 }
+
+# end_without_restart NAME POSTMASTER: on a managed node, systemd restarts a postmaster after SIGKILL, but not after SIGSYS, which
+# PostgreSQL neither blocks nor handles. So its unit fails as after any other crash. A limit of 1 also keeps the core from a pipe.
+end_without_restart() {
+  local others
+  others=$(postgres_pids "$1" | grep -vx "$2") || true
+  prlimit --pid "$2" --core=1 2>/dev/null || true
+  # shellcheck disable=SC2086
+  { kill -s SYS "$2"; kill -s CONT "$2"; kill -s KILL $others; } 2>/dev/null || true
+  eventually has_ended "$2" || fail "the postmaster of $1 does not end"
+}
+
+has_ended() { ! start_time "$1" >/dev/null; }
 
 none_left() {
   local pids
@@ -98,10 +112,20 @@ stop_postgres() {
 
 ### PostgreSQL
 
-## kill NODE            kill -9 of every process of its PostgreSQL
+## kill NODE            kills every process of its PostgreSQL, which stays down, also on a managed node
 verb_kill() {
   need_node "${1:-}"
   kill_postgres "$1"
+}
+
+## crash NODE           kill -9 of every process of its PostgreSQL, once. On a managed node, systemd restarts it
+verb_crash() {
+  local postmaster
+  need_node "${1:-}"
+  is_hosts || { kill_postgres "$1"; return; }
+  postmaster=$(postmaster_pid "$1") || fail "PostgreSQL of $1 is not running"
+  # shellcheck disable=SC2046
+  kill -s KILL "$postmaster" $(postgres_pids "$1") 2>/dev/null || true
 }
 
 ## stop NODE            pg_ctl stop, fast
