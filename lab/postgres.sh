@@ -50,7 +50,7 @@ end_without_restart() {
   eventually has_ended "$2" || fail "the postmaster of $1 does not end"
 }
 
-has_ended() { ! start_time "$1" >/dev/null; }
+has_ended() { [[ -z $(start_time "$1") ]]; }
 
 none_left() {
   local pids
