@@ -266,7 +266,8 @@ void fields(Fields& f, Node_Status& status) {
     r("replayIdleSeconds", status.replay_idle);
     r("from", replication.from)("receiveLagBytes", lag.receive);
     r("replayLagBytes", lag.replay)("replayLagSeconds", lag.delay)("staleSeconds", lag.stale);
-    r.shown("staleBy", to_string(lag.rule))("replayPaused", replication.paused);
+    r.shown("staleBy", to_string(lag.rule))("receivedAgeSeconds", lag.received_age);
+    r("replayPaused", replication.paused);
     r("replayBlocked", notes.replay_blocked)("recoveryTarget", notes.recovery_target);
     r("recoveryTargetTimeline", notes.fixed_timeline)("replayAwaitsWal", notes.replay_awaits_wal);
     r("promotionPending", notes.promotion_pending)("promotionWaitsFor", notes.promotion_waits_for);

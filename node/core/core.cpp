@@ -134,11 +134,15 @@ void Core_Step::operator()(const Looked& event) {
   if (r.known && r.paused && !reads.paused_since) reads.paused_since = r.asked_at;
   if (r.known && std::exchange(reads.server_started, r.server_started) != r.server_started) {
     reads.staleness.forget();
+    reads.flushed_wal.forget();
   }
   if (r.known && r.position && facts.in_recovery) {
     // Without a WAL receiver, what was received may be of an older timeline than what is replayed.
-    reads.staleness.holds(*r.position, r.receiving ? r.received : std::nullopt, r.timeline);
+    const std::optional<Lsn> received = r.receiving ? r.received : std::nullopt;
+    reads.staleness.holds(*r.position, received, r.timeline);
+    reads.flushed_wal.holds(*r.position, received, r.timeline);
   }
+  reads.primary_end = reads.flushed_wal.missing_position();
   if (facts.nodes_known) limit_rows();
   if (!facts.nodes_known) return;
   keep_working_rows(before);
@@ -183,6 +187,7 @@ void Core_Step::operator()(const Turn& event) {
       // these votes.
       if (core_.decision.until != Time::max()) core_.decision.until -= now_.missed;
       core_.reads.staleness.age(now_.missed);
+      core_.reads.flushed_wal.age(now_.missed);
       core_.facts.replication.stored.reset();  // its age is not known any more
       core_.members.age(now_.missed);
       if (auto& kept_until = core_.overtaking.kept_until) *kept_until -= now_.missed;
@@ -430,13 +435,20 @@ void Core_Step::watch_staleness() {
   const Node* primary = core_.followed();
   if (primary) core_.reads.followed_site = primary->site;
   const auto& reported = core_.members[primary ? primary->id : 0].reported;
-  if (reported && reported->first.state == State::primary) {
+  if (reported) {
     const auto& [report, asked_at] = *reported;
     const Replication& r = facts.replication;
+    const bool is_primary = report.state == State::primary;
     // The positions of another cluster do not apply to this node's data.
-    if (report.position && report.timeline && !are_two_clusters(report.system, facts.system)) {
-      staleness.reported(asked_at, *report.position, *report.timeline);
-    } else if (!report.detailed && !report.id && r.status == "streaming") {
+    const bool applies = report.timeline && !are_two_clusters(report.system, facts.system);
+    if (applies && report.wal && (is_primary || report.state == State::unknown)) {
+      core_.reads.flushed_wal.reported(asked_at - report.wal->age, report.wal->end,
+                                       *report.timeline);
+    }
+    if (is_primary && applies && report.position) {
+      const Lsn flushed = report.wal ? report.wal->end : *report.position;
+      staleness.reported(asked_at, flushed, *report.timeline);
+    } else if (is_primary && !report.detailed && !report.id && r.status == "streaming") {
       // The Python service sends nothing more. (A daemon that was asked by another name than its
       // own sends its node_id.)
       staleness.fresh(std::min(asked_at, r.asked_at));
@@ -487,6 +499,8 @@ std::optional<Interval> Core::idle_time(Time now) const {
 
 Lag Core::lag_at(Time now) const {
   Lag lag = without_partial_record(measure_lag(facts, reads.replay), facts.replication);
+  lag = with_primary_position(std::move(lag), facts.replication, reads.primary_end);
+  lag.received_age = reads.flushed_wal.at(now);
   lag.stale = reads.staleness.at(now);
   lag.rule = reads.staleness.rule(now, max_peer_age());
   if (lag.rule == Staleness_Rule::fresh) return lag;

@@ -305,8 +305,12 @@ struct Core {
     Replay_History receipt;            // the same for the WAL that has been received
     std::optional<Time> paused_since;  // replay is paused; none: it is not
     Staleness staleness;
-    std::string followed_site;      // that of the last primary that it followed
-    std::optional<Time> wanted_at;  // the time of the last Read_Wanted
+    // The same for the veto: by the times at which the primary read its positions, also without a
+    // quorum, and with rules 1 and 2 alone.
+    Staleness flushed_wal;
+    std::optional<Lsn> primary_end;  // its missing_position() when the database was last probed
+    std::string followed_site;       // that of the last primary that it followed
+    std::optional<Time> wanted_at;   // the time of the last Read_Wanted
   } reads;
 
   Known_Nodes members;  // with itself

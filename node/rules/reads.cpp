@@ -141,6 +141,11 @@ Staleness_Rule Staleness::rule(Time now, Time recent) const {
   return Staleness_Rule::counting;
 }
 
+std::optional<Lsn> Staleness::missing_position() const {
+  if (reported_.empty() || timeline_ != received_timeline_) return std::nullopt;
+  return reported_.back().lsn;
+}
+
 // ---- how far behind -----------------------------------------------------------------------------
 
 void Replay_History::add(Time now, Lsn sender_lsn, Lsn replayed) {
@@ -209,6 +214,15 @@ Lag without_partial_record(Lag lag, const Replication& replication) {
     lag.replay = 0;
     lag.delay = lag.catch_up = Time::zero();
   }
+  return lag;
+}
+
+Lag with_primary_position(Lag lag, const Replication& replication, std::optional<Lsn> flushed) {
+  if (!lag.known || !flushed || !replication.position) return lag;
+  const Lsn received = std::max(*replication.position, replication.received.value_or(0));
+  if (*flushed <= received) return lag;
+  if (lag.receive) lag.receive = std::max(*lag.receive, *flushed - received);
+  lag.replay = std::max(lag.replay.value_or(0), *flushed - *replication.position);
   return lag;
 }
 

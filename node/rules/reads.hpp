@@ -25,12 +25,12 @@ namespace primgr {
 //
 // There are three rules. Each uses this node's own clock only.
 //
-// 1. Fresh. The Primary answers a question that was sent at s: its WAL has reached P. Once this
-//    standby has received P on the same timeline, it has everything that was acknowledged when the
-//    Primary read P. The Primary reads P once a refresh_interval, and reports no P that is older
-//    than two refresh_intervals, or 1 s; that is the error of s. A streaming WAL receiver proves
-//    less: its connection may be dead for wal_receiver_timeout, and its sender may be an old
-//    primary.
+// 1. Fresh. The Primary answers a question that was sent at s: it has flushed its WAL up to P.
+//    PostgreSQL sends no more than that. Once this standby has received P on the same timeline, it
+//    has every durable commit from before the Primary read P. The Primary reads P once a
+//    refresh_interval, and reports no P that is older than two refresh_intervals, or 1 s; that is
+//    the error of s. A streaming WAL receiver proves less: its connection may be dead for
+//    wal_receiver_timeout, and its sender may be an old primary.
 // 2. Counting. From s on, a commit may have been missed at every moment.
 // 3. No Primary. While no node can be Primary, no commit is acknowledged, and no newer data can be
 //    read anywhere. That time does not count. A Primary needs the promises of votes_needed(n) of n
@@ -105,6 +105,8 @@ class Staleness {
   // The rule that at() follows. `fresh` and `no_primary` need evidence that is not older than
   // `recent`.
   Staleness_Rule rule(Time now, Time recent) const;
+  // The last reported position, if this standby is on its timeline and has not received it.
+  std::optional<Lsn> missing_position() const;
 
  private:
   void compare();
@@ -154,9 +156,8 @@ struct Lag {
   // the state of replication could be read, with the rights that this needs
   bool known = false;
   bool streaming = false;  // from its sender
-  // `receive`: bytes of WAL that its sender has and that it has not flushed. `replay`: bytes of WAL
-  // that its sender has and that it has not replayed. Without a sender, `replay` counts the WAL
-  // that it has flushed and not replayed, as far as that is known.
+  // Bytes of WAL that it has not flushed, and not replayed: of the WAL that its sender or the
+  // primary has reported, or that it has flushed itself. Without a sender, `receive` is none.
   std::optional<Lsn> receive = {}, replay = {};
   std::optional<Time> delay = {};  // how long the oldest WAL that is not replayed has been waiting
   Reason problem = {};             // why it is not streaming, or why the numbers are not known
@@ -168,6 +169,9 @@ struct Lag {
   std::string unheard = {};
   // How long it would take to replay the WAL that it has received. None: not known.
   std::optional<Time> catch_up = {};
+  // The age of the primary's latest flushed position that it has received. Unlike `stale`, it has
+  // no error in the standby's favour, and includes the time without a Primary. None: not known.
+  std::optional<Time> received_age = {};
 };
 
 // REQUIRES: the facts are of a standby.
@@ -176,6 +180,11 @@ Lag measure_lag(const Facts& facts, const Replay_History& history);
 // A standby that has replayed every complete record has no lag, although a part of the next record
 // may have been there for long. That part holds no commit.
 Lag without_partial_record(Lag lag, const Replication& replication);
+
+// The position in a sender's message has waited in the same queue as the WAL, so the primary's own
+// report may be further. `flushed` must have been reported before `replication` was read, or a
+// standby that keeps up would seem to lack all that a bulk load writes in between.
+Lag with_primary_position(Lag lag, const Replication& replication, std::optional<Lsn> flushed);
 
 // How much of the old primary's WAL, which ends at `end`, a promoted server lacks at the least. A
 // partial record that it has received holds no commit, and does not count. 0: none, or not known.
@@ -188,8 +197,7 @@ Time default_read_delay(Time vote_lease);
 // Why clients must not read from a standby; empty: they may. It may have at most `max_bytes` of WAL
 // to replay, and that may have waited for `max_delay` at most. `stale` may be at most `max_delay`,
 // or default_read_delay() without one, or `recent` if that is longer: the information about the
-// primary may be that old at times. WAL that was not received has no known size, so without a WAL
-// receiver only the times count.
+// primary may be that old at times. Without a WAL receiver, a lag that is not known is no problem.
 std::string lag_problem(const Lag& lag, std::optional<Lsn> max_bytes, std::optional<Time> max_delay,
                         Time recent, Time vote_lease);
 

@@ -56,6 +56,51 @@ struct Standby {
 
 TEST_SUITE_BEGIN("staleness");
 
+TEST_CASE("WAL that the primary has written but not flushed makes no standby stale") {
+  Standby n3;
+  Json report = parse_json(n3.world.states["n1"].body);
+  report["position"] = print_lsn(5000);
+  n3.world.states["n1"].body = dump(report);
+  for (int second = 0; second < 30; ++second) {
+    n3.world.pass(1s);
+    n3.look(1000);
+  }
+  CHECK(n3.problem() == "");
+  CHECK(n3.lag().replay == 0);
+}
+
+TEST_CASE("the lag in bytes follows the primary's report, if that is older than the probe") {
+  Standby n3;
+  constexpr Lsn backlog = Lsn{38} << 20;
+  n3.world.primary_reports(1000 + backlog);
+  n3.world.pass(1s);
+  CHECK(n3.lag().replay == 0);
+  SUBCASE("while it streams") {
+    n3.look(1000);
+    CHECK(n3.lag().receive == backlog);
+  }
+  SUBCASE("without a WAL receiver") {
+    n3.look(1000, false);
+  }
+  CHECK(n3.lag().replay == backlog);
+  CHECK_FALSE(n3.serves());
+  n3.world.pass(1s);
+  n3.look(1000 + backlog);
+  CHECK(n3.lag().replay == 0);
+}
+
+TEST_CASE(
+    "the age of the received WAL counts from the primary's reading, with or without a quorum") {
+  Standby n3;
+  const Json report = {{"state", "Unknown"},     {"unbound", nullptr}, {"timeline", 3},
+                       {"wal", print_lsn(1000)}, {"walAge", 700},      {"walFrom", 1}};
+  n3.world.states["n1"] = {509, dump(report), {}};
+  n3.world.pass(2s);
+  n3.look(1000);
+  CHECK(n3.lag().received_age == 700ms);
+  CHECK(n3.lag().stale == 2s);
+}
+
 TEST_CASE("a standby is fresh as of the question to which the Primary reported what it received") {
   Staleness staleness;
   CHECK_FALSE(staleness.at(0s));
