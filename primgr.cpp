@@ -444,10 +444,10 @@ Http_Reply ask_daemon(const Tls& tls, const Url& url, bool own, const std::strin
   Http_Reply reply =
       get(call, tls, {url.address, "", url.tls, own ? "" : host}, limit, 64 << 20, authentication);
   const bool connected = reply.status != 0 || reply.something_answers;
-  if (!connected && reply.error.cause() != Cause::timed_out &&
-      make_resolver()(host, limit).empty()) {
-    reply.error = describe_unresolved(host);
-  }
+  if (connected || reply.error.cause() == Cause::timed_out) return reply;
+  const std::vector<std::string> ips = make_resolver()(host, limit);
+  reply.error = ips.empty() ? describe_unresolved(host)
+                            : describe_unconnected({ips.front(), url.address.port}, 200ms);
   return reply;
 }
 

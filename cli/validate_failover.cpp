@@ -9,7 +9,6 @@
 #include "base/error.hpp"
 #include "cli/client.hpp"
 #include "cli/repair.hpp"
-#include "cluster/failover/failover_loss.hpp"
 #include "ops/host/repmgrd/election.hpp"
 #include "ops/host/repmgrd/election_rerun.hpp"
 #include "ops/host/repmgrd/recorded_veto.hpp"
@@ -26,31 +25,26 @@ using Result = Validation::Result;
 constexpr unsigned longest_seconds = 30;
 constexpr Time validation_interval = 200ms;
 
-// Empty: the daemon cannot be asked. It also logs a veto for a loss, and raises its metric, when it
-// assesses the cluster.
-std::vector<Node_Status> ask_for_reports(const Config& config, std::string& problem) try {
+// The daemon also logs a veto for a loss, and raises its metric, when it assesses the cluster.
+Cluster_Reply ask_own_daemon(const Config& config) try {
   Cluster_Request request = cluster_request(config);
   request.limit = 5s;
-  const Cluster_Reply reply = fetch_cluster(config, request);
-  problem = reply.problem;
-  return reply.cluster.value_or(Cluster_Status()).diagnosed_nodes();
+  return fetch_cluster(config, request);
 } catch (const std::runtime_error& error) {
-  problem = error.what();
-  return {};
+  return {std::nullopt, "", error.what()};
 }
 
 // Only the daemons know how far the primary had come. `problem`: why there are no reports. Throws
 // std::runtime_error.
 std::string judge_loss(const ops::Host& host, const Loss_Limit& limit,
-                       const std::vector<Node_Status>& reports, const std::string& problem) {
-  const Node_Status* own = find_status(reports, host.name());
-  if (!limit && !(own && own->is_standby())) return {};
-  if (limit > 0U && !own)
+                       const Election_Evidence& evidence, const std::string& problem) {
+  if (limit > 0U && !find_status(evidence.reports, host.name()))
     throw std::runtime_error(problem.empty() ? "primgr does not report this node" : problem);
-  Wal_Account account = own ? reported_account(reports, *own) : Wal_Account();
-  if (limit == 0U) account = ops::gather_account(host, account, reports);
+  Wal_Account account = election_account(evidence);
+  if (limit == 0U) account = ops::gather_account(host, account, evidence.reports);
   const Standby_Wal* self = account.find(host.name());
-  if (!self) throw std::runtime_error("this node is no running standby");
+  if (!self || !evidence.self.in_recovery)
+    throw std::runtime_error("this node is no running standby");
   return find_veto(limit, account, *self);
 }
 
@@ -68,20 +62,23 @@ Validation judge_failure(const Loss_Limit& limit, const std::exception& error) {
 
 Validation judge_once(const ops::Host& host, const Loss_Limit& limit, Election_Judge& judge) try {
   alarm(longest_seconds);
-  std::string problem;
+  const Cluster_Reply reply = ask_own_daemon(host.agent.config);
   const Election_Evidence evidence =
-      ops::gather_election(host, ask_for_reports(host.agent.config, problem));
+      ops::gather_election(host, reply.cluster.value_or(Cluster_Status()).diagnosed_nodes());
   Validation validation = judge.judge(evidence, boottime());
   if (validation.result != Result::approved) return validation;
-  std::string veto = judge_loss(host, limit, evidence.reports, problem);
-  // A limit has its own rules for what the daemons do not know.
-  if (veto.empty() && !limit) veto = find_forgotten_loss(evidence);
-  if (veto.empty()) return validation;
-  return {.result = Result::vetoed,
-          .reason = std::move(veto),
-          .cause = Veto_Cause::loss,
-          .has_successor = evidence.has_promoted_sibling(),
-          .keeps_record = validation.keeps_record};
+  // Without its daemon, the node would get no writes, so the veto costs no downtime. A daemon that
+  // is logged in to the server listens elsewhere, as after --listen.
+  if (reply.is_refused && !ops::has_daemon_session(host)) {
+    validation.reason = "primgr is not running on " + host.name();
+  } else {
+    validation.reason = judge_loss(host, limit, evidence, reply.problem);
+    validation.cause = Veto_Cause::loss;
+  }
+  if (validation.reason.empty()) return {};
+  validation.result = Result::vetoed;
+  validation.has_successor = evidence.has_promoted_sibling();
+  return validation;
 } catch (const std::exception& error) {
   return judge_failure(limit, error);
 }

@@ -25,7 +25,6 @@ struct Model_Standby {
   bool is_connected = true;  // to the old primary, or in a cascade to its upstream
   Role role = Role::standby;
   bool is_left_behind = false;  // it is still on the timeline before that of the primary
-  bool knows_age = true;        // of its data
 
   auto operator<=>(const Model_Standby&) const = default;
 };
@@ -55,8 +54,6 @@ struct Model_Cluster {
   // predecessor has acknowledged lie beyond that.
   std::optional<Lsn> fork = {};
   bool lacks_earlier_commits = false;
-  Lsn old = 0;  // the reported WAL up to here is older than a read check allows
-  bool ends_without_commit = false;  // the last position of the primary holds none
 
   auto operator<=>(const Model_Cluster&) const = default;
 
@@ -65,7 +62,6 @@ struct Model_Cluster {
     const auto found = std::ranges::find(standbys, role, &Model_Standby::role);
     return found == standbys.end() ? nullptr : &*found;
   }
-  Lsn last_commit() const { return primary.end - (ends_without_commit ? 1 : 0); }
   int timeline() const { return fork ? 2 : 1; }
   bool has_every_commit(const Model_Standby& standby) const {
     return standby.stored >= acknowledged && !lacks_earlier_commits;
@@ -74,10 +70,6 @@ struct Model_Cluster {
 
 std::string name_of_standby(std::size_t index) {
   return "n" + std::to_string(index + 2);
-}
-
-Transactions transactions_until(Lsn position) {
-  return {position + 1, position + 1};
 }
 
 bool is_voter(const Model_Standby& standby) {
@@ -141,19 +133,6 @@ class Loss_Model {
 
   // ---- what primgr sees
 
-  Freshness freshness_of(const Model_Cluster& cluster, const Model_Standby& standby) const {
-    constexpr Time longest = 10s;
-    Freshness freshness{standby.stored < cluster.old ? 2 * longest : 0s, longest};
-    if (!standby.knows_age) freshness.age.reset();
-    if (lacks(Loss_Rule::stale_standby_is_refused) && freshness.age) freshness.age = 0s;
-    if (lacks(Loss_Rule::unknown_age_is_stale) && !freshness.age) freshness.age = 0s;
-    if (lacks(Loss_Rule::recent_standby_is_approved)) freshness.age.reset();
-    if (!lacks(Loss_Rule::wal_without_commits_is_no_loss))
-      freshness.transactions =
-          transactions_until(std::min(standby.replayed, cluster.last_commit()));
-    return freshness;
-  }
-
   Standby_Wal answer_of(const Model_Cluster& cluster, std::size_t index) const {
     const Model_Standby& standby = cluster.standbys[index];
     Standby_Wal wal{.name = name_of_standby(index),
@@ -165,7 +144,7 @@ class Loss_Model {
                     .timeline = standby.is_left_behind ? 1 : cluster.timeline(),
                     .priority = is_eligible(standby) ? 100 : 0,
                     .id = static_cast<int>(index) + 2,
-                    .freshness = freshness_of(cluster, standby)};
+                    .freshness = {.age = 0s}};
     if (lacks(Loss_Rule::none_hears_primary)) wal.hears_upstream = false;
     if (lacks(Loss_Rule::cascade_hears_no_primary)) wal.is_cascading = false;
     if (lacks(Loss_Rule::replayed_counts_too)) wal.replayed = 0;
@@ -183,10 +162,7 @@ class Loss_Model {
             .is_current = cluster.has_daemon || lacks(Loss_Rule::report_is_current),
             .waited_for = waits ? synchronous : Synchronous(),
             .waited_since = lacks(Loss_Rule::earlier_commits_have_not_waited) ? 0 : report.since,
-            .opted_out = has(opt_out) && !lacks(Loss_Rule::opt_out_is_named) ? "a database" : "",
-            .transactions = has(ageing) && cluster.has_daemon
-                                ? std::optional(transactions_until(cluster.last_commit()))
-                                : std::nullopt};
+            .opted_out = has(opt_out) && !lacks(Loss_Rule::opt_out_is_named) ? "a database" : ""};
   }
 
   // `answering`: a bit for each standby that the candidate reaches.
@@ -204,9 +180,6 @@ class Loss_Model {
       Standby_Wal& wal = account.standbys.emplace_back(answer_of(cluster, i));
       if (lacks(Loss_Rule::none_has_more) && i != candidate && wal.received)
         wal.received = wal.replayed = 0;
-      if (lacks(Loss_Rule::only_less_wal_vouches) && i != candidate)
-        wal.received = wal.replayed = 0;
-      if (lacks(Loss_Rule::other_standby_vouches) && i != candidate) wal.freshness.age.reset();
     }
     account.primary = report_of(cluster, account.configured);
     return account;
@@ -265,14 +238,6 @@ class Loss_Model {
   // this standby is within the limit.
   bool is_evidently_within_limit(const Model_Cluster& cluster, const Model_Standby& standby) const {
     if (!cluster.report || !cluster.has_daemon) return false;
-    const auto shows_it_recent = [&](const Model_Standby& other) {
-      return other.is_up && other.knows_age && cluster.old <= other.stored &&
-             other.stored <= standby.stored;
-    };
-    if (standby.replayed < cluster.last_commit() &&
-        std::ranges::none_of(cluster.standbys, shows_it_recent))
-      return false;
-    if (!scope_.limit) return true;
     if (scope_.limit > 0U) return cluster.primary.end <= standby.stored + *scope_.limit;
     const auto may_have_more = [&](const Model_Standby& other) {
       return is_voter(other) &&
@@ -308,19 +273,13 @@ class Loss_Model {
       // A current report lacks at most the last commit.
       if (next.has_daemon && next.report) {
         next.report = next.primary;
-        next.report->end = scope_.limit != 0U || has(ageing) ? cluster.primary.end : 0;
+        next.report->end = scope_.limit != 0U ? cluster.primary.end : 0;
       }
       reach(std::move(next));
     };
     const Model_Report& primary = cluster.primary;
-    const bool may_write =
-        primary.end < cluster.fork.value_or(0) + scope_.commits && !cluster.ends_without_commit;
-    event(may_write, [](Model_Cluster& c) { ++c.primary.end; });
-    event(may_write && has(ageing), [](Model_Cluster& c) {
-      ++c.primary.end;
-      c.ends_without_commit = true;
-    });
-    event(has(ageing) && cluster.has_daemon, [](Model_Cluster& c) { c.old = c.primary.end; });
+    event(primary.end < cluster.fork.value_or(0) + scope_.commits,
+          [](Model_Cluster& c) { ++c.primary.end; });
     // A confirmation may arrive at any later time. A client cannot reach a primary without a
     // quorum, and commits that do not wait end with the election.
     const auto confirmed = std::ranges::count_if(cluster.standbys, [&](const Model_Standby& s) {
@@ -330,7 +289,7 @@ class Loss_Model {
     const bool is_replaced = cluster.with_role(Role::approved) || cluster.with_role(Role::promoted);
     const bool need_not_wait =
         (!primary.waits || has(opt_out) || scope_.limit != 0U) && !is_replaced;
-    event(cluster.report && cluster.acknowledged < cluster.last_commit() &&
+    event(cluster.report && cluster.acknowledged < primary.end &&
               (confirmed >= synchronous_.needed || need_not_wait),
           [](Model_Cluster& c) { ++c.acknowledged; });
     event(has(setting_changes) && !is_replaced, [](Model_Cluster& c) {
@@ -361,7 +320,6 @@ class Loss_Model {
     event(now.is_up && now.replayed < now.stored, [](Model_Standby& s) { ++s.replayed; });
     event(now.is_connected, [](Model_Standby& s) { s.is_connected = false; });
     event(now.is_up && now.received, [](Model_Standby& s) { s.is_connected = true; });
-    event(has(ageing), [](Model_Standby& s) { s.knows_age = false; });
     if (!has(restarts)) return;
     // A crash; a start; and the end of the replay of its own WAL.
     event(now.is_up,
@@ -389,8 +347,6 @@ class Loss_Model {
       if (!find_veto(scope_.limit, account, candidate).empty()) continue;
       if (scope_.limit > 0U && cluster.primary.end > now.stored + *scope_.limit + 1)
         result_.violation = "an approved node lacks more than the limit";
-      if (now.stored < std::min(cluster.old, cluster.last_commit()))
-        result_.violation = "an approved node lacks an old commit";
       next.has_assurance = scope_.limit == 0U && find_gap_in_proof(account, candidate).empty();
       reach(next);
     }

@@ -1,5 +1,6 @@
-// Model-checks the limits on data loss: every order of commits, replication, replay, restarts,
-// network partitions, reports, elections and promotions, with the shipped rules.
+// Model-checks --max-loss: every order of commits, replication, replay, restarts, network
+// partitions, reports, elections and promotions, with the shipped rules. No time passes here, so no
+// standby is stale; lost_span.hpp covers that.
 
 #pragma once
 
@@ -30,12 +31,6 @@ enum class Loss_Rule {
   any_wal_of_a_voter_is_protected,
   timeline_is_that_of_the_wal,
   older_timeline_holds_nothing,
-  stale_standby_is_refused,
-  unknown_age_is_stale,
-  only_less_wal_vouches,
-  recent_standby_is_approved,
-  other_standby_vouches,
-  wal_without_commits_is_no_loss,
   older_timeline_needs_a_quorum,
 };
 
@@ -54,9 +49,6 @@ enum Loss_Events : unsigned {
   stale_reports = 4,    // the primary runs on without its daemon
   opt_out = 8,          // a database does not wait
   second_failover = 16,
-  // Commits grow older than a read check allows, daemons forget the age of their data, and the last
-  // WAL may hold no commit.
-  ageing = 32,
 };
 
 struct Loss_Scope {
@@ -82,7 +74,6 @@ struct Loss_Search {
 //   also if it was promoted by hand and standbys were rewound without --yes.
 // - With a size, an approved node lacks at most the limit, and what was written since a current
 //   report.
-// - With any limit or none, an approved node lacks no reported commit that has grown old.
 // - A standby of which a rejoin says that no commit exists only there has none.
 // It also checks that no veto lasts: once the primary is gone and the standbys have settled, an
 // eligible standby is approved if their WAL and the primary's report show it to be within the

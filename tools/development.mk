@@ -11,8 +11,8 @@ TEST_FOLDERS = tests $(patsubst %/,%,$(sort $(dir $(wildcard tests/*/*.cpp))))
 TESTS_OF     = $(TEST_FOLDERS:=/all) tests
 # The tests that need no cluster. Only these are built with the sanitizers.
 ALONE        = $(filter-out tests/lab/%,$(TESTS_OF))
-# The model checkers, which the tests run in part: over step(), over what an operator types, and over --max-loss 0.
-SEARCHES     = prove/core/all prove/operator prove/operator_model prove/loss
+# The model checkers, which the tests run in part: over step(), over what an operator types, and over the limits on loss.
+SEARCHES     = prove/core/all prove/operator prove/operator_model prove/loss prove/lost_span
 
 # clang must use the C++ library of $(CXX), because their objects are linked together. That library has a #warning in
 # <ciso646>, which Debian's doctest includes.

@@ -59,8 +59,7 @@ Advices commits_do_not_wait(const Cluster_View& view) {
 
 Advice with_consent_if_needed(const Cluster_View& view, Advice promote) {
   const Node_Status& standby = *promote.on;
-  if (find_excessive_loss(view.all, standby).empty() && !standby.is_vetoed_for(Veto_Cause::loss))
-    return promote;
+  if (find_loss_veto(view.all, standby).empty()) return promote;
   const Wal_Account account = reported_account(view.all, standby);
   promote.with_yes = true;
   return std::move(promote)

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/text.hpp"
-#include "cluster/reports/leases.hpp"
 #include "cluster/reports/promotion_times.hpp"
 #include "node/rules/voting.hpp"
 
@@ -20,6 +19,19 @@ std::optional<Primary_Position> known_position(const Node_Status& node,
   if (seen && seen->position && names_equal(seen->name, primary)) return seen;
   if (!names_equal(node.row.name, primary) || !node.last_position) return std::nullopt;
   return Primary_Position{primary, node.last_position, node.is_up() ? 0s : node.time_in_state};
+}
+
+// What the nodes know of the WAL of that primary, or have recorded with a veto.
+std::vector<Primary_Position> list_positions(const std::vector<Node_Status>& nodes,
+                                             const std::string& primary) {
+  std::vector<Primary_Position> positions;
+  for (const Node_Status& node : nodes) {
+    for (const auto& known : {known_position(node, primary), node.position_of_veto()}) {
+      if (known && known->position && names_equal(known->name, primary))
+        positions.push_back(*known);
+    }
+  }
+  return positions;
 }
 
 // How long ago the primary is last known to have run. Without a witness of its end, it may still.
@@ -55,20 +67,16 @@ bool may_have_run_unseen(const std::vector<Node_Status>& nodes, const Node_Statu
 }
 
 Primary_Wal last_report_of(const std::vector<Node_Status>& nodes, const std::string& name) {
-  std::optional<Primary_Position> last;
-  Primary_Wal primary;
-  for (const Node_Status& node : nodes) {
-    const std::optional<Primary_Position> known = known_position(node, name);
-    if (!known) continue;
-    primary.end = std::max(primary.end, known->position);
-    // A setting that is too long to send is known only to the primary.
-    const auto worth = [](const Primary_Position& of) {
-      return std::pair(of.commit_wait.has_value(), -of.age);
-    };
-    if (!last || worth(*known) > worth(*last)) last = known;
-  }
-  if (!last) return primary;
-  primary.age = last->age;
+  const std::vector<Primary_Position> positions = list_positions(nodes, name);
+  if (positions.empty()) return {};
+  Primary_Wal primary{
+      .end = std::ranges::max(positions, {}, &Primary_Position::position).position,
+      .age = std::ranges::min(positions, {}, &Primary_Position::age).age,
+      .interval = std::ranges::max(positions, {}, &Primary_Position::interval).interval};
+  // A setting that is too long to send is known only to the primary.
+  const auto last = std::ranges::max_element(positions, {}, [](const Primary_Position& known) {
+    return std::pair(known.commit_wait.has_value(), -known.age);
+  });
   // The position is read, and then asked for, once per interval. repmgrd counts whole seconds.
   const Time usual_delay = 2 * last->interval + 4s;
   const Node_Status* status = find_status(nodes, name);
@@ -84,8 +92,7 @@ Primary_Wal last_report_of(const std::vector<Node_Status>& nodes, const std::str
 
 // ---- the standbys
 
-Standby_Wal reported_wal(const std::vector<Node_Status>& nodes, const Node_Status& standby,
-                         Time longest_age) {
+Standby_Wal reported_wal(const std::vector<Node_Status>& nodes, const Node_Status& standby) {
   const auto upstream = std::ranges::find(nodes, standby.row.upstream,
                                           [](const Node_Status& node) { return node.row.id; });
   return {.name = standby.row.name,
@@ -96,7 +103,7 @@ Standby_Wal reported_wal(const std::vector<Node_Status>& nodes, const Node_Statu
           .timeline = standby.replication.timeline.value_or(0),
           .priority = standby.row.priority,
           .id = standby.row.id,
-          .freshness = {standby.lag.stale, longest_age, standby.transactions}};
+          .freshness = {standby.lag.stale, standby.lag.received_age, standby.transactions}};
 }
 
 const Attached_Standby* find_attached(const Node_Status& primary, const std::string& name) {
@@ -177,9 +184,8 @@ std::string describe_late_loss(const Node_Status& old, const Node_Status& primar
 Wal_Account reported_account(const std::vector<Node_Status>& nodes, const Node_Status& judge) {
   Wal_Account account{last_report_of(nodes, judge.primary), {}, synchronous_of(judge)};
   const Node_Status* primary = find_status(nodes, judge.primary);
-  const Time longest_age = default_read_delay(wait_for_leases(nodes, primary ? *primary : judge));
   for (const Node_Status& node : nodes) {
-    if (node.is_standby()) account.standbys.push_back(reported_wal(nodes, node, longest_age));
+    if (node.is_standby()) account.standbys.push_back(reported_wal(nodes, node));
     // The settings of roles and databases are replicated.
     if (!node.is_witness() && account.primary.opted_out.empty())
       account.primary.opted_out = node.notes.opted_out;
@@ -188,16 +194,19 @@ Wal_Account reported_account(const std::vector<Node_Status>& nodes, const Node_S
   return account;
 }
 
-std::string find_excessive_loss(const std::vector<Node_Status>& nodes,
-                                const Node_Status& candidate) {
-  const Wal_Account account = reported_account(nodes, candidate);
-  return find_veto(candidate.conf.max_loss, account, *account.find(candidate.row.name));
+std::string find_loss_veto(const std::vector<Node_Status>& nodes, const Node_Status& candidate,
+                           Primary_Host host) {
+  Wal_Account account = reported_account(nodes, candidate);
+  if (host == Primary_Host::may_be_lost) account.primary.transactions.reset();
+  const std::string veto =
+      find_veto(candidate.conf.max_loss, account, *account.find(candidate.row.name));
+  return veto.empty() && candidate.is_vetoed_for(Veto_Cause::loss) ? candidate.veto->reason : veto;
 }
 
-std::string find_reported_veto(const std::vector<Node_Status>& nodes,
-                               const Node_Status& candidate) {
-  const std::string veto = candidate.conf.has_veto() ? find_excessive_loss(nodes, candidate) : "";
-  return veto.empty() && candidate.is_vetoed_for(Veto_Cause::loss) ? candidate.veto->reason : veto;
+std::string find_reported_veto(const std::vector<Node_Status>& nodes, const Node_Status& candidate,
+                               Primary_Host host) {
+  const bool is_asked = candidate.conf.has_veto() || candidate.is_vetoed_for(Veto_Cause::loss);
+  return is_asked ? find_loss_veto(nodes, candidate, host) : "";
 }
 
 Loss_Limit strictest_loss_limit(const std::vector<Node_Status>& nodes) {

@@ -17,14 +17,19 @@ namespace primgr {
 // its upstream.
 Wal_Account reported_account(const std::vector<Node_Status>& nodes, const Node_Status& judge);
 
-// find_veto() for that account, under the candidate's own limit: why `--repair promote` would need
-// consent. REQUIRES: it is a standby.
-std::string find_excessive_loss(const std::vector<Node_Status>& nodes,
-                                const Node_Status& candidate);
+// Only the primary's own daemon can show that missing WAL holds no transaction. A forecast must
+// also hold if that daemon is lost with its host.
+enum class Primary_Host { as_reported, may_be_lost };
 
-// The same, if the candidate's repmgrd asks primgr; or else the veto that stands there by what the
+// Why the candidate must not be promoted without consent; empty: it may be. That is find_veto() for
+// that account and the candidate's own limit, or else the veto that stands there by what the
 // servers have shown. REQUIRES: it is a standby.
-std::string find_reported_veto(const std::vector<Node_Status>& nodes, const Node_Status& candidate);
+std::string find_loss_veto(const std::vector<Node_Status>& nodes, const Node_Status& candidate,
+                           Primary_Host host = Primary_Host::as_reported);
+
+// The same, but empty if the candidate's repmgrd promotes it without asking primgr.
+std::string find_reported_veto(const std::vector<Node_Status>& nodes, const Node_Status& candidate,
+                               Primary_Host host = Primary_Host::as_reported);
 
 // The smallest --max-loss of any node that has data.
 Loss_Limit strictest_loss_limit(const std::vector<Node_Status>& nodes);

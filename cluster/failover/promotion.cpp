@@ -295,8 +295,10 @@ Promotion foresee_promotion(const std::vector<Node_Status>& nodes, const Node& p
     promotion.obstacle = {Kind::commits_would_wait, promotion.by};
     return promotion;
   }
-  if (const std::string veto = find_reported_veto(nodes, chosen); !veto.empty()) {
-    if (has_failed(nodes, primary)) {
+  const bool is_forecast = !has_failed(nodes, primary);
+  const Primary_Host host = is_forecast ? Primary_Host::may_be_lost : Primary_Host::as_reported;
+  if (const std::string veto = find_reported_veto(nodes, chosen, host); !veto.empty()) {
+    if (!is_forecast) {
       promotion.veto = veto;
       promotion.obstacle = {Kind::is_vetoed, promotion.by};
     } else if (lacks_more_than_size_limit(nodes, chosen)) {

@@ -56,7 +56,9 @@ std::optional<bool> winner_lacks_transaction(const Election_Evidence& evidence) 
   // The winner's snapshot lacks what it has received but not replayed, which a promotion keeps.
   const bool has_all_wal =
       primary->last_position && evidence.self.received >= *primary->last_position;
-  return !has_all_wal && primary->transactions->has_more_than(*winner->transactions);
+  if (has_all_wal || primary->transactions->have_all_ended_on(*winner->transactions)) return false;
+  if (primary->transactions->has_more_than(*winner->transactions)) return true;
+  return std::nullopt;
 }
 
 // Clients can commit although no new one is admitted at the registered address: sessions stay open,
@@ -229,13 +231,21 @@ bool shutdown_begins_veto(const Election_Evidence& evidence, const Repmgrd_Times
   return !since_use || *since_use >= *since_shutdown + default_wal_sender_timeout;
 }
 
-std::string find_forgotten_loss(const Election_Evidence& evidence) {
-  const std::optional<Veto_Record>& veto = evidence.loss_veto;
-  if (!veto || veto->ago >= evidence.self.time_without_upstream()) return {};
-  const Node_Status* own = find_status(evidence.reports, evidence.self.name);
-  const bool is_known =
-      own && own->is_standby() && reported_account(evidence.reports, *own).primary.is_current;
-  return is_known ? "" : veto->reason;
+Wal_Account election_account(const Election_Evidence& evidence) {
+  const Repmgrd_State& self = evidence.self;
+  std::vector<Node_Status> nodes = evidence.reports;
+  if (!find_status(nodes, self.name)) nodes.emplace_back().row.name = self.name;
+  Node_Status& winner = *std::ranges::find_if(
+      nodes, [&](const Node_Status& node) { return names_equal(node.row.name, self.name); });
+  if (!winner.is_standby()) {
+    winner.answered = true;
+    winner.decision.state = State::standby;
+    winner.primary = self.primary;
+    winner.position = std::max(self.received, self.replayed);
+    winner.notes.upstream_seen = self.unseen.transform([](Time time) { return in_seconds(time); });
+  }
+  winner.veto = evidence.last_veto;
+  return reported_account(nodes, winner);
 }
 
 bool Election_Judge::awaits_restart(const Election_Evidence& evidence, Time now) {
@@ -272,6 +282,8 @@ Validation Election_Judge::judge(const Election_Evidence& evidence, Time now) {
     return veto_because(evidence.self.primary + " is running");
   const std::optional<Standing_Veto> standing = find_standing_veto(evidence, times_);
   Validation validation = decide(evidence, standing, now);
+  if (const Primary_Wal primary = election_account(evidence).primary; primary.end)
+    validation.primary_position = {evidence.self.primary, primary.end, primary.age};
   const bool has_shutdown_had_veto =
       time_since_undelivered_shutdown(evidence, times_) && !shutdown_begins_veto(evidence, times_);
   validation.keeps_record = (standing || has_shutdown_had_veto) &&

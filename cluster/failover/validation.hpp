@@ -25,6 +25,7 @@
 #include <vector>
 
 #include "cluster/failover/repmgrd_state.hpp"
+#include "cluster/failover/wal_account.hpp"
 #include "cluster/reports/node_status.hpp"
 
 namespace primgr {
@@ -46,8 +47,7 @@ struct Election_Evidence {
   bool has_wal_backlog = false;
   // How long ago this host last recorded a veto for a sign of use. None: not recently.
   std::optional<Time> since_in_use = {};
-  // Its last veto for a loss. None: it has recorded none recently, or another veto since.
-  std::optional<Veto_Record> loss_veto = {};
+  std::optional<Veto_Record> last_veto = {};  // of any cause
 
   bool has_promoted_sibling() const {
     return std::ranges::any_of(siblings, &Repmgrd_State::writes);
@@ -65,6 +65,7 @@ struct Validation {
   // would move the deadline, end the standing veto, or let a shutdown begin a second one. With an
   // approval, this applies to a veto of --max-loss.
   bool keeps_record = false;
+  std::optional<Primary_Position> primary_position = {};  // for the record; none: not known
 };
 
 struct Standing_Veto {
@@ -81,10 +82,9 @@ std::optional<Standing_Veto> find_standing_veto(const Election_Evidence& evidenc
 // Whether the primary's shutdown begins a veto once the patience has ended.
 bool shutdown_begins_veto(const Election_Evidence& evidence, const Repmgrd_Times& times);
 
-// The reason of the winner's last veto for a loss, if the daemons no longer know how far the
-// primary had come. They keep that only in memory, and their restart must not end a veto. Empty:
-// they know, or repmgrd has seen the primary since.
-std::string find_forgotten_loss(const Election_Evidence& evidence);
+// The account by which the winner is judged. It always includes the winner and the position that
+// its last veto has recorded, even if its daemon does not answer or has not seen its server start.
+Wal_Account election_account(const Election_Evidence& evidence);
 
 // For one election.
 class Election_Judge {

@@ -1,6 +1,7 @@
 #include "cluster/failover/veto.hpp"
 
 #include <algorithm>
+#include <format>
 
 #include "base/text.hpp"
 
@@ -14,13 +15,15 @@ std::string describe_wal(Lsn bytes) {
 
 std::string veto_for_staleness(const Wal_Account& account, const Standby_Wal& candidate) {
   if (!is_too_stale(account, candidate)) return {};
-  const Freshness& freshness = candidate.freshness;
-  const std::string lack = candidate.name + " lacks " +
-                           describe_wal(find_lacking_wal(account, candidate).value_or(0)) +
-                           " of WAL, and ";
-  if (!freshness.age) return lack + "the age of its data is not known";
-  return lack + "its data is " + describe_duration(*freshness.age) + " old, more than " +
-         describe_duration(freshness.longest_age);
+  const std::string lack = describe_wal(find_lacking_wal(account, candidate).value_or(0));
+  const std::optional<Time> span = find_lost_span(account, candidate);
+  if (!span) {
+    return std::format("{} lacks {} of WAL, and it is not known how far back those commits go",
+                       candidate.name, lack);
+  }
+  return std::format("{} lacks {} of WAL, and would lose the commits of {}, more than {}",
+                     candidate.name, lack, describe_duration(*span),
+                     describe_duration(longest_lost_span(account)));
 }
 
 std::string veto_for_size(Lsn limit, const Wal_Account& account, const Standby_Wal& candidate) {

@@ -60,18 +60,29 @@ std::string describe_lacking_wal(const Wal_Account& account, const Standby_Wal& 
 bool lacks_commits(const Wal_Account& account, const Standby_Wal& candidate) {
   const std::optional<Transactions>& ended = account.primary.transactions;
   const std::optional<Transactions>& replayed = candidate.freshness.transactions;
-  if (ended && replayed && !ended->has_more_than(*replayed)) return false;
+  if (ended && replayed && ended->have_all_ended_on(*replayed)) return false;
   return find_lacking_wal(account, candidate) > 0U;
 }
 
-bool is_too_stale(const Wal_Account& account, const Standby_Wal& candidate) {
-  const auto shows_it_recent = [&](const Standby_Wal& other) {
+std::optional<Time> find_lost_span(const Wal_Account& account, const Standby_Wal& candidate) {
+  std::optional<Time> shortest;
+  const auto bound_by = [&](Time span) { shortest = std::min(shortest.value_or(span), span); };
+  for (const Standby_Wal& other : account.standbys) {
+    if (other.end() > candidate.end() || !names_equal(other.primary, candidate.primary)) continue;
     const Freshness& freshness = other.freshness;
-    return freshness.age && *freshness.age <= freshness.longest_age &&
-           other.end() <= candidate.end() && names_equal(other.primary, candidate.primary);
-  };
-  return std::ranges::none_of(account.standbys, shows_it_recent) &&
-         lacks_commits(account, candidate);
+    if (freshness.age) bound_by(*freshness.age);
+    if (freshness.received_age) bound_by(*freshness.received_age - account.primary.age);
+  }
+  return shortest;
+}
+
+Time longest_lost_span(const Wal_Account& account) {
+  return std::max<Time>(5s, 2 * account.primary.interval + 3s);
+}
+
+bool is_too_stale(const Wal_Account& account, const Standby_Wal& candidate) {
+  return lacks_commits(account, candidate) &&
+         find_lost_span(account, candidate).value_or(Time::max()) > longest_lost_span(account);
 }
 
 bool is_protected(Lsn limit, const Synchronous& synchronous, const std::string& name, Lsn end,

@@ -15,8 +15,8 @@ namespace primgr {
 
 // How current the data of a standby is. Only its daemon knows that.
 struct Freshness {
-  std::optional<Time> age = {};  // Lag::stale; none: not known
-  Time longest_age{};            // that a read check allows by default
+  std::optional<Time> age = {};           // Lag::stale; none: not known
+  std::optional<Time> received_age = {};  // as in Lag
   std::optional<Transactions> transactions = {};
 };
 
@@ -52,6 +52,7 @@ struct Primary_Wal {
   std::string opted_out = {};  // as Server_Notes::opted_out
   // Those that had ended when its WAL reached `end`. None: its own daemon does not report them.
   std::optional<Transactions> transactions = {};
+  Time interval = 1s;  // the longest refresh_interval of the nodes that report `end`
 };
 
 struct Wal_Account {
@@ -76,17 +77,27 @@ std::string describe_lacking_wal(const Wal_Account& account, const Standby_Wal& 
 // Whether the candidate is known to lack WAL, and is not known to have all transactions in it.
 bool lacks_commits(const Wal_Account& account, const Standby_Wal& candidate);
 
-// Whether it lacks commits, and its data is not known to be recent enough to be read. Such a
-// standby is not promoted without consent, whatever the limit is.
+// For how long the primary is known to have run after the candidate last had all of its WAL. None:
+// not known.
 //
-// The age of a standby's data does not grow while no node can be Primary, and a read check allows
-// for the time until the leases of a lost host have ended. So a standby that kept up until the
-// failure stays recent however long the failover takes, and one that did not never becomes so. A
-// size could not tell them apart: a broken link can hide an hour of commits in 1 MB, and a bulk
-// load lags by 100 MB for a moment.
+// Every commit that the candidate lacks was flushed after the primary read the last position that
+// the candidate has received, and every known commit before it read its last known position. Both
+// moments are past, so the span between them is the same after a crash and after the loss of a
+// host, however long the failover takes. Each age is measured on one clock. The age of the data is
+// a bound too, because it leaves out only time in which no node could be Primary.
 //
-// The data is at least as recent as that of any standby with no more WAL. So a winner whose daemon
-// has restarted is vouched for by the others.
+// The span of any standby with no more WAL is also a bound. So a winner whose daemon has restarted
+// is vouched for by the others.
+std::optional<Time> find_lost_span(const Wal_Account& account, const Standby_Wal& candidate);
+
+// The longest span that a failover may lose. That of a standby which keeps up can reach two
+// intervals, because the primary reads its position once in each, and so does the standby ask.
+Time longest_lost_span(const Wal_Account& account);
+
+// Whether it lacks commits, and their span is too long or not known. Such a standby is not promoted
+// without consent, whatever the limit is. A size would not do: a broken link can hide an hour of
+// commits in 1 MB, and a bulk load lags by 100 MB for a moment. prove/lost_span.cpp model-checks
+// this rule.
 bool is_too_stale(const Wal_Account& account, const Standby_Wal& candidate);
 
 // Whether a limit protects the WAL that a node has up to `end`, and a successor only up to `fork`.

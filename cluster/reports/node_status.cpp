@@ -77,6 +77,11 @@ bool Node_Status::is_vetoed_for(Veto_Cause cause) const {
   return has_lasted && veto->ago < time_without_upstream();
 }
 
+std::optional<Primary_Position> Node_Status::position_of_veto() const {
+  if (!veto || writes()) return std::nullopt;
+  return veto->remembered_position(notes.upstream_seen.transform(from_seconds));
+}
+
 // It connects anew when it reads other settings. Both ages are some seconds old.
 bool Node_Status::repmgrd_is_outdated() const {
   return conf.changed.value_or(1e9) + 5 < notes.repmgrd_connected.value_or(0);

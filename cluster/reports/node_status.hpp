@@ -125,7 +125,7 @@ struct Node_Status : Report {
   // None: there has been no reload.
   std::optional<Timing> reloaded_timing;
   std::optional<Failed_Repair> failed_repair;
-  std::optional<Veto_Record> veto;  // the last one, if it is recent
+  std::optional<Veto_Record> veto;  // the last one, if it is recent or position_of_veto() counts
   Repair_Record repairs;
   std::optional<Rehearsal> rehearsal;  // none: that node is not rehearsed
   // Its operator has installed only the health check. Nothing that only --setup's own additions
@@ -186,6 +186,8 @@ struct Node_Status : Report {
   Time time_without_upstream() const;
   // Whether it has won an election, and a veto of that cause stands.
   bool is_vetoed_for(Veto_Cause cause) const;
+  // The primary's position that its last veto has recorded, if that still counts.
+  std::optional<Primary_Position> position_of_veto() const;
   bool repmgrd_is_outdated() const;  // its repmgr.conf was changed since it started
   // Before its server stopped, it took writes.
   bool wrote() const;

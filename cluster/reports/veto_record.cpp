@@ -9,17 +9,34 @@
 
 namespace primgr {
 
+std::optional<Primary_Position> Veto_Record::remembered_position(std::optional<Time> unseen) const {
+  if (!primary_position || (unseen && *unseen <= ago)) return std::nullopt;
+  Primary_Position position = *primary_position;
+  position.age += ago;
+  return position;
+}
+
 void fields(Fields& f, Veto_Record& veto) {
   // In the order of Veto_Cause.
   constexpr std::string_view words[] = {"primaryInUse", "loss", "other"};
   std::string cause(words[static_cast<std::size_t>(veto.cause)]);
   f("reason", veto.reason)("cause", cause)("agoSeconds", veto.ago)("lastedSeconds", veto.lasted);
+  bool has_position = veto.primary_position.has_value();
+  Primary_Position seen = veto.primary_position.value_or({});
+  f.object("primaryPosition", has_position, [&](Fields& p) {
+    p("name", seen.name).position("position", seen.position)("ageSeconds", seen.age);
+  });
+  if (has_position) veto.primary_position = std::move(seen);
   const auto* known = std::ranges::find(words, cause);
   if (known != std::end(words)) veto.cause = static_cast<Veto_Cause>(known - words);
 }
 
+std::string veto_directory(int port) {
+  return "/run/primgr-veto/" + std::to_string(port);
+}
+
 std::string veto_path(const std::string& node_name, int port) {
-  return "/run/primgr-veto/" + std::to_string(port) + "/" + url_encoded(node_name) + ".json";
+  return veto_directory(port) + "/" + url_encoded(node_name) + ".json";
 }
 
 std::optional<Veto_Record> parse_veto(const std::string& text, Time now) {
@@ -33,7 +50,7 @@ std::optional<Veto_Record> parse_veto(const std::string& text, Time now) {
   fields(read, veto);
   veto.reason.resize(std::min(veto.reason.size(), longest_reason));
   veto.ago = std::max(now - from_seconds(*written), Time::zero());
-  if (veto.reason.empty() || veto.ago > veto_lifetime) return std::nullopt;
+  if (veto.reason.empty()) return std::nullopt;
   return veto;
 }
 

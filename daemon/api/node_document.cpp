@@ -257,6 +257,8 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   status.failed_repair =
       read_failed_repair(failed_repair_path(status.row.name, config.listen.port));
   status.veto = read_veto(veto_path(status.row.name, config.listen.port));
+  if (status.veto && status.veto->ago > veto_lifetime && !status.position_of_veto())
+    status.veto.reset();
   status.repairs = process.repair_records.get(
       repair_record_path(status.row.name, config.listen.port), read_repair_record, now,
       {.fresh = 3s, .patience = 100ms, .takes_old = false});

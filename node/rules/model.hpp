@@ -120,6 +120,9 @@ struct Transactions {
   bool has_more_than(const Transactions& other) const {
     return xmax > other.xmax || xmin > other.xmin;
   }
+  // Whether every transaction that has ended here has ended on `other` too. Equal bounds prove that
+  // only if none is running, because a transaction between the bounds moves neither when it ends.
+  bool have_all_ended_on(const Transactions& other) const { return xmax <= other.xmin; }
 };
 
 // The state of replication to and from the local server. What does not apply is none or empty.

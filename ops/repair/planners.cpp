@@ -104,9 +104,7 @@ void check_loss(const Repair_Context& context, Plan& plan) {
   if (limit == 0U) account = gather_account(host, account, context.view.all);
   const Standby_Wal* self = account.find(host.name());
   if (!self) throw Plan_Error("primgr does not report " + host.name() + " as a standby.");
-  std::string veto = find_veto(limit, account, *self);
-  if (veto.empty() && !limit) veto = find_reported_veto(context.view.all, *context.advice.on);
-  if (!veto.empty()) {
+  if (const std::string veto = find_veto(limit, account, *self); !veto.empty()) {
     plan.loss = Loss::beyond_limit;
     plan.general_risk = "This can lose acknowledged commits: " + veto + ".";
   } else if (limit == 0U) {

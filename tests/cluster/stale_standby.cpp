@@ -28,13 +28,19 @@ struct Lagging_Nodes : Settled_Nodes {
     }
   }
 
+  // Of the last position that the standbys have received. The primary's own is 2 s old.
   void set_age(const Json& seconds) {
-    for (const int id : {2, 3}) at(id)["replication"]["staleSeconds"] = seconds;
+    for (const int id : {2, 3})
+      at(id)["replication"].update({{"staleSeconds", seconds}, {"receivedAgeSeconds", seconds}});
   }
   void crash(const Json& age) {
     down(1, "stopped");
     at(1)["stateSeconds"] = 2;
     set_age(age);
+  }
+  void forget_positions() {
+    at(1).erase("lastPosition");
+    for (const int id : {2, 3}) at(id).erase("primaryPosition");
   }
   std::string veto_of_n2() const {
     const std::vector<Node_Status> nodes = told();
@@ -44,30 +50,44 @@ struct Lagging_Nodes : Settled_Nodes {
 
 }  // namespace
 
-TEST_CASE("a standby that lacks WAL is vetoed if its data is too old to be read, under any limit") {
+TEST_CASE("a standby that lacks the commits of more than 5 s is vetoed, under any limit") {
   Lagging_Nodes nodes(true);
   SUBCASE("without a limit") {}
   SUBCASE("with a limit that would allow the loss") {
     for (Json& document : nodes.documents) document["repmgr"]["maxLossBytes"] = 1 << 30;
   }
-  nodes.crash(10);
+  SUBCASE("with the tolerant timing") {
+    nodes.at(3)["timing"] = {
+        {"voteLeaseSeconds", 14}, {"checkDelaySeconds", 7}, {"switchoverDelaySeconds", 1}};
+  }
+  nodes.crash(7);
   CHECK(nodes.veto_of_n2() == "");
-  nodes.set_age(30);
+  nodes.set_age(8);
   CHECK(nodes.veto_of_n2() ==
-        "n2 lacks 48 MB of WAL, and its data is 30.0 s old, more than 10.0 s");
+        "n2 lacks 48 MB of WAL, and would lose the commits of 6.0 s, more than 5.0 s");
   CHECK(nodes.steps() == std::vector<std::string>{"root@n1 primgr --repair start",
                                                   "root@n2 primgr --repair promote --yes"});
   nodes.set_age(nullptr);
-  CHECK(nodes.veto_of_n2() == "n2 lacks 48 MB of WAL, and the age of its data is not known");
+  CHECK(nodes.veto_of_n2() ==
+        "n2 lacks 48 MB of WAL, and it is not known how far back those commits go");
 }
 
-TEST_CASE("the age that the veto allows follows the lease") {
+TEST_CASE("the wait for the leases of a lost host is no loss") {
   Lagging_Nodes nodes(true);
-  nodes.at(3)["timing"] = {
-      {"voteLeaseSeconds", 14}, {"checkDelaySeconds", 7}, {"switchoverDelaySeconds", 1}};
-  nodes.crash(20);
+  nodes.gone(1);
+  for (const int id : {2, 3}) nodes.at(id)["primaryPosition"]["ageSeconds"] = 60;
+  nodes.set_age(64);
   CHECK(nodes.veto_of_n2() == "");
-  nodes.set_age(21);
+  nodes.set_age(66);
+  CHECK(nodes.veto_of_n2() != "");
+}
+
+TEST_CASE("the span that the veto allows follows refresh_interval") {
+  Lagging_Nodes nodes(true);
+  nodes.at(3)["primaryPosition"]["intervalSeconds"] = 3;
+  nodes.crash(2 + 9);
+  CHECK(nodes.veto_of_n2() == "");
+  nodes.set_age(2 + 10);
   CHECK(nodes.veto_of_n2() != "");
 }
 
@@ -76,8 +96,7 @@ TEST_CASE("old data is no reason for a veto without a known lack of commits") {
   nodes.crash(1000);
   REQUIRE(nodes.veto_of_n2() != "");
   SUBCASE("no node knows how far the primary had come") {
-    nodes.at(1).erase("lastPosition");
-    for (const int id : {2, 3}) nodes.at(id).erase("primaryPosition");
+    nodes.forget_positions();
   }
   SUBCASE("the standby has all WAL") {
     nodes.at(2)["position"] = "0/6000000";
@@ -86,7 +105,10 @@ TEST_CASE("old data is no reason for a veto without a known lack of commits") {
     for (const int id : {1, 2}) nodes.at(id)["transactions"] = {{"xmin", 700}, {"xmax", 700}};
   }
   SUBCASE("a standby with no more WAL is recent") {
-    nodes.at(3)["replication"]["staleSeconds"] = 3;
+    nodes.at(3)["replication"]["receivedAgeSeconds"] = 3;
+  }
+  SUBCASE("no node could be Primary for most of that time") {
+    nodes.at(2)["replication"]["staleSeconds"] = 3;
   }
   CHECK(nodes.veto_of_n2() == "");
 }
@@ -99,21 +121,68 @@ TEST_CASE("transactions that the primary has read before its last known WAL excu
   CHECK(nodes.veto_of_n2() != "");
 }
 
-TEST_CASE("a veto stands although the daemons have forgotten the primary's position") {
+TEST_CASE("equal snapshots prove nothing while a transaction is running") {
   Lagging_Nodes nodes(true);
-  nodes.gone(1);
+  nodes.crash(1000);
+  for (const int id : {1, 2}) nodes.at(id)["transactions"] = {{"xmin", 698}, {"xmax", 700}};
+  CHECK(nodes.veto_of_n2() != "");
+}
+
+TEST_CASE("a forecast does not rest on the snapshot, which is lost with the primary's host") {
+  Lagging_Nodes nodes(true);
+  nodes.set_age(12);
+  for (const int id : {1, 2}) nodes.at(id)["transactions"] = {{"xmin", 700}, {"xmax", 700}};
+  const std::vector<Node_Status> reports = nodes.told();
+  const std::optional<Promotion_Obstacle> obstacle = Cluster_View(reports).promotion.obstacle;
+  CHECK(obstacle.value_or({}).kind == Promotion_Obstacle::Kind::would_be_vetoed);
+  // An election beside a primary that admits no clients does use it.
+  CHECK(nodes.veto_of_n2() == "");
+}
+
+TEST_CASE("a veto stands after restarts of all daemons and of the winner's server") {
+  Lagging_Nodes nodes(true);
+  nodes.crash(30);
   Election_Evidence evidence{.self = {.name = "n2", .primary = "n1", .unseen = 1min},
-                             .reports = nodes.told(),
-                             .loss_veto = Veto_Record{"n2 lacks 48 MB", Veto_Cause::loss, 2s}};
-  CHECK(find_forgotten_loss(evidence) == "");
-  nodes.at(3).erase("primaryPosition");
-  nodes.at(3)["uptimeSeconds"] = 1;
+                             .reports = nodes.told()};
+  evidence.self.received = evidence.reports.at(1).position.value_or(0);
+  const auto is_vetoed = [&] {
+    const Wal_Account account = election_account(evidence);
+    return !find_veto(std::nullopt, account, *account.find("n2")).empty();
+  };
+  const Veto_Record record{
+      .reason = "a reason of any cause",
+      .primary_position = Election_Judge({}).judge(evidence, 0s).primary_position};
+  nodes.forget_positions();
+  nodes.set_age(nullptr);
+  nodes.at(2)["repmgr"].erase("primarySeenSeconds");
   evidence.reports = nodes.told();
-  CHECK(find_forgotten_loss(evidence) == "n2 lacks 48 MB");
-  evidence.reports.clear();
-  CHECK(find_forgotten_loss(evidence) == "n2 lacks 48 MB");
-  evidence.self.unseen = 1s;
-  CHECK(find_forgotten_loss(evidence) == "");
+  evidence.self.unseen.reset();
+  REQUIRE_FALSE(is_vetoed());
+  evidence.last_veto = parse_veto(print_veto(record, 100s), 100s + 1h);
+  CHECK(is_vetoed());
+  SUBCASE("and while its daemon does not answer, until repmgrd has seen the primary") {
+    evidence.reports.clear();
+    CHECK(is_vetoed());
+    evidence.self.unseen = 1s;
+    CHECK_FALSE(is_vetoed());
+  }
+  SUBCASE("until that WAL has come from the archive") {
+    evidence.reports.at(1).position = 0x6000000;
+    CHECK_FALSE(is_vetoed());
+  }
+  SUBCASE("and --status shows it") {
+    nodes.at(2)["repmgr"]["veto"] = parse_json(print_veto(record, 100s));
+    CHECK(nodes.alternative() == "root@n2 primgr --repair promote --yes");
+  }
+}
+
+TEST_CASE("a winner whose daemon has not seen its server start is judged by the other daemons") {
+  Lagging_Nodes nodes(true);
+  nodes.crash(30);
+  nodes.down(2, "stopped");
+  const Wal_Account account = election_account(
+      {.self = {.name = "n2", .primary = "n1", .received = 0x3000000}, .reports = nodes.told()});
+  CHECK(find_veto(std::nullopt, account, *account.find("n2")).starts_with("n2 lacks 48 MB"));
 }
 
 TEST_CASE("a standby with priority 0 is promoted for a few bytes if the others are too stale") {
@@ -133,8 +202,8 @@ TEST_CASE("the forecast has the veto only where repmgrd asks primgr") {
     const Promotion promotion = Cluster_View(reports).promotion;
     CHECK(promotion.by == "n2");
     CHECK((promotion.obstacle ? describe_obstacle(*promotion.obstacle) : "") ==
-          (has_veto ? "primgr would veto it: n2 lacks 48 MB of WAL, and its data is 30.0 s old, "
-                      "more than 10.0 s"
+          (has_veto ? "primgr would veto it: n2 lacks 48 MB of WAL, and would lose the commits of "
+                      "30.0 s, more than 5.0 s"
                     : ""));
   }
 }

@@ -379,7 +379,6 @@ TEST_CASE("the record of a veto is read back, bounded, and expires") {
   CHECK(read.cause == Veto_Cause::loss);
   CHECK(read.ago == 3s);
   CHECK(read.lasted == 7s);
-  CHECK_FALSE(parse_veto(text, 101s + veto_lifetime));
   CHECK_FALSE(parse_veto(text, 50s));
   for (const char* other : {"", "[]", "{\"boottime\":1}", "{\"reason\":\"x\"}"})
     CHECK_FALSE(parse_veto(other, 2s));

@@ -20,7 +20,7 @@ Wal_Account level_account() {
   const Synchronous any_one{1, {"n1", "n2", "n3"}};
   Wal_Account account{
       {100, 3s, true, any_one}, {{"n2", 100, 100, "n1"}, {"n3", 100, 100, "n1"}}, any_one};
-  for (Standby_Wal& standby : account.standbys) standby.freshness = {1s, 10s};
+  for (Standby_Wal& standby : account.standbys) standby.freshness.age = 1s;
   return account;
 }
 
@@ -203,12 +203,6 @@ const std::vector<std::pair<prove::Loss_Scope, std::vector<Rule>>> loss_scopes =
       Rule::report_is_current}},
     {{3, 0, 1, {}, {}, prove::opt_out}, {Rule::opt_out_is_named}},
     {{3, 0, 3, {}, {}, prove::stale_reports, 1}, {Rule::report_is_current}},
-    {{3, 0, 2, {}, {}, prove::ageing | prove::stale_reports, std::nullopt},
-     {Rule::stale_standby_is_refused, Rule::unknown_age_is_stale, Rule::only_less_wal_vouches,
-      Rule::recent_standby_is_approved, Rule::other_standby_vouches,
-      Rule::wal_without_commits_is_no_loss}},
-    {{3, 0, 2, {}, {}, prove::ageing, 2}, {Rule::stale_standby_is_refused}},
-    {{3, 0, 2, {}, {}, prove::ageing | prove::opt_out, 0}, {Rule::stale_standby_is_refused}},
     {{3, 0, 1, {}, {}, prove::second_failover | prove::restarts},
      {Rule::timeline_is_that_of_the_wal}},
     {{4, 0, 1, {}, {}, prove::second_failover}, {Rule::older_timeline_holds_nothing}},
@@ -216,7 +210,7 @@ const std::vector<std::pair<prove::Loss_Scope, std::vector<Rule>>> loss_scopes =
 
 }  // namespace
 
-TEST_CASE("with any limit or none, no order of events makes an assurance false or a veto last") {
+TEST_CASE("with --max-loss, no order of events makes an assurance false or a veto last") {
   for (const auto& entry : loss_scopes) {
     const prove::Loss_Scope& scope = entry.first;
     const prove::Loss_Search found = prove::search_loss(scope);

@@ -144,6 +144,13 @@ Wal_Account gather_account(const Host& host, const Wal_Account& reported,
   return account;
 }
 
+bool has_daemon_session(const Host& host) {
+  const Query query{login_by(host, host.repmgr.conf.conninfo),
+                    "SELECT 1 FROM pg_stat_activity"
+                    " WHERE 'primgr' IN (usename::text, application_name)"};
+  return !host.try_query(query, standby_limit).rows.empty();
+}
+
 Election_Evidence gather_election(const Host& host, std::vector<Node_Status> reports) {
   const Login own = login_by(host, host.repmgr.conf.conninfo);
   const std::optional<Repmgrd_State> self = read_repmgrd_state(host, own);
@@ -163,7 +170,7 @@ Election_Evidence gather_election(const Host& host, std::vector<Node_Status> rep
     read_wal_arrival(host, own, evidence);
   const auto veto = read_veto(veto_path(host.name(), host.agent.config.listen.port));
   if (veto && veto->cause == Veto_Cause::primary_in_use) evidence.since_in_use = veto->ago;
-  if (veto && veto->cause == Veto_Cause::loss) evidence.loss_veto = veto;
+  evidence.last_veto = veto;
   evidence.reports = std::move(reports);
   return evidence;
 }

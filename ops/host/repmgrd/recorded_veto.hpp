@@ -8,7 +8,7 @@
 namespace primgr::ops {
 
 // Replaces the record, unless the veto keeps it. Does nothing if the file cannot be written, as
-// without the unit of the watch: repmgrd has logged the veto in any case. It needs only
+// without its directory: repmgrd has logged the veto in any case. It needs only
 // inspect_configuration().
 void record_veto(const Host& host, const Validation& veto);
 
