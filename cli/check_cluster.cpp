@@ -12,6 +12,7 @@
 #include "cli/client.hpp"
 #include "cli/cluster_checks.hpp"
 #include "cli/rehearse.hpp"
+#include "ops/host/system/shell_words.hpp"
 #include "ops/setup/by_hand.hpp"
 
 namespace primgr::checks {
@@ -128,7 +129,12 @@ void add_findings(const ops::Requirement& requirement, const ops::Inputs& inputs
   };
   const ops::Plan plan = ops::compare_alone(requirement, inputs);
   if (!plan.actions().empty() && inputs.lacks_setup) {
-    add(level, self, requirement.why + std::string("."));
+    std::string text = requirement.why + std::string(".");
+    if (ops::is_part_of_health_check(requirement)) {
+      text += " Run `" + ops::quote_command(inputs.host.primgr_command({"--install"})) +
+              "` there again, or make these changes.";
+    }
+    add(level, self, text);
     findings.back().changes = ops::print_changes_by_hand(plan);
   } else if (!plan.actions().empty()) {
     add(level, self, ops::describe_unmet(requirement, inputs));

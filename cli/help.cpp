@@ -111,10 +111,10 @@ The reason for Unknown is printed on standard error.
 
 constexpr const char* install_help = R"(usage: primgr --install [OPTION]...
 
-Installs or upgrades the health check: this program, its service, its timing and
-two calls in repmgr's follow_command. It changes nothing in PostgreSQL, and
-shows each step before it applies it. Run it as root on every node. A new
-cluster gets the tolerant timing.
+Installs or upgrades the health check: this program, its service, its timing,
+two calls in repmgr's follow_command, and the veto of a stale standby. It
+changes nothing in PostgreSQL, and shows each step before it applies it. Run it
+as root on every node. A new cluster gets the tolerant timing.
 
 )";
 
@@ -205,9 +205,9 @@ into repmgr's event_notification_command.
 constexpr const char* validate_failover_help = R"(usage: primgr --validate-failover LIMIT
 
 Waits for a primary that is restarting. Then exits with 0 if the primary is
-still gone, and the promotion of this standby would lose no more than LIMIT.
-Otherwise prints why the promotion is vetoed, and exits with 69. --setup puts
-this command into repmgr's failover_validation_command.
+still gone, this standby is not stale, and its promotion would lose no more than
+LIMIT. Otherwise prints why the promotion is vetoed, and exits with 69.
+--install and --setup put this command into failover_validation_command.
 )";
 
 constexpr const char* prepare_follow_help = R"(usage: primgr --prepare-follow ID

@@ -17,6 +17,15 @@ wrap_follow_command() {
   must_on "$1" postgres 'pkill -HUP -x repmgrd'
 }
 
+# add_veto HOST: the manual's line, unless there is such a command, or a test has moved repmgr.conf.
+add_veto() {
+  local file
+  file=/proc/$(first_pid "$1")/root$(conf_on_hosts)
+  [[ -e $file ]] && ! grep -q '^failover_validation_command' "$file" || return 0
+  sed -n 's/^    \(failover_validation_command=\)/\1/p' "$HERE/../doc/setup.md" >>"$file"
+  on_host "$1" postgres 'pkill -HUP -x repmgrd' || true
+}
+
 # install_by_hand HOST: the health check.
 install_by_hand() {
   cp "$DEPLOY/primgr.service" "$DIR"
@@ -25,6 +34,7 @@ install_by_hand() {
     sed 's/^User=primgr$/User=postgres/' /run/lab/primgr.service >/etc/systemd/system/primgr.service &&
     systemctl daemon-reload && systemctl enable --now primgr"
   wrap_follow_command "$1"
+  add_veto "$1"
 }
 
 ## install-by-hand [NODE]…

@@ -6,6 +6,7 @@
 #include "cluster/failover/veto.hpp"
 #include "node/database/database.hpp"
 #include "ops/host/system/shell_words.hpp"
+#include "ops/setup/veto_directory.hpp"
 
 namespace primgr::ops {
 
@@ -55,16 +56,21 @@ void note_opt_outs(const Inputs& inputs, Plan& plan) {
   }
 }
 
-void plan_validation(const Host& host, const Loss_Limit& limit, const std::string& description,
+void plan_validation(const Inputs& inputs, const Loss_Limit& limit, const std::string& description,
                      Plan& plan) {
+  const Host& host = inputs.host;
   const Validation_Command wanted{limit, present_validation(host).operators_own};
   std::vector<std::pair<std::string, std::string>> settings = {
       {validation_key, wanted.print(quote_command(host.primgr_command({}, host.agent.program)))}};
   // After a veto, repmgrd sleeps for that long before it looks at the primary again. Each election
-  // leaks a descriptor, and nothing spaces out the vetoes of an operator's command.
-  if (host.repmgr.conf.value("election_rerun_interval").empty() && wanted.operators_own.empty())
+  // leaks a descriptor, and nothing spaces out the vetoes of an operator's command. The health
+  // check leaves repmgr's times alone.
+  const bool is_managed = !host.installs_health_check && !inputs.lacks_setup;
+  if (is_managed && host.repmgr.conf.value("election_rerun_interval").empty() &&
+      wanted.operators_own.empty())
     settings.emplace_back("election_rerun_interval", "2");
-  plan.set_repmgr_keys(description, settings);
+  if (!plan.set_repmgr_keys(description, settings) && host.installs_health_check)
+    plan.add(Task{"Then reload repmgrd."});
 }
 
 }  // namespace
@@ -112,16 +118,19 @@ void compare_validation_command(const Inputs& inputs, Plan& plan) {
     plan.skip("a witness is never promoted");
     return plan_veto_removal(host, plan);
   }
-  if (wanted_limit(inputs)) return;  // see compare_loss_veto()
-  if (host.is_config_hidden_from_owner()) {
+  const bool has_limit = wanted_limit(inputs).has_value();
+  if (!has_limit && host.is_config_hidden_from_owner()) {
     const std::string reason = host.postgres.owner.name + " cannot read " + host.agent.config_path;
-    plan.note("repmgrd cannot ask primgr to wait for a restarting primary, because " + reason +
-              ".");
+    plan.note(
+        "primgr can neither veto a stale standby nor wait for a restarting primary, because " +
+        reason + ".");
     plan.skip(reason);
     return plan_veto_removal(host, plan);
   }
-  plan_validation(host, std::nullopt,
-                  "Let primgr wait for a restarting primary, and veto a needless failover", plan);
+  plan_veto_directory(host, plan);
+  if (has_limit) return;  // see compare_loss_veto()
+  plan_validation(inputs, std::nullopt,
+                  "Let primgr veto a stale standby, and wait for a restarting primary", plan);
 }
 
 void compare_loss_veto(const Inputs& inputs, Plan& plan) {
@@ -141,12 +150,13 @@ void compare_loss_veto(const Inputs& inputs, Plan& plan) {
         inputs, "the veto runs as " + owner.name + ". Let that user read " + host.agent.config_path,
         plan);
   }
-  plan_validation(host, limit,
+  plan_validation(inputs, limit,
                   "Veto a failover that would lose more than --max-loss " + print_loss_limit(limit),
                   plan);
 }
 
 void plan_veto_removal(const Host& host, Plan& plan) {
+  plan_veto_directory_removal(host, plan);
   const auto [limit, operators_own, asks_primgr] = present_validation(host);
   if (!asks_primgr) return;
   const std::string description = "Remove primgr's veto";

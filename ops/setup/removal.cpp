@@ -100,20 +100,25 @@ void note_hook(const Host& host, Plan& plan) {
       "primary now, as \"Remove the fence\" in the manual describes.");
 }
 
-// Without the votes, a promoted standby is a second writer beside a primary that returns. And only
-// the veto has made the timeouts of --outage safe. The values before them are not known.
+// Without the votes, a promoted standby is a second writer beside a primary that returns.
 void turn_failover_off(const Host& host, Plan& plan) {
   const Repmgr_Conf& conf = host.repmgr.conf;
   if (conf.value("failover") != "automatic") return;
   plan.begin("failover-settings");
   if (plan.set_repmgr_keys("Turn automatic failover off", {{"failover", "manual"}})) {
     plan.note(
-        "To turn automatic failover on again, also after a new --setup, set failover = automatic "
-        "in " +
+        "To turn automatic failover on again, also after a new installation, set failover = "
+        "automatic in " +
         conf.files.at("failover") + " and restart repmgrd.");
   }
+}
+
+// Only the veto has made the timeouts of --outage safe. The values before them are not known.
+void restore_default_timeouts(const Host& host, Plan& plan) {
+  const Repmgr_Conf& conf = host.repmgr.conf;
   const Repmgrd_Times times = read_times(conf.settings), defaults;
-  if (times.shortest_fault() >= defaults.shortest_fault()) return;
+  if (conf.value("failover") != "automatic" || times.shortest_fault() >= defaults.shortest_fault())
+    return;
   std::vector<std::pair<std::string, std::string>> settings;
   const auto restore = [&](const std::string& key, int present, int usual) {
     if (present != usual) settings.emplace_back(key, std::to_string(usual));
@@ -158,8 +163,16 @@ void remove_follow_fallback(const Host& host, Plan& plan) {
       {{"follow_command", without_follow_fallback(host.repmgr.conf.value("follow_command"))}});
 }
 
-void remove_health_check(const Host& host, Plan& plan) {
+void remove_from_failover(const Host& host, Plan& plan) {
+  turn_failover_off(host, plan);
+  if (!host.installs_health_check) restore_default_timeouts(host, plan);
+  plan.begin(host.loss_limit() ? "max-loss" : "validation-command");
+  plan_veto_removal(host, plan);
   remove_follow_fallback(host, plan);
+}
+
+void remove_health_check(const Host& host, Plan& plan) {
+  remove_from_failover(host, plan);
   plan.reload_repmgrd();
   plan.begin("service");
   remove_service(host, plan);
@@ -177,10 +190,7 @@ void remove_managed_node(const Host& host, Plan& plan) {
   plan.begin("saved-nodes");
   plan.add(Action{
       "Remove the saved addresses of the nodes", {}, Remove_Path{saved_nodes_path(host.agent)}});
-  turn_failover_off(host, plan);
-  plan.begin(host.loss_limit() ? "max-loss" : "validation-command");
-  plan_veto_removal(host, plan);
-  remove_follow_fallback(host, plan);
+  remove_from_failover(host, plan);
   plan.begin("event-command");
   remove_event_command(host, plan);
   // repmgrd would still fail over, and run the program that is about to be removed.

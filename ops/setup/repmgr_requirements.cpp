@@ -413,9 +413,9 @@ Requirements repmgr_requirements() {
        "a failover could lose acknowledged commits", Severity::problem,
        compare_synchronous_replication},
       {"validation-command", "repmgrd asks primgr before it promotes",
-       "a restart of the primary, or a standby that has lost only its own connection, could cause "
-       "a failover",
-       Severity::warning, compare_validation_command, Needed_By::managed_node},
+       "primgr's veto is not fully installed, so repmgrd could promote a stale standby, or replace "
+       "a primary that only restarts",
+       Severity::warning, compare_validation_command},
       {"max-loss", "repmgrd asks primgr before it promotes, with --max-loss",
        "a failover could lose more than requested, or would always be vetoed", Severity::problem,
        compare_loss_veto},

@@ -1,9 +1,6 @@
 #include "ops/setup/watch_service.hpp"
 
-#include <filesystem>
-
 #include "base/text.hpp"
-#include "cluster/reports/veto_record.hpp"
 #include "ops/setup/timer_units.hpp"
 
 namespace primgr::ops {
@@ -18,7 +15,6 @@ std::string watch_unit_path(const Host& host) {
 // have passed is_safe_path(), in the row `unit`.
 std::string watch_unit_text(const Host& host) {
   const Agent& agent = host.agent;
-  const std::filesystem::path veto = veto_path(host.name(), agent.config.listen.port);
   const Strings lines = {
       "# Written by primgr --setup.",
       "[Unit]",
@@ -30,9 +26,6 @@ std::string watch_unit_text(const Host& host) {
       "[Service]",
       "User=" + host.postgres.owner.name,
       "ExecStart=" + joined(host.primgr_command({"--look", "--watch"}, agent.program), " "),
-      "# --validate-failover leaves the reason of its last veto here.",
-      "RuntimeDirectory=" + veto.parent_path().lexically_relative("/run").string(),
-      "RuntimeDirectoryPreserve=restart",
       "Restart=always",
       "RestartSec=5s",
       "# After a rollback, the program ends with 64. 203: it has been removed.",

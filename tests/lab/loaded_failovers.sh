@@ -1,11 +1,15 @@
 #!/bin/bash
-# loaded_failovers.sh debian|redhat fast|tolerant servers|witness: on managed nodes without --max-loss, no failover is vetoed while the standbys
-# keep up: neither after a crash nor after the loss of the host, under pgbench or in a bulk load. It prints the write downtime of each.
-# Then the standbys fall behind: the failover is vetoed, and the printed step keeps every commit.
-# play: debian fast servers
-# play: debian tolerant witness
-# play: redhat fast witness
-# play: redhat tolerant servers
+# loaded_failovers.sh debian|redhat fast|tolerant servers|witness managed|health-check: without --max-loss, no failover is vetoed while the
+# standbys keep up: neither after a crash nor after the loss of the host, idle, under pgbench or in a bulk load. It prints the write downtime of
+# each. Then the standbys fall behind: the failover is vetoed, and the printed step keeps every commit.
+# play: debian fast servers managed
+# play: debian tolerant witness health-check
+# play: redhat fast witness managed
+# play: redhat tolerant servers health-check
+# play: debian tolerant servers managed
+# play: debian fast witness health-check
+# play: redhat tolerant witness managed
+# play: redhat fast servers health-check
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/../manual/player.sh"
 
@@ -26,16 +30,16 @@ has_written() { [[ $(sql "$primary" "SELECT pg_current_wal_lsn() - '$1' > $2e6")
 
 vetoes_for_loss() {
   local node
-  for node in "${standbys[@]}"; do on "$node" root 'cat /var/log/postgresql/repmgrd.log /var/log/repmgr/*.log 2>/dev/null || true'; done |
+  for node in "${standbys[@]}"; do on "$node" root 'cat /var/log/postgresql/repmgrd.log /var/log/repmgr/*.log 2>/dev/null; journalctl -q -t repmgrd'; done |
     grep 'primgr vetoes.* lacks .* of WAL'
 }
 
-# fail_over kill|poweroff pgbench|bulk
+# fail_over kill|poweroff idle|pgbench|bulk
 fail_over() {
   local old=$primary began safe
   safe=$(count_acknowledged)
   await 'the standbys receive the WAL' has_replicated "$(sql "$primary" 'SELECT pg_current_wal_flush_lsn()')"
-  start_load "$2"
+  [[ $2 == idle ]] || start_load "$2"
   began=${EPOCHREALTIME/./}
   lab/lab "$1" "$old"
   excuse_commits_after "$safe"
@@ -66,16 +70,17 @@ fail_with_lag() {
   count_commits
 }
 
-level=managed
-layout=()
-[[ $3 == servers ]] || layout=(--nodes 2 --witness)
-up --hosts "$1" --timing "$2" "${layout[@]}" --postgres-set 'wal_keep_size = 512MB'
-for node in "${nodes[@]}"; do must "$node" root 'primgr --setup --outage 15s'; done
+choose_level "$4"
+[[ $3 == servers ]] || options+=(--nodes 2 --witness)
+up "${options[@]}" --hosts "$1" --timing "$2" --wal-segsize 16 --postgres-set 'shared_buffers = 128MB' --postgres-set 'wal_keep_size = 512MB'
+if is_managed; then
+  for node in "${nodes[@]}"; do must "$node" root 'primgr --setup --outage 15s'; done
+fi
 find_primary
 await_healthy
 must lb root "pgbench -q -i $through_haproxy && psql -Xq -c 'CREATE TABLE bulk (line text)' $through_haproxy"
 start_client
 for fault in kill poweroff; do
-  for load in pgbench bulk; do fail_over $fault $load; done
+  for load in idle pgbench bulk; do fail_over $fault $load; done
 done
 fail_with_lag

@@ -227,6 +227,11 @@ TEST_CASE("who types what --status prints has a healthy cluster, after a manual 
   play_own_scene("promoted-without-repmgr", Level::managed);
 }
 
+TEST_CASE("with only the health check, a stale standby is not promoted" *
+          doctest::test_suite("lab-long")) {
+  play_own_scene("failover-across-broken-link", Level::health_check);
+}
+
 TEST_CASE("who types what --status prints has a healthy cluster, after a veto" *
           doctest::test_suite("lab-long")) {
   play_own_scene("failover-vetoed", Level::managed);

@@ -20,7 +20,7 @@ play_removal() {
   for node in "${nodes[@]}"; do
     remove_health_check "$node"
     must "$node" root "rm -rf $(quoted doc/setup.md 'Remove the health check' /var/lib)"
-    ! says "$node" "grep ^follow_command $conf" primgr || fail "follow_command on $node no longer calls primgr"
+    ! says "$node" "grep _command $conf" primgr || fail "repmgr on $node no longer calls primgr"
     said=$(on "$node" root 'pgrep -ax primgr; find /etc /run /usr/local /var/lib -name "primgr*" \( ! -name "primgr-*" -o -name primgr-repair \) ! -name primgr.lock ! -path "/run/host/*" ! -path "/run/lab/*"')
     [[ -z $said ]] || fail "nothing of the health check is left on $node: $said"
   done
@@ -34,6 +34,7 @@ expect_complete_installation() {
     must "$node" root 'primgr --install --json | grep -E "\"changed\": *false"'
     must "$node" root 'pgrep -u postgres -fx /usr/local/bin/primgr'
     [[ $(on "$node" root "grep -o -e --prepare-follow $conf") == --prepare-follow ]] || fail "follow_command on $node has the fallback once"
+    (($(on "$node" root "grep -o -e --validate-failover $conf | wc -l") <= 1)) || fail "repmgr.conf on $node has the veto once"
   done
 }
 
@@ -43,8 +44,10 @@ step "doc/setup.md: 'The health check by hand'"
 lab/lab install-by-hand
 for node in "${nodes[@]}"; do
   said=$(on "$node" root "grep ^follow_command $conf")
-  [[ $said == "$(block doc/setup.md 'The health check by hand' follow_command | tail -n 1)" ]] || fail "the manual has the line: $said"
+  [[ $said == "$(block doc/setup.md 'The health check by hand' follow_command | grep ^follow_command)" ]] || fail "the manual has the line: $said"
 done
+on "${standbys[0]}" root 'primgr --check-cluster' | lab/lab apply-changes "${standbys[0]}"
+must "${standbys[0]}" postgres 'test -w /run/primgr-veto/5999'
 step "README.md: 'The health check'"
 lab/lab install-health-check >/dev/null
 await_healthy

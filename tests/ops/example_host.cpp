@@ -125,6 +125,7 @@ void Example_Host::complete_setup() {
   host.agent.rehearsal_timer = {host.agent.rehearsal_timer.name, true, true, true};
   host.agent.watch_service = {host.agent.watch_service.name, true, true, true};
   files[ops::copied_program] = files["/run/primgr-rehearsal/5999"] = {.exists = true};
+  files["/run/primgr-veto/5999"] = {.exists = true};
   host.repmgrd.unit = {host.repmgrd.unit.name, true, true, true};
   host.repmgrd.pid = 77;
   host.repmgrd.age = 1min;

@@ -24,6 +24,7 @@ using Peers = std::vector<Peer>;
 
 constexpr const char* config_path = "/etc/primgr.conf";
 constexpr const char* service_path = "/etc/systemd/system/primgr.service";
+constexpr const char* tmpfiles_path = "/etc/tmpfiles.d/primgr-veto.conf";
 constexpr Timing other_timing{{9s, 6s}, 6s};
 
 Peer member(const char* name, const Timing& timing) {
@@ -67,7 +68,7 @@ struct New_Node : Example_Host {
 
 }  // namespace
 
-TEST_CASE("--install changes the program, the unit, the timing and follow_command, and no more") {
+TEST_CASE("--install changes the program, the unit, the timing and two commands, and no more") {
   New_Node node;
   ops::Plan plan = node.plan();
   plan.reload_repmgrd();
@@ -78,10 +79,11 @@ TEST_CASE("--install changes the program, the unit, the timing and follow_comman
     if (summary.file.empty()) commands.push_back(summary.command);
     if (!summary.file.empty()) files.insert(summary.file);
   }
-  CHECK(files ==
-        std::set<std::string>{ops::copied_program, service_path, config_path, "/etc/repmgr.conf"});
-  CHECK(commands ==
-        ops::Strings{"systemctl daemon-reload", "systemctl enable --now primgr", "kill -HUP 77"});
+  CHECK(files == std::set<std::string>{ops::copied_program, service_path, config_path,
+                                       "/etc/repmgr.conf", tmpfiles_path});
+  CHECK(commands == ops::Strings{"systemctl daemon-reload", "systemctl enable --now primgr",
+                                 std::string("systemd-tmpfiles --create ") + tmpfiles_path,
+                                 "kill -HUP 77"});
   CHECK(plan.actions().back().user.name == "postgres");
   CHECK(plan.tasks().empty());
 
@@ -89,8 +91,12 @@ TEST_CASE("--install changes the program, the unit, the timing and follow_comman
   settings["follow_command"] =
       "/usr/local/bin/primgr --prepare-follow %n; repmgr standby follow || /usr/local/bin/primgr "
       "--repair follow --unattended";
+  settings[validation_key] =
+      "/usr/local/bin/primgr --validate-failover any || test $? != 69 || exit 1";
   CHECK(plan.repmgr_settings() == settings);
   node.write_files(plan);
+  CHECK(count(node.files[tmpfiles_path].text.value_or(""),
+              "\nd /run/primgr-veto/5999 0755 postgres -\n") == 1);
   CHECK(count(node.files[service_path].text.value_or(""), "\nUser=postgres\n") == 1);
 }
 
@@ -311,6 +317,25 @@ TEST_CASE("--install --remove restores follow_command first, and needs no databa
   CHECK(plan.actions.find("kill -HUP 77") < plan.actions.find("rm -r /usr/local/bin/primgr"));
   CHECK(count(plan.actions, "rm -r /usr/local/bin/primgr") == 1);
   CHECK(count(plan.tasks, "rm -f /etc/primgr.conf\n") == 1);
+}
+
+TEST_CASE(
+    "--install --remove turns the failover off, and leaves the operator's command and times") {
+  New_Node node;
+  node.set_repmgr_key("reconnect_attempts", "2");
+  node.set_repmgr_key(validation_key, "/bin/check %n");
+  const ops::Plan installation = node.plan();
+  const std::string command = installation.repmgr_settings().at(validation_key);
+  CHECK(command.ends_with("--validate-failover any || test $? != 69 || exit 1; /bin/check %n"));
+  node.write_files(installation);
+  node.set_repmgr_key(validation_key, command);
+  const std::string actions = node.print_removal().actions;
+  const std::size_t reload = actions.find("kill -HUP 77");
+  REQUIRE(reload != std::string::npos);
+  CHECK(actions.find("failover = 'manual'\n") < reload);
+  CHECK(actions.find("failover_validation_command = '/bin/check %n'\n") < reload);
+  CHECK(count(actions, tmpfiles_path) == 1);
+  CHECK(count(actions, "reconnect_attempts") == 0);
 }
 
 TEST_SUITE_END();

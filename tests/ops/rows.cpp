@@ -813,7 +813,7 @@ Row_Cases max_loss_cases() {
        "the veto could not read the configuration",
        on_standby,
        [](auto& e) { e.files["/etc/primgr.conf"] = {.exists = true}; },
-       {"failover_validation_command", "", "cannot ask primgr to wait"}},
+       {"failover_validation_command", "", "can neither veto a stale standby"}},
       {"max-loss",
        "so the rehearsal does not fail",
        on_standby,

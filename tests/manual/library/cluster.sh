@@ -127,9 +127,12 @@ route_without_primgr() {
 }
 
 # remove_health_check NODE: "Remove the health check" in doc/setup.md, and then the commands that --remove leaves to the operator.
+# The failover, which that turns off, is turned on again for the rest of the test.
 remove_health_check() {
   follow < <(lab/commands doc/setup.md 'Remove the health check' | sed "s/^root@[^#]*/root@$1/")
   sed -n '/^To do/,$ { s/apt-get purge/& -y/; p }' <<<"$said" | follow
+  must "$1" root "grep -E '^failover *= *.?manual' $conf && sed -i '/^failover *=/s/manual/automatic/' $conf"
+  must "$1" postgres 'pkill -HUP -x repmgrd'
 }
 
 # raise_lease LEASE DELAY: the first two steps of "Change the timing" in doc/loadbalancer.md, with these lines of primgr.conf.
