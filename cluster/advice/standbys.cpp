@@ -152,7 +152,8 @@ Advices attach_standby(const Cluster_View& view, const Node_Status& standby,
   if (Advices advices = resume_replay(view, standby); !advices.empty()) return advices;
   const bool votes = have_same_voters(view.all, standby, writer);
   if (votes && is_delayed(standby)) return {clear_apply_delay(standby)};
-  if (standby.lag.streaming && standby.notes.replay_blocked) {
+  // PostgreSQL starts no WAL receiver while replay waits, so no follow would help either.
+  if (standby.notes.replay_blocked) {
     if (standby.lag.delay > 10s || writer.time_in_state > 20s) return {cancel_queries(standby)};
     return {{Repair::wait, standby, writer, "Wait: {node} has not replayed the promotion yet."}};
   }
