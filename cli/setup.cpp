@@ -20,6 +20,7 @@
 #include "ops/host/actions/plan_output.hpp"
 #include "ops/host/system/plan_error.hpp"
 #include "ops/host/system/shell_words.hpp"
+#include "ops/setup/crash_restart.hpp"
 #include "ops/setup/next_steps.hpp"
 #include "ops/setup/requirements.hpp"
 #include "ops/setup/timing_choice.hpp"
@@ -199,6 +200,7 @@ class Setup_Run : Reporter {
     Repmgrd_Times times = read_times(plan.repmgr_settings());
     times.vote_lease = timing.vote_lease;
     times.check_delay = timing.check_delay;
+    times.restarts_after_crash = ops::will_restart_after_crash(plan);
     for (const std::string& line : split(describe_failover(times, inputs_.is_witness()), '\n')) {
       if (!line.empty()) plan.note(line);
     }

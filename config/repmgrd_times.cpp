@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <format>
 #include <string_view>
 
 #include "base/error.hpp"
@@ -96,10 +97,19 @@ Time disconnecting(const Repmgrd_Times& times) {
   return ending_wal_receiver + (times.standbys > 1 ? from_setting(*times.disconnect_timeout) : 0s);
 }
 
+// The write downtime if the veto waits in vain for up to `wait` after the failure.
+Time after_veto_has_waited(const Repmgrd_Times& times, Time wait) {
+  if (!times.asks_primgr) return 0s;
+  return std::min(wait, times.restart_patience() - from_setting(times.monitor) / 2) +
+         from_setting(times.promote_delay) + from_setting(times.promote_sleep) +
+         promotion_and_votes;
+}
+
 }  // namespace
 
 Time Repmgrd_Times::after_crash() const {
-  return std::max(write_downtime(*this, 0s, 0s), check_delay);
+  const Time awaited = restarts_after_crash ? after_veto_has_waited(*this, time_to_restart) : 0s;
+  return std::max({write_downtime(*this, 0s, 0s), check_delay, awaited});
 }
 
 // After each successful probe, repmgrd sends a query on its old connection. If the host vanishes
@@ -150,10 +160,7 @@ Time Repmgrd_Times::shortest_fatal_restart() const {
 }
 
 Time Repmgrd_Times::after_failed_restart() const {
-  const Time awaited = restart_patience() - from_setting(monitor) / 2 +
-                       from_setting(promote_delay) + from_setting(promote_sleep) +
-                       promotion_and_votes;
-  return asks_primgr ? std::max(after_crash(), awaited) : after_crash();
+  return std::max(after_crash(), after_veto_has_waited(*this, restart_patience()));
 }
 
 Time Repmgrd_Times::longest_failover() const {
@@ -324,6 +331,17 @@ std::string describe_unknowns(const std::vector<std::string>& unknowns) {
          joined(unknowns) + ".";
 }
 
+// Ends in a space, unless it is empty.
+std::string describe_crash_recovery(const Repmgrd_Times& times) {
+  if (!times.restarts_after_crash) return {};
+  const Time limit = times.shortest_fatal_restart();
+  if (limit < 1s) return "A crashed server is restarted, but repmgrd may replace it first. ";
+  return std::format(
+      "A crashed server is restarted, which costs only its recovery and no commits if it is back "
+      "within {}. ",
+      whole_seconds(limit));
+}
+
 std::string describe_restart(const Repmgrd_Times& times) {
   const Time fault = times.shortest_fatal_restart();
   if (fault > times.shortest_fault()) {
@@ -341,18 +359,19 @@ std::string describe_restart(const Repmgrd_Times& times) {
 }  // namespace
 
 std::string describe_downtime(const Repmgrd_Times& times, bool uses_setup) {
-  const std::string crash = whole_seconds(times.after_crash());
+  const std::string crash = whole_seconds(times.after_crash()) +
+                            (times.restarts_after_crash ? " if it cannot start" : " after a crash");
   const auto lost = times.after_lost_host();
   const std::vector<std::string> unknowns = times.unknowns();
   const std::string no_limit = "perhaps for a quarter of an hour";
-  std::string text;
+  std::string text = describe_crash_recovery(times);
   if (unknowns.empty()) {
-    text = "Writes stop for about " + crash + " after a crash, and " +
-           (lost ? "for " + whole_seconds(*lost) : no_limit) + " if the host is lost.";
+    text += "Writes stop for about " + crash + ", and " +
+            (lost ? "for " + whole_seconds(*lost) : no_limit) + " if the host is lost.";
   } else {
-    text = "Writes stop for at least " + crash + " after a crash, and " +
-           (lost ? "for at least " + whole_seconds(*lost) : no_limit) +
-           " after the loss of the host." + describe_unknowns(unknowns);
+    text += "Writes stop for at least " + crash + ", and " +
+            (lost ? "for at least " + whole_seconds(*lost) : no_limit) +
+            " after the loss of the host." + describe_unknowns(unknowns);
   }
   Repmgrd_Times without_replay = times;
   without_replay.replay = 0s;

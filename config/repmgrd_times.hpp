@@ -29,6 +29,10 @@ constexpr Time shortest_outage = 8s, longest_outage = 1h;
 // The outage that primgr suggests for an ordinary LAN.
 constexpr Time suggested_outage = 15s;
 
+// For how long after a crash the veto waits for systemd to start the server again. No server
+// listens until the processes of the old one have ended, which takes seconds with much memory.
+constexpr Time time_to_restart = 5s;
+
 // What decides when repmgrd on a standby replaces the primary. Whole numbers are seconds, except
 // for `attempts`. The defaults are those of repmgr.
 struct Repmgrd_Times {
@@ -57,9 +61,11 @@ struct Repmgrd_Times {
   // primgr's timing. The successor gets the votes check_delay after a crash at the earliest, and
   // vote_lease after the loss of the host. Zero: not known. Only the downtimes depend on them.
   Time vote_lease = 0s, check_delay = 0s;
+  bool restarts_after_crash = false;  // systemd restarts the primary's server
 
-  // The mean write downtime if the server crashes and its host keeps running, so that each attempt
-  // to connect is refused at once. It is a lower bound unless unknowns() is empty.
+  // The mean write downtime if the server crashes and stays down, but its host keeps running, so
+  // that each attempt to connect is refused at once. It is a lower bound unless unknowns() is
+  // empty.
   Time after_crash() const;
   // The same if the host is lost, so that each attempt runs into a limit. None: it may take a
   // quarter of an hour, because without tcp_user_timeout repmgrd can wait that long for a reply.

@@ -494,6 +494,20 @@ tests:
           - {labels: 'ALERTS{alertname="PrimgrOnChangeFails", alertstate="firing", severity="warning", job="primgr", instance="n1"}', value: 1}
       - {eval_time: 75m, expr: 'ALERTS{alertstate="firing"}'}
 
+  - name: a crash
+    interval: 1m
+    input_series:
+      - {series: 'up{job="primgr", instance="n1"}', values: 1x80}
+      - {series: 'primgr_state{state="Primary", job="primgr", instance="n1"}', values: 1x80}
+      - {series: 'primgr_database_crashes_total{job="primgr", instance="n1"}', values: 0x9 1x80}
+    promql_expr_test:
+      - {eval_time: 9m, expr: 'ALERTS{alertstate="firing"}'}
+      - eval_time: 11m
+        expr: ALERTS{alertstate="firing"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PrimgrCrash", alertstate="firing", severity="warning", job="primgr", instance="n1"}', value: 1}
+      - {eval_time: 75m, expr: 'ALERTS{alertstate="firing"}'}
+
   - name: blocked clients, and an archiver that fails
     interval: 15s
     input_series:

@@ -291,6 +291,17 @@ groups:
             The next failover or restart may fail in the same way. `primgr --rehearse` on that node shows the
             error.
 
+      # A server that is restarted at once raises no other alert.
+      - alert: PrimgrCrash
+        expr: increase(primgr_database_crashes_total[1h]) > 0
+        labels: {severity: warning}
+        annotations:
+          runbook: /usr/share/doc/primgr/doc/failover.md#a-crashed-server-is-restarted
+          summary: PostgreSQL on {{ $labels.instance }} has crashed within the last hour
+          description: >-
+            The server has crashed, or was stopped in immediate mode. `primgr --history` shows when. Look for the
+            cause in the server log, and for a lack of memory in `journalctl -k`.
+
       - alert: PrimgrArchiverFails
         expr: primgr_archiver_failing == 1
         for: 5m

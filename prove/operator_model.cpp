@@ -799,7 +799,7 @@ std::vector<Fault> curable_faults() {
     add("its host is lost", "", [](Host& h) { h.on = false; });
     add("its primgr is off", root + "systemctl stop primgr", [](Host& h) { h.primgr = false; });
     add("its host was restarted, and its server was not",
-        root + "pkill -KILL -x postgres; systemctl restart primgr", [](Host& h) {
+        root + "pkill -QUIT -o -x postgres; systemctl restart primgr", [](Host& h) {
           h.server = Host::stopped;
           h.remembers = false;
         });

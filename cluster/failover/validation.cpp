@@ -96,6 +96,12 @@ bool has_seen_server_end(const Node_Status& primary) {
   return primary.is(State::down) && primary.last_position.has_value();
 }
 
+// Whether the node's server has gone down so recently that systemd may not have started it yet.
+bool awaits_systemd(const Node_Status& node) {
+  return node.restarts_after_crash && node.server == Server::stopped &&
+         node.time_in_state < time_to_restart;
+}
+
 // A shutdown waits until the standbys have confirmed its last WAL. For those that are cut off, it
 // waits until wal_sender_timeout, so a restart under a veto needs that much more time.
 constexpr Time default_wal_sender_timeout = 1min;
@@ -130,7 +136,7 @@ bool is_veto_needless(const Election_Evidence& evidence) {
   const Node_Status* primary = find_status(evidence.reports, evidence.self.primary);
   if (!is_settled(primary)) return false;
   const bool was_killed = has_seen_server_end(*primary) && primary->server == Server::stopped &&
-                          !primary->notes.end.was_shut_down;
+                          !primary->notes.end.was_shut_down && !awaits_systemd(*primary);
   return was_killed || winner_lacks_transaction(evidence) == false;
 }
 
@@ -170,7 +176,7 @@ bool is_regaining_quorum(const Node_Status& node, Time limit) {
 // Whether the node's server is down, but should be back soon, according to its daemon.
 bool is_restarting(const Node_Status& node) {
   return node.server == Server::starting || node.server == Server::stopping ||
-         node.notes.end.was_shut_down;
+         node.notes.end.was_shut_down || awaits_systemd(node);
 }
 
 // A node that has taken the primary's place; empty: none. repmgrd ignores such a node if it takes

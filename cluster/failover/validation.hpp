@@ -7,7 +7,7 @@
 //
 // Ordinarily, only positive evidence delays or vetoes a promotion, so a judge that knows nothing
 // approves. A restart gets the patience, which ends when the loss of the host would have led to a
-// promotion.
+// promotion. So does a crash, if systemd is known to restart the server, and does so in time.
 //
 // A sign that the primary is in use begins a veto, and reverses the burden of proof, because every
 // commit since the standbys were cut off is then at stake. That veto stands until positive evidence

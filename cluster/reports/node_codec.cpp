@@ -216,6 +216,7 @@ void fields(Fields& f, Node_Status& status) {
   f("drain", status.drain)("database", server)("startedSeconds", notes.started);
   f("startingSeconds", status.time_starting);
   f("shutDown", notes.end.was_shut_down)("earlierCrashSeconds", notes.end.earlier_crashes);
+  f("restartsAfterCrash", status.restarts_after_crash);
   f("configuredSeconds", notes.configured)("rewindable", notes.rewindable);
   f("readOnly", notes.read_only)("synchronousStandbyNames", notes.synchronous);
   f("synchronousCommit", notes.synchronous_commit)("synchronousOptOut", notes.opted_out);

@@ -128,6 +128,7 @@ struct Node_Status : Report {
   std::optional<Veto_Record> veto;  // the last one, if it is recent or position_of_veto() counts
   Repair_Record repairs;
   std::optional<Rehearsal> rehearsal;  // none: that node is not rehearsed
+  bool restarts_after_crash = false;   // systemd restarts its server, as last rehearsed
   // Its operator has installed only the health check. Nothing that only --setup's own additions
   // need is asked of it, and whatever else it lacks is described as a change to make by hand.
   bool lacks_setup = false;

@@ -163,6 +163,8 @@ void write_database(Metrics& m, const Report& report, const Process& process) {
       .sample(report.looks.replied + report.looks.failed, {}, "_count");
   m.family("database_errors_total", "counter", "Failed probes of the local database.")
       .sample(report.looks.failed);
+  m.family("database_crashes_total", "counter", "Crashes and immediate stops of the local server.")
+      .sample(report.crashes);
   m.gauge("pool_connections", "Open connections to the local database.", report.connections);
   m.gauge("pool_connections_max", "Limit on the connections to the local database.",
           process.config.node.max_connections_in_pool);

@@ -264,6 +264,9 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
       {.fresh = 3s, .patience = 100ms, .takes_old = false});
   if (const auto& gap = status.repairs.archive_gap) status.problems.push_back(gap->describe());
   status.rehearsal = read_rehearsal(status.row.name, config.listen.port);
+  std::error_code is_hidden;
+  status.restarts_after_crash =
+      std::filesystem::exists(restart_mark_path(status.row.name, config.listen.port), is_hidden);
   if (status.rehearsal && status.is_up()) {
     for (std::string& text : status.rehearsal->describe())
       status.problems.emplace_back(std::move(text), Problem::Kind::rehearsal);

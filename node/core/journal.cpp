@@ -129,6 +129,8 @@ void Journal::looked(const Core& core, Time now) {
     ++(facts.reachable ? looks_.replied : looks_.failed);
     looks_.total_time += now - facts.asked_at;
   }
+  if (facts.notes.end.has_crashed && !is_down_after_crash_) ++crashes_;
+  is_down_after_crash_ = facts.notes.end.has_crashed;
   if (facts.reachable && facts.replication.known) {
     last_position_ = facts.in_recovery ? std::nullopt : facts.replication.position;
   }
@@ -273,7 +275,10 @@ void Journal::decided(const Core& core, Now at, Wall_Time wall) {
   // Makes the log line, unless it was logged before, or the decision is not final yet: until the
   // first answers have come, Unknown is not final.
   if (decision.state == State::unknown && !core.complete) return;
-  std::string words = std::string(to_string(decision.state)) + ": " + decision.reason;
+  // A server that is restarted at once leaves no other trace of its crash.
+  const std::string reason =
+      decision.reason + (is_down_after_crash_ ? " (after a crash or an immediate stop)" : "");
+  std::string words = std::string(to_string(decision.state)) + ": " + reason;
   if (words == logged_) return;
   const auto lists = voters_at(core, now);
   const std::string votes = lists.empty() ? "" : " (" + describe_lists(lists) + ")";
@@ -284,7 +289,7 @@ void Journal::decided(const Core& core, Now at, Wall_Time wall) {
   State_Change change;
   change.at = wall - std::chrono::duration_cast<Wall_Time::duration>(now - changed_at);
   change.to = decision.state;
-  change.reason = bounded_reason(decision.reason + votes);
+  change.reason = bounded_reason(reason + votes);
   const Node* primary = named_primary(core.facts.nodes);
   if (core.facts.reachable && primary) change.primary = primary->name;
   if (handover_ && handover_->at == changed_at) change.handover = handover_->total();
@@ -477,6 +482,7 @@ Report Journal::report(const Core& core, Now at) const {
   if (is_up) report.replication = facts.replication;
   if (is_up) report.notes = facts.notes;
   report.notes.end = facts.notes.end;
+  report.crashes = crashes_;
   if (auto& seen = report.notes.upstream_seen) *seen += in_seconds(now - facts.notes.read_at);
   if (is_up) report.clients_blocked = why_clients_are_blocked(facts);
   report.refuses_own_login = is_up && facts.refuses_own_login;

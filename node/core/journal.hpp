@@ -80,6 +80,8 @@ class Journal {
   // The queries of the database, and the start of the last one.
   Poll_Count looks_;
   std::optional<Time> looked_at_;
+  std::size_t crashes_ = 0;  // as in Report
+  bool is_down_after_crash_ = false;
   std::optional<Lsn> last_position_;          // as in Report
   std::optional<Transactions> transactions_;  // the same
   std::optional<Time> streamed_at_;           // when its server streamed WAL the last time

@@ -226,7 +226,8 @@ void Database::note_termination(const PGresult* error) {
 
 void Database::note_end(const Exchange& exchange) {
   Server_End& end = down_.notes.end = {was_shut_down_};
-  if (was_shut_down_ || !exchange.gone) return;
+  end.has_crashed = !was_shut_down_ && exchange.gone;
+  if (!end.has_crashed) return;
   for (const Time crash : crashes_) end.earlier_crashes.push_back(exchange.asked_at - crash);
   crashes_.insert(crashes_.begin(), exchange.asked_at);
   if (crashes_.size() > 2) crashes_.pop_back();

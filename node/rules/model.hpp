@@ -189,6 +189,7 @@ struct Server_End {
   bool was_shut_down = false;  // in an orderly way, as at the beginning of a restart
   // If it has crashed: how long before that it had crashed the last two times, the latest first.
   std::vector<Time> earlier_crashes = {};
+  bool has_crashed = false;  // or was stopped in immediate mode, which looks the same to a session
 };
 
 // What people are told of a server. Votes depend on promotion_pending only. None: not known.

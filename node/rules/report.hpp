@@ -214,6 +214,7 @@ struct Report {
   std::vector<std::string> lost;            // the voters that count as lost
   std::vector<std::string> answering_lost;  // a text for each of these that answers
   Poll_Count looks;                         // the queries of the database
+  std::size_t crashes = 0;                  // of its server, since the daemon started
   std::vector<Poll_Count> polls;
 };
 

@@ -91,7 +91,7 @@ std::string read_restore_command(const Host& host) {
 }
 
 bool may_run(const Host& host) {
-  return host.postgres.pid != 0 || (host.is_root && host.postgres.unit.is_pending);
+  return host.postgres.pid != 0 || host.postgres.unit.is_pending;
 }
 
 void add_stop(const Host& host, Plan& plan) {

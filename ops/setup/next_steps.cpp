@@ -27,9 +27,9 @@ void add_other_nodes(const Inputs& inputs, Plan& plan) {
 std::string describe_price(const Timing& timing) {
   if (is_same_timing(timing, default_timing))
     return "Sessions can then be closed if the primary's host is silent for half a second.";
-  const std::string price = "a crash of the primary stops writes for at least " +
-                            print_duration(timing.check_delay) + ", and the loss of its host for " +
-                            print_duration(timing.vote_lease) + ".";
+  const std::string price =
+      "a failover after a crash stops writes for at least " + print_duration(timing.check_delay) +
+      ", and after the loss of a host for " + print_duration(timing.vote_lease) + ".";
   return is_same_timing(timing, tolerant_timing)
              ? "Sessions survive 5s of silence from a host, but " + price
              : "With it, " + price;

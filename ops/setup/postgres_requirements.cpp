@@ -9,6 +9,7 @@
 #include "ops/host/inspection/setting_files.hpp"
 #include "ops/host/system/shell_words.hpp"
 #include "ops/setup/automatic_updates.hpp"
+#include "ops/setup/crash_restart.hpp"
 #include "ops/setup/database_needs.hpp"
 #include "ops/setup/repmgr_grants.hpp"
 #include "ops/setup/requirements.hpp"
@@ -374,6 +375,10 @@ Requirements postgres_requirements() {
        "queries would fail after a failover", Severity::problem, compare_extensions},
       {"disk", "the disk takes new WAL", "the server would crash in its promotion",
        Severity::problem, compare_disk},
+      {"crash-restart", "systemd restarts PostgreSQL after a crash",
+       "the unit of PostgreSQL lacks the drop-in for crashes, so a crash, or a backend that is "
+       "killed for lack of memory, may leave the server down, and a failover can lose commits",
+       Severity::warning, compare_crash_restart},
       {"automatic-updates", "no automatic update restarts PostgreSQL",
        "needrestart may restart PostgreSQL after an update, which can start a failover",
        Severity::warning, compare_automatic_updates},

@@ -8,6 +8,7 @@
 #include "ops/host/inspection/saved_nodes.hpp"
 #include "ops/host/system/shell_words.hpp"
 #include "ops/setup/automatic_updates.hpp"
+#include "ops/setup/crash_restart.hpp"
 #include "ops/setup/max_loss.hpp"
 #include "ops/setup/primgr_unit.hpp"
 #include "ops/setup/rehearsal.hpp"
@@ -185,6 +186,8 @@ void remove_managed_node(const Host& host, Plan& plan) {
   plan_rehearsal_removal(host, plan);
   plan.begin("repmgrd-watch");
   plan_watch_removal(host, plan);
+  plan.begin("crash-restart");
+  plan_crash_restart_removal(host, plan);
   plan.begin("automatic-updates");
   plan_exemption_removal(host, plan);
   plan.begin("saved-nodes");

@@ -14,20 +14,6 @@ namespace primgr::ops {
 
 namespace {
 
-using Unit_Setting = std::pair<std::string, std::string>;
-
-// A line that continues another one counts as a setting of its own, which is then not recognized.
-std::vector<Unit_Setting> list_unit_settings(const std::string& text) {
-  std::vector<Unit_Setting> settings;
-  for (const std::string& line : split(text, '\n')) {
-    const std::size_t equals = line.find('=');
-    const std::string_view key = trimmed(std::string_view(line).substr(0, equals));
-    if (equals != line.npos && is_word(key, ""))
-      settings.emplace_back(key, trimmed(std::string_view(line).substr(equals + 1)));
-  }
-  return settings;
-}
-
 struct Daemon_Arguments {
   std::string config = {};  // the value of --config; empty: there is none
   Strings others = {};

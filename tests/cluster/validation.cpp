@@ -132,6 +132,28 @@ TEST_CASE("a dead server, a lost host and a server that keeps crashing get no ti
   CHECK(election.at(3s) == "approved");
 }
 
+TEST_CASE("the veto waits for systemd to restart a crashed server, but not for long") {
+  Won_Election election;
+  election.primary_is("stopped");
+  election.nodes.at(1)["restartsAfterCrash"] = true;
+  CHECK(election.at(2s) == "pending");
+  SUBCASE("it recovers") {
+    election.primary_is("starting");
+    election.nodes.at(1)["stateSeconds"] = 9;
+    CHECK(election.at(9s) == "pending");
+    election.evidence.primary = Primary_Answer::writes;
+    CHECK(election.at(10s) == "n1 is running");
+  }
+  SUBCASE("it does not start") {
+    election.nodes.at(1)["stateSeconds"] = 5;
+    CHECK(election.at(5s) == "approved");
+  }
+  SUBCASE("it keeps crashing") {
+    election.nodes.at(1)["earlierCrashSeconds"] = {3};
+    CHECK(election.at(3s) == "approved");
+  }
+}
+
 TEST_CASE("a standby that has lost only its own connection is not promoted") {
   Won_Election election;
   election.sibling_sees_primary = true;

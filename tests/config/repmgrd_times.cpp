@@ -197,6 +197,9 @@ TEST_CASE("with the veto, a restart gets the time of a lost host, and ends withi
   }
   CHECK(describe_failover(read_times(set_up_with(15s, veto)))
             .find("no failover if it takes less than 11 s") != std::string::npos);
+  Repmgrd_Times restarted = read_times(set_up_with(8s, veto));
+  restarted.restarts_after_crash = true;
+  CHECK(restarted.after_crash() == time_to_restart + 1s);
   Repmgrd_Times impatient = read_times(set_up_with(15s, veto));
   impatient.notification_timeout = 10;
   CHECK(impatient.restart_patience() == 7s);

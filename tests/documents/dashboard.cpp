@@ -30,6 +30,7 @@ const std::map<std::string, std::string> left_out{
     {"primgr_inactive_slot_retained_bytes", "it is 0 in a healthy cluster; an alert tells of it"},
     {"primgr_clients_blocked", "likewise"},
     {"primgr_archiver_failing", "likewise"},
+    {"primgr_database_crashes_total", "likewise"},
     {"primgr_failover_vetoed", "likewise"},
     {"primgr_rehearsal_failed", "likewise"},
     {"primgr_rehearsed", "only an operator switches it off; --check-cluster warns"},

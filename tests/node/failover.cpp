@@ -307,6 +307,15 @@ struct Guarded : Site {
   std::string problems() const { return joined(texts_of(outlook().problems), "\n"); }
 };
 
+TEST_CASE("the forecast says that a crashed primary is restarted only if it reports that") {
+  Guarded site;
+  site.documents[1]["restartsAfterCrash"] = true;
+  CHECK_FALSE(site.outlook().summary.contains("is restarted"));
+  site.documents[0]["restartsAfterCrash"] = true;
+  CHECK(site.outlook().summary.contains(
+      "no commits if it is back within 50 s. Writes stop for about 53 s if it cannot start"));
+}
+
 TEST_CASE("the forecast has a time after a crash, and one if the host is lost") {
   Guarded site;
   CHECK(site.problems() == "");

@@ -94,6 +94,22 @@ TEST_CASE("a node remembers each change of its state, and says each once") {
   CHECK(world.node.get_history() == world.changes);
 }
 
+TEST_CASE("each crash is counted once, and the history tells it from a shutdown") {
+  World world;
+  world.names("n2", "n1");
+  for (const bool has_crashed : {true, false, true}) {
+    world.look(make_facts(make_site(3)));
+    Facts down;
+    down.problem = "connection refused";
+    down.notes.end.has_crashed = has_crashed;
+    world.look(down);
+    world.now += 1s;
+    world.look(down);
+    CHECK(world.changes.back().reason.contains("after a crash") == has_crashed);
+  }
+  CHECK(world.node.get_report().crashes == 2);
+}
+
 TEST_CASE("a change that there was no memory to tell is told later, once") {
   World world;
   world.names("n2", "n1");

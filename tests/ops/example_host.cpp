@@ -97,7 +97,7 @@ Example_Host::Example_Host(int node_id) {
                    .config_file = "/etc/postgresql/15/main/postgresql.conf",
                    .debian_cluster = "15/main",
                    .socket = {{"host", "/var/run/postgresql"}, {"port", "5432"}},
-                   .unit = {"postgresql@15-main", true}};
+                   .unit = {"postgresql@15-main", true, true}};
   host.postgres.database =
       ops::Database_Facts{.in_recovery = node_id != 1,
                           .settings = {{"hba_file", {"/hba/pg_hba.conf"}},

@@ -219,7 +219,7 @@ TEST_CASE("--remove leaves the program and the units to another cluster") {
   example.host.agent.other_units = {"primgr@b"};
   const std::string actions = example.print_removal().actions;
   CHECK(count(actions, "disable --now primgr\n") == 1);
-  CHECK(count(actions, "rm -r") == 7);
+  CHECK(count(actions, "rm -r") == 8);
   CHECK(count(actions, "rm -r /etc/tmpfiles.d/primgr-veto.conf\n") == 1);
   CHECK(count(actions, "rm -r /run/primgr-veto/5999\n") == 1);
   CHECK(count(actions, "rm -r /etc/systemd/system/primgr-watch.service\n") == 1);

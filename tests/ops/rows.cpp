@@ -693,6 +693,13 @@ Row_Cases max_loss_cases() {
              "test %f != 00000002.history || exit 1; : suspended by primgr; fetch"};
        },
        {"Let restore_command fetch all files again"}},
+      {"crash-restart",
+       "no drop-in",
+       on_standby,
+       [](auto& e) {
+         e.files.erase("/etc/systemd/system/postgresql@15-main.service.d/00-primgr-crash.conf");
+       },
+       {"daemon-reload"}},
       {"automatic-updates",
        "needrestart is installed",
        on_standby,

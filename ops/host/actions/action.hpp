@@ -140,7 +140,7 @@ struct Wait_For_Repmgrd {};
 
 // ---- operations on this host's server, as its owner
 
-// Escalates to an immediate shutdown, and then to SIGKILL. Root also cancels a pending start.
+// Escalates to an immediate shutdown, and then to SIGKILL. It also cancels a pending start.
 struct Stop_Server {
   Time patience;              // with the first shutdown
   bool is_immediate = false;  // the server must not write any more WAL

@@ -8,6 +8,7 @@
 
 #include "ops/host/actions/perform.hpp"
 #include "ops/host/actions/two_phase_files.hpp"
+#include "ops/host/inspection/crash_policy.hpp"
 #include "ops/host/inspection/logs.hpp"
 #include "ops/host/inspection/server.hpp"
 #include "ops/host/system/plan_error.hpp"
@@ -41,11 +42,20 @@ void begin_stop_of_unit(const Host& host) {
   run_program({}, {"systemctl", "stop", "--no-block", host.postgres.unit.name + ".service"});
 }
 
+// For the server's owner, whose rule for sudo allows no --no-block. The job outlives systemctl.
+void begin_stop_with_sudo(const Host& host) {
+  const Program_Result stop = run_program(
+      host.postgres.owner, {"sudo", "-n", "systemctl", "stop", host.postgres.unit.name}, {}, 5s);
+  if (stop.succeeded() || stop.has_timed_out) return;
+  throw Plan_Error("systemd would start PostgreSQL again, and " + host.postgres.owner.name +
+                   " may not stop " + host.postgres.unit.name + ". Run this command as root.");
+}
+
 // A stop replaces the job that would start the unit. The server may have started all the same.
 void cancel_pending_start(const Host& host) {
   const auto is_pending = [&] { return inspect_unit(host.postgres.unit.name).is_pending; };
-  if (!host.is_root || !host.postgres.unit.exists || !is_pending()) return;
-  begin_stop_of_unit(host);
+  if (!host.postgres.unit.exists || !is_pending()) return;
+  (host.is_root ? begin_stop_of_unit : begin_stop_with_sudo)(host);
   if (holds_within(2min, [&] { return !is_pending() || find_postmaster(host) != 0; })) return;
   throw Plan_Error("systemd does not cancel the start of " + host.postgres.unit.name + ".");
 }
@@ -84,7 +94,9 @@ void perform(const Host& host, const Stop_Server& stop) {
   for (const auto& [signal, limit] :
        {std::pair<int, Time>(SIGINT, stop.patience), std::pair<int, Time>(SIGQUIT, 7s),
         std::pair<int, Time>(SIGKILL, 30s)}) {
-    signal_server(host, pid, signal);
+    if (signal == SIGKILL && !host.is_root && restarts_after_crash(host))
+      begin_stop_with_sudo(host);
+    if (inspect_process(pid)) signal_server(host, pid, signal);
     if (holds_within(limit, [&] { return !inspect_process(pid); })) return;
   }
   throw Plan_Error("PostgreSQL does not end even after SIGKILL, so its disk probably hangs.");
@@ -99,6 +111,8 @@ void perform(const Host& host, const Start_Server& start) {
                  "This standby could lose prepared transactions, because pg_wal lacks the "
                  "checkpoint at which its recovery starts.");
   }
+  // After a series of crashes, systemd refuses every start for a while.
+  if (start.by_root) run_program({}, {"systemctl", "reset-failed", host.postgres.unit.name});
   // systemctl may wait for ever (TimeoutSec=0). Killing it does not cancel the start job.
   const Program_Result started =
       start.by_root ? run_program({}, start.command, {}, 20s)

@@ -37,9 +37,15 @@ bool has_crashed(const Host& host) {
   // too long.
   if (const Pid_File file = read_pid_file(host); file.pid != 0) return file.status != "stopping";
   if (!host.postgres.unit.exists) return false;
-  const Program_Result shown = ask_system({"systemctl", "show", "--property=ExecMainStatus",
-                                           "--value", host.postgres.unit.name + ".service"});
-  return whole_number(one_line(shown.output)).value_or(0) != 0;
+  const auto read_number = [&](const std::string& property) {
+    const Program_Result shown = ask_system({"systemctl", "show", "--property=" + property,
+                                             "--value", host.postgres.unit.name + ".service"});
+    return whole_number(one_line(shown.output)).value_or(0);
+  };
+  // A restart forgets the status. If it has failed, Debian's unit has had no main process since.
+  return read_number("ExecMainStatus") != 0 ||
+         (host.postgres.unit.is_failing && read_number("NRestarts") != 0 &&
+          read_number("ExecMainPID") == 0);
 }
 
 void read_data_facts(Host& host) {

@@ -33,6 +33,17 @@ bool is_init_script_enabled(const std::string& name) {
 
 }  // namespace
 
+std::vector<Unit_Setting> list_unit_settings(const std::string& text) {
+  std::vector<Unit_Setting> settings;
+  for (const std::string& line : split(text, '\n')) {
+    const std::size_t equals = line.find('=');
+    const std::string_view key = trimmed(std::string_view(line).substr(0, equals));
+    if (equals != line.npos && is_word(key, ""))
+      settings.emplace_back(key, trimmed(std::string_view(line).substr(equals + 1)));
+  }
+  return settings;
+}
+
 bool has_systemd() {
   return access("/run/systemd/system", F_OK) == 0;
 }
@@ -60,7 +71,7 @@ Unit inspect_unit(const std::string& name) {
   if (!has_systemd()) return {name};
   const Program_Result shown = ask_system({"systemctl", "show",
                                            "--property=LoadState,ActiveState,UnitFileState,MainPID,"
-                                           "User,ExecStart,Restart,Job,DropInPaths",
+                                           "User,ExecStart,Restart,Job,DropInPaths,FragmentPath",
                                            full_unit_name(name)});
   if (!shown.succeeded()) {
     if (geteuid() != 0) return {.name = name, .is_unknown = true};
@@ -87,8 +98,10 @@ Unit inspect_unit(const std::string& name) {
           .is_failing =
               properties["ActiveState"] == "failed" || properties["ActiveState"] == "activating",
           .is_pending = whole_number(properties["Job"]).value_or(0) != 0 ||
-                        properties["ActiveState"] == "activating",
-          .drop_ins = drop_ins.empty() ? Strings() : split(drop_ins, ' ')};
+                        properties["ActiveState"] == "activating" ||
+                        properties["ActiveState"] == "deactivating",
+          .drop_ins = drop_ins.empty() ? Strings() : split(drop_ins, ' '),
+          .file = properties["FragmentPath"]};
 }
 
 Unit unit_of_process(int pid) {

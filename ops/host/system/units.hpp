@@ -3,6 +3,7 @@
 #pragma once
 
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace primgr::ops {
@@ -18,10 +19,18 @@ struct Unit {
   // This user cannot ask systemd. All but root need D-Bus for that, which a minimal host lacks.
   bool is_unknown = false;
   bool is_failing = false;  // it has failed, or waits for its next start; nobody has stopped it
-  // systemd has a job for it, as at boot, or is about to restart it. So it may start at any moment.
+  // systemd has a job for it, as at boot, is about to restart it, or still waits for the processes
+  // of a run that may have crashed. So it may start at any moment.
   bool is_pending = false;
-  std::vector<std::string> drop_ins = {};  // their paths
+  std::vector<std::string> drop_ins = {};  // their paths, in the order in which they apply
+  std::string file = {};                   // the path of the unit file
 };
+
+using Unit_Setting = std::pair<std::string, std::string>;
+
+// The keys and values of a unit file or a drop-in. A line that continues another one counts as a
+// setting of its own, which is then not recognized.
+std::vector<Unit_Setting> list_unit_settings(const std::string& text);
 
 // Whether systemd runs this host.
 bool has_systemd();
