@@ -1,5 +1,5 @@
 # shellcheck shell=bash disable=SC2153
-# Part of bench/bench: a switchover, a crash and a lost host while pgbench runs at a steady rate.
+# Part of bench/bench: a switchover and a lost host while pgbench runs at a steady rate.
 # The systems are those of patroni.sh. Both systems bring the old primary back by themselves.
 
 readonly LOAD_SCALE=10 LOAD_RATE=500 LOAD_CLIENTS=8 LOAD_SECONDS=3 MAX_LOAD_ROUNDS=5
@@ -71,10 +71,12 @@ count_lost_transactions() {
   echo "$(sql_on "$(current_primary)" 'SELECT filler::text FROM pgbench_history' | sort | comm -23 "$TMP/acknowledged" - | wc -l) $(wc -l <"$TMP/acknowledged")"
 }
 
+count_all_lost() { { count_lost_commits; count_lost_transactions; } | awk '{ lost += $1; all += $2 } END { print lost, all }'; }
+
 # stop_load: prints how many acknowledged commits were lost, and how many there were.
 stop_load() {
   stop pgbench
-  { count_lost_commits; count_lost_transactions; } | awk '{ lost += $1; all += $2 } END { print lost, all }'
+  count_all_lost
   stop writer
 }
 
@@ -168,13 +170,6 @@ load_round() {
   longest_gap "$began" >>"$TMP/$name.switchover"
 
   run_load "$name" "$2"
-  note_estimate "$name" crash promotionSeconds
-  old=$(current_primary) began=$EPOCHREALTIME
-  lab kill "$old"
-  wait_for 90 'commits after the crash' has_commits_since "$EPOCHREALTIME" ''
-  longest_gap "$began" >>"$TMP/$name.crash"
-
-  run_load "$name" "$2"
   note_estimate "$name" lost lostHostSeconds
   old=$(current_primary) began=$EPOCHREALTIME
   lose_host "$old" "$(contender_units "$name")"
@@ -182,13 +177,19 @@ load_round() {
   longest_gap "$began" >>"$TMP/$name.lost"
 
   lost_host=$old
-  echo "  $name, at $SECONDS s: switchover, crash, lost host: $(tail -qn 1 "$TMP/$name".{switchover,crash,lost} | xargs)"
+  echo "  $name, at $SECONDS s: switchover, lost host: $(tail -qn 1 "$TMP/$name".{switchover,lost} | xargs)"
 }
 
-# measure_under_load NAME ROUNDS: the rounds are to meet every phase of the loop that watches the primary.
-measure_under_load() {
-  local round lost_host period=1
+# pause_in_round NAME ROUND ROUNDS: the rounds are to meet every phase of the loop that watches the primary.
+pause_in_round() {
+  local period=1
   [[ $1 != patroni-shipped ]] || period=10
+  awk "BEGIN { print $LOAD_SECONDS + $period * $2 / $3 }"
+}
+
+# measure_under_load NAME ROUNDS
+measure_under_load() {
+  local round lost_host
   contender_hosts "$1"
   start_writer 0.05
   longest_survived_silence "$1" >"$TMP/$1.silence"
@@ -198,53 +199,59 @@ measure_under_load() {
       lab heal "$lost_host"
       on "$lost_host" root "systemctl start --no-block $(contender_units "$1")"
     fi
-    load_round "$1" "$(awk "BEGIN { print $LOAD_SECONDS + $period * $round / $2 }")"
+    load_round "$1" "$(pause_in_round "$1" "$round" "$2")"
   done
   stop_load | sed 's/ / of /' >"$TMP/$1.commits"
 }
 
 # ---- the results --------------------------------------------------------------------------------
 
-# The greatest error of an estimate, as a share of its tolerance: a third of the measured time and one second.
+# estimate_error EVENT: the greatest error of an estimate, as a share of its tolerance: a third of the measured time and one second.
 estimate_error() {
-  local name event
+  local name
   for name in primgr-tolerant primgr-fast; do
-    for event in crash lost; do paste "$TMP/$name.$event" "$TMP/$name.$event-estimate"; done
+    paste "$TMP/$name.$1" "$TMP/$name.$1-estimate"
   done | awk 'NF == 2 { error = ($1 > $2 ? $1 - $2 : $2 - $1) / ($1 / 3 + 1); if (error > most) most = error } END { print most + 0 }'
 }
 
 # A contender that has failed keeps the rounds that it has completed.
 load_results() {
   local name label commits
-  table 'write downtime in s: median (longest)' switchover crash 'lost host' 'silence survived, s' 'commits lost' 'transactions/s'
+  table 'write downtime in s: median (longest)' switchover 'lost host' 'silence survived, s' 'commits lost' 'transactions/s'
   while read -r name label; do
     [[ -s $TMP/$name.lost ]] || continue
     commits=unknown
     [[ ! -s $TMP/$name.commits ]] || commits=$(<"$TMP/$name.commits")
-    line "$label" "$(median_and_longest "$name.switchover")" "$(median_and_longest "$name.crash")" \
-      "$(median_and_longest "$name.lost")" "$(<"$TMP/$name.silence")" "$commits" "$(fixed 0 "$(column "$name.rate" 1)")"
+    line "$label" "$(median_and_longest "$name.switchover")" "$(median_and_longest "$name.lost")" \
+      "$(<"$TMP/$name.silence")" "$commits" "$(fixed 0 "$(column "$name.rate" 1)")"
   done <<<"${LOAD_CONTENDERS#?}"
 
   [[ -s $TMP/primgr-tolerant.lost && -s $TMP/primgr-fast.lost ]] || return 0
   table primgr measured target ''
   target 'tolerant / fast: switchover' "$(ratio_of primgr-{tolerant,fast}.switchover)" '<=' "$MAX_SWITCHOVER_RATIO" ''
   target 'tolerant / fast: lost host' "$(ratio_of primgr-{tolerant,fast}.lost)" '<=' "$MAX_LOST_HOST_RATIO" ''
-  target 'error of the estimate / its tolerance' "$(estimate_error)" '<=' 1 ''
+  target 'error of the estimate / its tolerance' "$(estimate_error lost)" '<=' 1 ''
 }
 
-part_load() {
+# measure_contenders PART FUNCTION [CONDITIONS]: calls FUNCTION NAME ROUNDS for each, and begins the part's results.
+measure_contenders() {
   local name label ticks rounds=$((ROUNDS < MAX_LOAD_ROUNDS ? ROUNDS : MAX_LOAD_ROUNDS))
-  ((EUID == 0)) || fail 'load: the hosts need namespaces: run it as root'
-  "$HERE/../tools/install-packages" systemd patroni python3-etcd etcd-server jq
+  ((EUID == 0)) || fail "$1: the hosts need namespaces: run it as root"
+  need_patroni
+  rm -f "$TMP"/*.rate
   read -r -a ticks < <(processor_ticks)
   while read -r name label; do
     # shellcheck disable=SC2034  # tells end_cluster of the hosts that the subshell makes
     is_up=$name
-    attempt "$label" measure_under_load "$name" "$rounds" </dev/null
+    attempt "$label" "$2" "$name" "$rounds" </dev/null
     end_cluster </dev/null
   done <<<"${LOAD_CONTENDERS#?}"
 
-  section load "Other software: Patroni $(version_of patroni), etcd $(version_of etcd-server), repmgr $(version_of repmgr-common), HAProxy $(version_of haproxy), PostgreSQL $(server_version). Each configuration has $rounds rounds. The processors were $(busy_percent "${ticks[@]}") % busy." both
+  section "$1" "Other software: Patroni $(patroni_version), etcd $(version_of etcd-server), repmgr $(version_of repmgr-common), HAProxy $(version_of haproxy), PostgreSQL $(server_version). Each configuration has $rounds rounds. The processors were $(busy_percent "${ticks[@]}") % busy.${3:-}" both
+}
+
+part_load() {
+  measure_contenders load measure_under_load
   load_results
   report_attempts
 }

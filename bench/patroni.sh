@@ -7,7 +7,6 @@
 #   SYSTEM_switchover OLD
 #   SYSTEM_restart HOST        restarts PostgreSQL after a checkpoint, as its manual says
 #   SYSTEM_units               the systemd units that run it on a database host
-#   SYSTEM_after_crash OLD     makes the cluster whole again
 #   SYSTEM_rejoin OLD          what an operator has to do after the host of the old primary has booted
 
 readonly PATRONI_DEFAULTS=30,10,10 PATRONI_SHORTEST=20,1,3
@@ -47,11 +46,6 @@ primgr_switchover() { on "$(next_host "$1")" postgres 'repmgr standby switchover
 
 primgr_restart() { on "$1" postgres 'repmgr node service --action=restart --checkpoint'; }
 
-primgr_after_crash() {
-  lab start "$1"
-  primgr_rejoin "$1"
-}
-
 primgr_rejoin() {
   local primary
   primary=$(current_primary)
@@ -61,6 +55,24 @@ primgr_rejoin() {
 }
 
 # ---- Patroni ------------------------------------------------------------------------------------
+
+readonly PATRONI_PACKAGE=$TOOLS/patroni/patroni.deb
+
+# This machine's package brings the unit and the libraries. On the hosts, the newest one replaces its program.
+need_patroni() {
+  "$HERE/../tools/install-packages" systemd patroni python3-etcd etcd-server jq
+  [[ -e $PATRONI_PACKAGE ]] || "$HERE/../tools/fetch-patroni" "${PATRONI_PACKAGE%/*}"
+}
+
+patroni_version() { dpkg-deb -f "$PATRONI_PACKAGE" Version; }
+
+# install_newest_patroni HOST
+install_newest_patroni() {
+  cp "$PATRONI_PACKAGE" "$(conf dir)/.."
+  on "$1" root 'rm -r /usr/lib/python3/dist-packages/patroni* &&
+    dpkg-deb --fsys-tarfile /run/lab/patroni.deb | tar -xC / ./usr/bin ./usr/lib/python3 &&
+    /usr/bin/python3 -m compileall -q /usr/lib/python3/dist-packages/patroni'
+}
 
 patroni_units() { echo 'etcd patroni'; }
 
@@ -131,6 +143,7 @@ patroni_hosts() {
   cluster "patroni hosts $1" --hosts debian --bare "${@:3}"
   for host in "${HOSTS[@]}"; do
     on "$host" root "systemctl stop postgresql@$(postgres_version)-main"
+    install_newest_patroni "$host"
     etcd_environment "$host" | put "$host" /etc/default/etcd
     patroni_yaml "$host" "${2:-}" "${times[@]}" | put "$host" /etc/patroni/config.yml
     on "$host" root 'rm -rf /var/lib/etcd/default && systemctl start --no-block etcd'
@@ -176,8 +189,7 @@ patroni_switchover() {
 
 patroni_restart() { on "$1" root "patronictl -c /etc/patroni/config.yml restart --force bench $1"; }
 
-# Patroni restarts a server that has crashed, and rewinds an old primary, by itself.
-patroni_after_crash() { :; }
+# Patroni rewinds an old primary by itself.
 patroni_rejoin() { :; }
 
 # ---- the events ---------------------------------------------------------------------------------
@@ -215,10 +227,10 @@ contender_round() {
 
   before_event "$system" "$pause"
   old=$(current_primary) began=$EPOCHREALTIME
-  lab kill "$old"
+  lab crash "$old"
   wait_for 180 'commits after the crash' has_commits_since "$EPOCHREALTIME" ''
   longest_gap "$began" >>"$file.crash"
-  [[ $(current_primary) == "$old" && $system == primgr ]] || "${system}_after_crash" "$old"
+  [[ $(current_primary) == "$old" ]] || "${system}_rejoin" "$old"
 
   before_event "$system" "$pause"
   old=$(current_primary) began=$EPOCHREALTIME
@@ -271,7 +283,7 @@ part_patroni() {
   local name system settings label ticks daemons memory
   local rounds=$((ROUNDS < MAX_PATRONI_ROUNDS ? ROUNDS : MAX_PATRONI_ROUNDS))
   ((EUID == 0)) || fail 'patroni: the hosts need namespaces: run it as root'
-  "$HERE/../tools/install-packages" systemd patroni python3-etcd etcd-server jq
+  need_patroni
   read -r -a ticks < <(processor_ticks)
   while read -r name system settings _; do
     LAB_TIMING=tolerant measure_contender "$name" "$system" "$settings" "$rounds" </dev/null
@@ -279,7 +291,7 @@ part_patroni() {
   # For the time of the veto, which matters most with the shortest timeouts.
   measure_contender primgr-no-loss primgr 8s,0 "$rounds" </dev/null
 
-  section patroni "Other software: Patroni $(version_of patroni), etcd $(version_of etcd-server), repmgr $(version_of repmgr-common), HAProxy $(version_of haproxy). Each configuration has $rounds rounds. The processors were $(busy_percent "${ticks[@]}") % busy, and the hosts had real-time priority." \
+  section patroni "Other software: Patroni $(patroni_version), etcd $(version_of etcd-server), repmgr $(version_of repmgr-common), HAProxy $(version_of haproxy). Each configuration has $rounds rounds. The processors were $(busy_percent "${ticks[@]}") % busy, and the hosts had real-time priority." \
     'tolerant, but fast in the last table'
   table 'write downtime in s: median (longest)' crash 'lost host' 'old primary returns' 'commits lost'
   while read -r name _ _ label; do

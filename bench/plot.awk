@@ -46,9 +46,9 @@ part == "peers" && NF == 11 && cell(2) ~ /^[0-9]+, / {
 part == "hold" && NF == 12 && cell(3) ~ /^[0-9]/ {
   add("hold", cell(2) (cell(4) + 0 ? " (" cell(4) " of " cell(3) " failed)" : ""), cell(6), cell(11) != "met" ? "bad" : "ours")
 }
-part == "load" && NF == 9 && cell(5) ~ /^[0-9.]+ \(/ {
+part == "load" && NF == 8 && cell(4) ~ /^[0-9.]+ \(/ {
   gsub(/`/, "", $2)
-  add("load", cell(2), cell(5), cell(2) ~ /^primgr/ ? "ours" : "other")
+  add("load", cell(2), cell(4), cell(2) ~ /^primgr/ ? "ours" : "other")
 }
 END {
   print "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"860\" height=\"" 22 * (size["http"] + size["peers"] + size["hold"] + size["load"]) + 220 "\" font-family=\"sans-serif\" font-size=\"12\">"

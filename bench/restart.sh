@@ -63,7 +63,7 @@ measure_restarts() {
 part_restart() {
   local name label host rounds=$((ROUNDS < MAX_RESTART_ROUNDS ? ROUNDS : MAX_RESTART_ROUNDS))
   ((EUID == 0)) || fail 'restart: the hosts need namespaces: run it as root'
-  "$HERE/../tools/install-packages" systemd patroni python3-etcd etcd-server
+  need_patroni
 
   primgr_hosts 15s
   start_writer 0.05
@@ -86,7 +86,7 @@ part_restart() {
   measure_restarts restart-strict patroni patroni_restart "$rounds"
   stop writer
 
-  section restart "Other software: Patroni $(version_of patroni), repmgr $(version_of repmgr-common), PostgreSQL $(postgres_version). Each row has $rounds rounds, and the hosts had real-time priority."
+  section restart "Other software: Patroni $(patroni_version), repmgr $(version_of repmgr-common), PostgreSQL $(postgres_version). Each row has $rounds rounds, and the hosts had real-time priority."
   table 'restart of the primary' 'write downtime in s: median (longest)' failovers
   while read -r name label; do
     line "$label" "$(pair "$name.restart" 1)" "$(count_failovers "$name")"

@@ -241,7 +241,7 @@ $(B)/bare $(B)/hold $(B)/peers $(B)/outage: $(B)/%: $(B)/obj/bench/%.o
 	$(call link,$@)
 $(B)/outage: $(addprefix $(B)/obj/bench/,watched_cluster.o clients.o)
 
-bench: primgr $(addprefix $(B)/,bare hold peers outage) lab-deps ## measure primgr: PARTS="http idle haproxy peers hold systemd outage quorum patroni restart load repairs network saturation growth" HOLD_SECONDS=60 ROUNDS=10
+bench: primgr $(addprefix $(B)/,bare hold peers outage) lab-deps ## measure primgr: PARTS="http idle haproxy peers hold systemd outage quorum patroni restart load crash repairs network saturation growth" HOLD_SECONDS=60 ROUNDS=10
 	@PRIMGR='$(CURDIR)/primgr' TOOLS='$(CURDIR)/$(B)' HOLD_SECONDS='$(HOLD_SECONDS)' ROUNDS='$(ROUNDS)' EVENTS='$(EVENTS)' bench/bench $(PARTS)
 outage: ; @$(MAKE) bench PARTS=outage ## measure what clients get while something happens: ROUNDS=10 EVENTS="crash reload"
 
