@@ -354,7 +354,8 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
     told.notes.recovery_target = "recovery_target_name";
     told.notes.fixed_timeline = "current";
     told.failed_repair = Failed_Repair{"rejoin", target, "The login failed."};
-    told.veto = Veto_Record{.reason = "n1 is running", .primary_position = {{"n1", 1000, 1s}}};
+    told.veto = Veto_Record{"n1 is running"};
+    if (*target != '\0') told.veto->primary_position = {"n1", 1000, 1s};
     told.lag.received_age = 1s;
     told.time_starting = told.unknown_lease = 3s;
     told.certificate_left.reset();
