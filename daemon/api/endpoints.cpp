@@ -320,7 +320,7 @@ Answer Endpoints::reads(const Request& request) {
   Json body = {{"state", to_string(state)}};
   if (endpoint.or_primary && state == State::primary) return {200, dump(body)};
   const auto drain = node_.get_drain();
-  const auto [lag, max_age] = node_.read([](const Core& core, Now now) {
+  auto [lag, max_age] = node_.read([](const Core& core, Now now) {
     return std::pair(
         core.may_serve_reads(now) ? std::optional(core.lag_at(now.time)) : std::nullopt,
         core.max_peer_age());
@@ -328,6 +328,8 @@ Answer Endpoints::reads(const Request& request) {
   std::string reason;
   if (drain) {
     reason = describe_drain(*drain);
+    // An operator who drains a standby and pauses its replay wants a dump or a report to finish.
+    if (lag) lag->paused = Time::zero();
   } else if (!lag) {
     reason = "this node is not a standby";
   } else {

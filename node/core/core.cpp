@@ -501,6 +501,7 @@ Lag Core::lag_at(Time now) const {
   Lag lag = without_partial_record(measure_lag(facts, reads.replay), facts.replication);
   lag = with_primary_position(std::move(lag), facts.replication, reads.primary_end);
   lag.received_age = reads.flushed_wal.at(now);
+  lag.paused = now - reads.paused_since.value_or(now);
   lag.stale = reads.staleness.at(now);
   lag.rule = reads.staleness.rule(now, max_peer_age());
   if (lag.rule == Staleness_Rule::fresh) return lag;
@@ -551,14 +552,13 @@ State_Report Core::state_report(Now at) const {
   }
   report.promoting = is_promoting();
   report.absentees = absentees(at);
-  const Time paused_for = now - reads.paused_since.value_or(now);
   const Lag lag = report.state == State::standby ? lag_at(now) : Lag();
   if (lag.delay && r.position) {
     // WAL that has not arrived delays nothing: a new primary sends what it has of it.
     const Time replay_lag =
         r.has_awaited_wal ? 0s
                           : reads.receipt.delay(facts.asked_at, *r.position).value_or(*lag.delay);
-    report.late = std::max({std::min(*lag.delay, replay_lag), r.apply_delay, paused_for});
+    report.late = std::max({std::min(*lag.delay, replay_lag), r.apply_delay, lag.paused});
   }
   if (!facts.blocked.empty()) {
     report.late = std::max(report.late.value_or(Time::zero()), now - facts.nodes_read_at);

@@ -252,6 +252,10 @@ std::string lag_problem(const Lag& lag, std::optional<Lsn> max_bytes, std::optio
   if (lag.streaming && ((max_bytes && !lag.replay) || (max_delay && !lag.delay))) {
     return lag.problem.empty() ? "its replay lag is not known" : lag.problem;
   }
+  if (max_delay && lag.paused > *max_delay) {
+    return "its replay has been paused for " + milliseconds(lag.paused) + ", more than " +
+           milliseconds(*max_delay);
+  }
   if (max_bytes && lag.replay > *max_bytes) {
     return "it has " + std::to_string(*lag.replay) + " bytes of WAL to replay, more than " +
            std::to_string(*max_bytes);
@@ -272,7 +276,8 @@ std::string lag_problem(const Lag& lag, std::optional<Lsn> max_bytes, std::optio
 
 bool has_fallen_behind(const Lag& lag, std::optional<Time> max_delay, Time recent,
                        Time vote_lease) {
-  return lag.stale && *lag.stale > staleness_limit(max_delay, recent, vote_lease);
+  const Time behind = std::max(lag.stale.value_or(Time::zero()), lag.paused);
+  return behind > staleness_limit(max_delay, recent, vote_lease);
 }
 
 // ---- whether it is synchronous ------------------------------------------------------------------

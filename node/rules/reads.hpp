@@ -172,6 +172,7 @@ struct Lag {
   // The age of the primary's latest flushed position that it has received. Unlike `stale`, it has
   // no error in the standby's favour, and includes the time without a Primary. None: not known.
   std::optional<Time> received_age = {};
+  Time paused = {};  // for how long its replay has been paused
 };
 
 // REQUIRES: the facts are of a standby.
@@ -195,15 +196,17 @@ Lsn count_lost_wal(const Server_Notes& promoted, std::optional<Lsn> end);
 Time default_read_delay(Time vote_lease);
 
 // Why clients must not read from a standby; empty: they may. It may have at most `max_bytes` of WAL
-// to replay, and that may have waited for `max_delay` at most. `stale` may be at most `max_delay`,
-// or default_read_delay() without one, or `recent` if that is longer: the information about the
-// primary may be that old at times. Without a WAL receiver, a lag that is not known is no problem.
+// to replay. That WAL may have waited, and replay may have been paused, for `max_delay` at most.
+// `stale` may be at most `max_delay`, or default_read_delay() without one, or `recent` if that is
+// longer: the information about the primary may be that old at times. Without a WAL receiver, a lag
+// that is not known is no problem.
 std::string lag_problem(const Lag& lag, std::optional<Lsn> max_bytes, std::optional<Time> max_delay,
                         Time recent, Time vote_lease);
 
 // Whether the open sessions of a standby must end too: it has not received the primary's WAL within
-// the limit of lag_problem(). A lag of replay does not count, because a long query causes that
-// itself, and neither does an age that is not known yet, as after a restart of the daemon.
+// the limit of lag_problem(), or its replay has been paused for that long. Any other lag of replay
+// does not count, because a long query causes that itself, and neither does an age that is not
+// known yet, as after a restart of the daemon.
 bool has_fallen_behind(const Lag& lag, std::optional<Time> max_delay, Time recent, Time vote_lease);
 
 // ---- whether it is synchronous ------------------------------------------------------------------

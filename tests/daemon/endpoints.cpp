@@ -525,6 +525,23 @@ TEST_CASE("/replica?disable-on-404 answers 404 as long as the node is a current 
     world.look(standby_facts(1 << 20, 1 << 20, 1 << 20));
     CHECK(status() == 503);
   }
+  SUBCASE("its replay is paused") {
+    const auto stay_paused = [&](Time time) {
+      world.now += time;
+      world.primary_reports(32 << 20);
+      Facts facts = standby_facts(32 << 20, 32 << 20, 1 << 20);
+      facts.replication.paused = true;
+      world.look(facts);
+    };
+    stay_paused(1s);
+    stay_paused(9s);
+    CHECK(status() == 404);
+    stay_paused(2s);
+    CHECK(status() == 503);
+    CHECK(count(served.ask("GET", path).body, "its replay has been paused for") == 1);
+    world.node.set_drain(Drain{"a dump", "2026-01-31T12:00:00.000Z"});
+    CHECK(status() == 404);
+  }
   SUBCASE("it is promoted") {
     world.states.erase("n1");
     world.look(make_facts(make_site(3)));
