@@ -51,6 +51,22 @@ std::optional<Interval> time_without_primary(const Core& core, Time now) {
   return shared;
 }
 
+// Since when no client can have committed on this node because of a 200 of an earlier process.
+// REQUIRES: the first look is over.
+//
+// That process may have answered 200 until this one started, and a load balancer obeys within
+// check_delay. But a witness is never Primary. And a server in recovery has been in recovery since
+// its start, so it has committed nothing since then, whoever routed to it.
+Time end_of_earlier_use(const Core& core, Time now) {
+  const Facts& facts = core.facts;
+  const Node* self = core.self();
+  if (self && self->type == "witness") return Time::min();
+  const Time obeyed = hand_back_due(*core.looks.first_over, core.settings.check_delay);
+  if (!facts.reachable || !facts.in_recovery || !facts.notes.started) return obeyed;
+  // The server's age was read before now, so it started no later than this.
+  return std::min(obeyed, now - from_seconds(*facts.notes.started));
+}
+
 bool has_asked_itself(const Core& core) {
   const Node* self = who_asks_itself(core);
   return !self || core.members[self->id].poll(Question_Kind::state).answered;
@@ -492,8 +508,8 @@ std::optional<Interval> Core::idle_time(Time now) const {
       return std::nullopt;
     }
   }
-  // An earlier process may have answered 200 until this one started.
-  const Time used_until = hand_back_due(last_200.value_or(*looks.first_over), settings.check_delay);
+  const Time used_until =
+      last_200 ? hand_back_due(*last_200, settings.check_delay) : end_of_earlier_use(*this, now);
   return overlap(time, {used_until, now});
 }
 

@@ -332,6 +332,31 @@ TEST_CASE("the primary is gone: its standbys serve for as long as no node can be
   CHECK(n3.lag().rule == Staleness_Rule::counting);
 }
 
+TEST_CASE("a daemon that starts vouches at once for the time in which its server took no writes") {
+  World world(World::named("n3", tolerant_timing));
+  Facts facts = standby_facts(1000, 1000, 1000);
+  facts.notes.started = 60;
+  Time vouched = 0s;
+  SUBCASE("its server has been a standby for a minute") {
+    vouched = 1min;
+  }
+  SUBCASE("it is a witness") {
+    facts.in_recovery = false;
+    facts.nodes[2].type = "witness";
+    vouched = world.now;
+  }
+  SUBCASE("the age of its server is not known") {
+    facts.notes.started.reset();
+  }
+  SUBCASE("its server accepts writes") {
+    facts.in_recovery = false;
+  }
+  world.look(facts);
+  const auto idle =
+      world.node.read([](const Core& core, Now now) { return core.idle_time(now.time); });
+  CHECK((idle ? idle->to - idle->from : Time::zero()) == vouched);
+}
+
 TEST_CASE("while a standby is bound to the Primary itself, time counts") {
   Standby n3;
   n3.world.states.erase("n1");
