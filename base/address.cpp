@@ -49,4 +49,8 @@ Url parse_url(const std::string& text) {
   return url;
 }
 
+std::string print_url(const Url& url) {
+  return (url.tls ? "https://" : "http://") + print_address(url.address);
+}
+
 }  // namespace primgr

@@ -28,5 +28,6 @@ struct Url {
 
 // Parses http://HOST[:PORT] or https://HOST[:PORT]; the default port is 5999. Throws Input_Error.
 Url parse_url(const std::string& text);
+std::string print_url(const Url& url);
 
 }  // namespace primgr

@@ -169,6 +169,27 @@ std::set<std::string> describe_left_out(const Cluster_Status& cluster) {
   return problems;
 }
 
+// Our lines have had `disable-on-404` for as long as they have closed read sessions.
+void check_read_sections(const Cluster_Status& cluster, Findings& findings) {
+  std::set<std::string> outdated;
+  for (const Cluster_Node* node : cluster.nodes()) {
+    for (const Load_Balancer& check : node->balancers) {
+      if (!check.state || !check.is_recent() || check.takes_404 != false) continue;
+      if (!check.request.ends_with(" /replica")) continue;
+      const std::string& name = check.state->balancer;
+      outdated.insert((name.empty() ? check.address : name) + " (" + check.state->section() + ")");
+    }
+  }
+  for (const std::string& section : outdated) {
+    findings.push_back(
+        {Level::warning, "load-balancers",
+         "the HAProxy " + section +
+             " checks /replica without disable-on-404, so read sessions either stay on a promoted "
+             "or cut-off standby, or are closed by every drain. Fetch its lines again, as in "
+             "doc/loadbalancer.md#change-the-list-of-servers."});
+  }
+}
+
 void check_balancers(const Cluster_Status& before, const Cluster_Status& cluster,
                      Findings& findings) {
   const std::string unseen =
@@ -241,6 +262,7 @@ Findings check_reports(const Cluster_Status& before, const Cluster_Status& after
     check_failover(site, sites.size() > 1, is_automatic, findings);
   check_authentication(after, findings);
   check_balancers(before, after, findings);
+  check_read_sections(after, findings);
   return findings;
 }
 

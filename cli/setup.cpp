@@ -174,6 +174,7 @@ class Setup_Run : Reporter {
       ops::add_next_steps(inputs_, timing_->timing, plan);
     } else {
       note_downtime(timing_->timing, plan);
+      ops::add_server_step(inputs_, plan);
     }
     plan_.emplace(std::move(plan));
   }

@@ -37,6 +37,7 @@ constexpr Situation by_urgency[] = {
     situations::clients_cannot_write,     // from here on, there is a primary
     situations::primary_is_unreachable,   // no standby could follow it
     situations::writes_are_not_routed,    // clients cannot write
+    situations::second_server_is_up,      // it would get the writes if the primary failed
     situations::link_is_broken,           // that standby could take over without the last commits
     situations::primgr_is_too_old,        // it reports too little, and its repairs may be unsafe
     situations::detached_node,            // stop, start, follow, rejoin, clone
@@ -61,6 +62,7 @@ constexpr Situation by_urgency[] = {
     situations::archive_has_gap,          // no backup can be restored to the present
     situations::slot_retains_wal,         // the disk will fill up
     situations::one_route_fails,          // clients have another load balancer
+    situations::standby_is_left_out,      // it would get no writes after a failover
     situations::repmgrd_is_waking,        // it resolves by itself
     situations::read_only_database,       // it may be intended
     situations::unexpected_standby,       // it may be intended

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "base/text.hpp"
 #include "cluster/advice/guesses.hpp"
@@ -18,10 +19,14 @@ Time time_until_listed(const Load_Balancer& balancer) {
   return std::max<Time>(10s, 10 * balancer.interval.value_or(Time::zero())) + 5s;
 }
 
-bool is_checked_by(const Node_Status& node, const std::string& name) {
-  return std::ranges::any_of(node.balancers, [&](const Load_Balancer& balancer) {
-    return balancer.state && balancer.state->balancer == name && balancer.is_recent();
-  });
+// The sections of that HAProxy whose checks reach the node.
+std::set<std::string> find_checking_sections(const Node_Status& node, const std::string& name) {
+  std::set<std::string> sections;
+  for (const Load_Balancer& balancer : node.balancers) {
+    if (balancer.state && balancer.state->balancer == name && balancer.is_recent())
+      sections.insert(balancer.state->section());
+  }
+  return sections;
 }
 
 bool has_failed_rehearsal(const Node_Status& node) {
@@ -67,8 +72,8 @@ Advices show_rehearsed_error(const Node_Status& node) {
 
 std::vector<Left_Out_Node> find_left_out(const std::vector<Node_Status>& nodes) {
   struct Checks {
-    Time until_listed{};  // how long a daemon must have run to list them
-    bool has_lasting_write_check = false;
+    Time until_listed{};               // how long a daemon must have run to list them
+    std::set<std::string> for_writes;  // the sections that have checked for so long
   };
   std::map<std::string, Checks> balancers;  // by name
   for (const Node_Status& node : nodes) {
@@ -77,16 +82,21 @@ std::vector<Left_Out_Node> find_left_out(const std::vector<Node_Status>& nodes) 
       Checks& checks = balancers[balancer.state->balancer];
       const Time until_listed = time_until_listed(balancer);
       checks.until_listed = std::max(checks.until_listed, until_listed);
-      checks.has_lasting_write_check |= balancer.for_writes && balancer.checked_for >= until_listed;
+      if (balancer.for_writes && balancer.checked_for >= until_listed)
+        checks.for_writes.insert(balancer.state->section());
     }
   }
   std::vector<Left_Out_Node> found;
   for (const auto& [name, checks] : balancers) {
     for (const Node_Status& node : nodes) {
-      if (node.is_witness() || node.uptime <= checks.until_listed || is_checked_by(node, name))
-        continue;
+      if (node.is_witness() || node.uptime <= checks.until_listed) continue;
+      const std::set<std::string> sections = find_checking_sections(node, name);
       const bool may_lead = node.is_primary() || (node.is_standby() && node.row.priority > 0);
-      found.push_back({&node, name, may_lead && checks.has_lasting_write_check});
+      const bool lacks_writes =
+          may_lead && !checks.for_writes.empty() &&
+          std::ranges::find_first_of(sections, checks.for_writes) == sections.end();
+      if (lacks_writes || sections.empty())
+        found.push_back({&node, name, lacks_writes, !sections.empty()});
     }
   }
   return found;
@@ -95,10 +105,15 @@ std::vector<Left_Out_Node> find_left_out(const std::vector<Node_Status>& nodes) 
 // primgr cannot read HAProxy's file, so it knows neither the cause nor the path of the admin
 // socket.
 std::string Left_Out_Node::describe() const {
+  if (is_reached) {
+    return balancer + " checks " + node->row.name +
+           ", but not in its section for writes. Add that server as in "
+           "doc/loadbalancer.md#add-a-server.";
+  }
   return balancer + " checks other nodes, but no check reaches " + node->row.name +
-         ". First check the network between them, for a firewall or a round trip that makes the "
-         "checks time out. Only if HAProxy has no server line for that node, add one as in "
-         "doc/loadbalancer.md#add-a-server.";
+         ". If HAProxy has no server for that node, add one as in "
+         "doc/loadbalancer.md#add-a-server. Otherwise check the network between them, for a "
+         "firewall or a round trip that makes the checks time out.";
 }
 
 // Any standby may be ahead at the moment of a failure, and any voter's vote may be needed then.
@@ -114,9 +129,9 @@ std::string find_failover_doubt(const std::vector<Node_Status>& nodes, const Nod
     if (node.is_standby() && !node.rehearsal && !node.notes.faults.quoted_setting.empty())
       return "repmgr would corrupt postgresql.auto.conf on " + node.row.name;
   }
-  for (const auto& [node, balancer, is_certain] : find_left_out(nodes)) {
-    if (is_certain && node->is_standby())
-      return balancer + " would send no clients to " + node->row.name;
+  for (const Left_Out_Node& left_out : find_left_out(nodes)) {
+    if (left_out.is_certain && left_out.node->is_standby())
+      return left_out.balancer + " would send no writes to " + left_out.node->row.name;
   }
   const std::vector<Follow_Obstacle> obstacles = find_decisive_obstacles(nodes);
   if (obstacles.empty()) return {};

@@ -12,12 +12,14 @@
 
 namespace primgr {
 
-// A node with the cluster's data that an HAProxy does not check, although it checks others.
+// A node with the cluster's data that an HAProxy does not check, although it checks others. A node
+// that may be the primary needs the check of a section for writes.
 struct Left_Out_Node {
   const Node_Status* node;
   std::string balancer;
   // The node may be the primary, the checks are for writes, and the node would know of them by now.
   bool is_certain;
+  bool is_reached;  // by the checks of another section
 
   std::string describe() const;
 };

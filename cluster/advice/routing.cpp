@@ -1,9 +1,12 @@
 #include "cluster/advice/routing.hpp"
 
 #include <algorithm>
+#include <format>
 #include <set>
 
 #include "base/text.hpp"
+#include "cluster/advice/doubts.hpp"
+#include "node/peers/places.hpp"
 
 namespace primgr {
 
@@ -19,6 +22,11 @@ Lack_Of_Checks find_lack_of_checks(const std::vector<Node_Status>& nodes) {
   return {shortest.value_or(0s), is_since_start};
 }
 
+std::string print_runtime_command(const Url& daemon, const std::string& query) {
+  return std::format("curl --noproxy '*' -fsS '{}/haproxy.cfg?{}' | socat - /run/haproxy.sock",
+                     print_url(daemon), query);
+}
+
 }  // namespace primgr
 
 namespace primgr::situations {
@@ -28,15 +36,27 @@ namespace {
 // A load balancer gets that long to notice a new primary, or a daemon that has restarted.
 constexpr Time time_to_route = 10s;
 
+// After its start, HAProxy has every server up until the first checks have ended.
+constexpr Time time_for_first_checks = 5s;
+
+// Where a load balancer reaches that node's daemon. The host comes from a peer, and goes into a
+// command.
+Url daemon_of(const Node_Status& node) {
+  const std::string host = split(node.row.host, ',').front();
+  return {.tls = node.certificate_left.has_value(),
+          .address = {is_word(host, "_-.:") ? host : "HOST",
+                      node.http_port != 0 ? node.http_port : Peer_Addresses().port}};
+}
+
 // "lb1 (postgres_write)"
 std::string section_of(const Load_Balancer& check) {
   const Server_State state = check.state.value_or(Server_State());
-  return (state.balancer.empty() ? check.address : state.balancer) + " (" +
-         state.server.substr(0, state.server.find('/')) + ")";
+  return (state.balancer.empty() ? check.address : state.balancer) + " (" + state.section() + ")";
 }
 
 struct Write_Routes {
   std::set<std::string> failing;  // the sections for writes that do not use the primary
+  std::set<std::string> shared;   // those that use it, and a server that no node reports
   bool may_reach_primary = false;
 };
 
@@ -75,7 +95,9 @@ Write_Routes find_write_routes(const Cluster_View& view) {
     if (!seems_for_writes && !for_writes.contains(section)) continue;
     with_server.erase(section);
     without_server.erase(section);
-    if (check.state->up && !check.state->is_drained()) {
+    if (check.shared_for >= time_for_first_checks && !with_other_server.contains(section)) {
+      routes.shared.insert(section);
+    } else if (check.state->up && !check.state->is_drained()) {
       routes.may_reach_primary = true;
     } else if (!with_other_server.contains(section)) {
       routes.failing.insert(section);
@@ -98,6 +120,19 @@ Advices check_routes(const Cluster_View& view, const Write_Routes& routes) {
           .with_value(listed({routes.failing.begin(), routes.failing.end()}))};
 }
 
+Advices remove_second_server(const Cluster_View& view, const Write_Routes& routes) {
+  if (routes.shared.empty()) return {};
+  Advice advice(Repair::by_hand, *view.primary,
+                "Remove the second server that is up in {value}, such as a removed node whose host "
+                "now belongs to another cluster. With primgr's lines, HAProxy rejects new writers "
+                "meanwhile, and would send them to that server if {node} failed.");
+  advice.value = listed({routes.shared.begin(), routes.shared.end()});
+  advice.remark = "HAProxy's `show stat` has its NAME. On HAProxy's host, run `" +
+                  print_runtime_command(daemon_of(*view.primary), "remove=NAME") +
+                  "`, and delete its lines in haproxy.cfg.";
+  return {advice};
+}
+
 bool has_recent_check(const Node_Status& node) {
   return std::ranges::any_of(node.balancers, &Load_Balancer::is_recent);
 }
@@ -105,6 +140,8 @@ bool has_recent_check(const Node_Status& node) {
 // Empty unless sections for writes have reported to the primary's electorate, and all have stopped.
 Advices start_load_balancer(const Cluster_View& view) {
   const Node_Status& primary = *view.primary;
+  // A node that was switched off for long has stored a report which the primary knows to be old.
+  if (!primary.writes_reported && primary.uptime >= write_report_memory) return {};
   std::optional<Time> silence;
   for (const Node_Status& node : view.all) {
     if (!have_same_voters(view.all, primary, node)) continue;
@@ -118,18 +155,23 @@ Advices start_load_balancer(const Cluster_View& view) {
   }
   if (!silence || *silence < time_to_route) return {};
   return {Advice(Repair::by_hand, primary,
-                 "Start HAProxy, or repair the network to it: its checks for writes ended {value} "
-                 "ago, so clients cannot reach {node} through it. If you have removed it on "
-                 "purpose, restart primgr on one node at a time, or wait for an hour.")
+                 "Start HAProxy, or repair the network to it: its checks for writes ended at least "
+                 "{value} ago, so clients cannot reach {node} through it. If you have removed it "
+                 "on purpose, wait for an hour. To end this sooner, delete the file `routed` in "
+                 "primgr's state_directory and restart primgr, on one node at a time.")
               .with_value(describe_duration(*silence))};
 }
 
 }  // namespace
 
 Advices writes_are_not_routed(const Cluster_View& view) {
-  if (!has_settled_primary(view)) return {};
+  if (!view.primary) return {};
+  // A load balancer needs time to notice a new primary, but checks that node all along.
+  if (!has_settled_primary(view))
+    return view.primary->unchecked >= time_to_route ? start_load_balancer(view) : Advices();
   const Write_Routes routes = find_write_routes(view);
   if (routes.may_reach_primary) return {};
+  if (!routes.shared.empty()) return remove_second_server(view, routes);
   if (routes.failing.empty()) return start_load_balancer(view);
   const Node_Status* best = view.best_standby();
   if (!best || has_recent_check(*view.primary)) return check_routes(view, routes);
@@ -141,6 +183,37 @@ Advices writes_are_not_routed(const Cluster_View& view) {
 
 Advices one_route_fails(const Cluster_View& view) {
   return has_settled_primary(view) ? check_routes(view, find_write_routes(view)) : Advices();
+}
+
+Advices second_server_is_up(const Cluster_View& view) {
+  return has_settled_primary(view) ? remove_second_server(view, find_write_routes(view))
+                                   : Advices();
+}
+
+// The command is harmless if HAProxy has the server. It asks the standby's own daemon, so that it
+// fails if the network is the cause.
+Advices standby_is_left_out(const Cluster_View& view) {
+  if (!view.primary) return {};
+  std::vector<Node_Status> near = view.all;
+  std::erase_if(near, [&](const Node_Status& node) {
+    return !have_same_voters(view.all, *view.primary, *view.find(node.row.name));
+  });
+  for (const Left_Out_Node& left_out : find_left_out(near)) {
+    if (!left_out.is_certain || !left_out.node->is_standby()) continue;
+    const Node_Status& standby = *view.find(left_out.node->row.name);
+    Advice advice(Repair::by_hand, standby,
+                  "Add {node} to the HAProxy {value}, which would send it no writes after a "
+                  "failover.");
+    advice.value = left_out.balancer;
+    advice.remark =
+        "On HAProxy's host, run `" +
+        print_runtime_command(daemon_of(standby), "add=" + url_encoded(standby.row.name)) +
+        "`, which closes no session. Then put the node's `server` lines into both sections of "
+        "haproxy.cfg: see doc/loadbalancer.md#add-a-server. If curl cannot connect, check the "
+        "network.";
+    return {advice};
+  }
+  return {};
 }
 
 }  // namespace primgr::situations

@@ -2,8 +2,10 @@
 
 #pragma once
 
+#include <string>
 #include <vector>
 
+#include "base/address.hpp"
 #include "cluster/advice/advice.hpp"
 #include "cluster/advice/cluster_view.hpp"
 
@@ -18,14 +20,22 @@ struct Lack_Of_Checks {
 
 Lack_Of_Checks find_lack_of_checks(const std::vector<Node_Status>& nodes);
 
+// The command for HAProxy's host that sends the answer of /haproxy.cfg?QUERY to the running
+// HAProxy. REQUIRES: the daemon's host and `query` have no single quote.
+std::string print_runtime_command(const Url& daemon, const std::string& query);
+
 }  // namespace primgr
 
 namespace primgr::situations {
 
-// A load balancer reports that it has no server for writes, or those that had one have stopped; and
-// no other one may have one.
+// A load balancer reports that it has no server for writes, or two, or those that had one have
+// stopped; and no other one may have one.
 Advices writes_are_not_routed(const Cluster_View& view);
 // A load balancer reports that it has no server for writes, whatever the other ones do.
 Advices one_route_fails(const Cluster_View& view);
+// Beside the primary, a section for writes has a server up that no node reports.
+Advices second_server_is_up(const Cluster_View& view);
+// An HAProxy does not check a standby for writes that may be promoted.
+Advices standby_is_left_out(const Cluster_View& view);
 
 }  // namespace primgr::situations

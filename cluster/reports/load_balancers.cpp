@@ -64,6 +64,7 @@ std::optional<Server_State> parse_server_state(std::string_view field) {
   Server_State state;
   state.up = word != "DOWN";
   state.is_changing = field.find('/') < field.find(';');
+  state.is_last_try = field.starts_with("UP 1/");
   for (const std::string& part : split(field, ';')) {
     const std::string_view text = trimmed(part), key = text.substr(0, text.find('='));
     const std::string_view value = text.substr(std::min(key.size() + 1, text.size()));
@@ -175,7 +176,7 @@ std::string describe_unreported(const std::vector<Balancer_Section>& sections) {
 void Balancer_Sections::add(const std::string& node, const std::vector<Load_Balancer>& balancers) {
   for (const Load_Balancer& balancer : balancers) {
     const Server_State state = balancer.state.value_or(Server_State());
-    const std::string section = state.server.substr(0, state.server.find('/'));
+    const std::string section = state.section();
     const std::pair key(state.balancer.empty() ? balancer.address : state.balancer,
                         section.empty() ? balancer.request : section);
     constexpr std::size_t max_sections = 64;

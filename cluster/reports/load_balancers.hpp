@@ -21,6 +21,9 @@ namespace primgr {
 // do not.
 constexpr Time usual_check_interval = 5s;
 
+// For how long a daemon remembers that a section for writes has reported.
+constexpr Time write_report_memory = 1h;
+
 // What a load balancer learns from a 200.
 enum class Check_For {
   writes,  // the node is the Primary
@@ -38,9 +41,13 @@ struct Server_State {
   // server may keep its weight, but the sum is without it.
   std::uint64_t weight = 1, total_weight = 1;
   bool is_changing = false;  // its last checks point to the other state, as in "UP 2/3"
+  bool is_last_try = false;  // one more failed check marks it as down, as in "UP 1/3"
 
+  std::string section() const { return server.substr(0, server.find('/')); }
   // It gets no new sessions. False if it may be another server that gets none.
   bool is_drained() const { return weight == 0 || total_weight < weight; }
+  // Whether another server of its section gets new sessions too.
+  bool is_shared() const { return up && weight > 0 && total_weight > weight; }
   // Whether clients may reach the server.
   bool is_used() const { return up && (!is_drained() || sessions > 0); }
   bool operator==(const Server_State&) const = default;
@@ -75,7 +82,10 @@ struct Load_Balancer {
   // When it was listed, or told: how long ago it has reported the node as down although the node
   // had answered each check with 200. Oldest first.
   std::vector<Time> dropped;
-  bool is_too_slow = false;  // checks_too_slowly(), with the timing of the node that tells it
+  // When it was listed: for how long each check has reported is_shared(). None: the last did not.
+  std::optional<Time> shared_for;
+  std::optional<bool> takes_404;  // its check has `disable-on-404`; none: the node does not tell
+  bool is_too_slow = false;       // checks_too_slowly(), with the timing of the node that tells it
 
   // Whether it still checks. One that has stopped is no evidence, for a route or against it.
   bool is_recent() const { return age && (*age <= 5s || *age <= 3 * interval.value_or(0s)); }

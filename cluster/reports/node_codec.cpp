@@ -163,6 +163,7 @@ void fields(Fields& f, Load_Balancer& balancer) {
   f("intervalSeconds", balancer.interval)("longestIntervalSeconds", balancer.longest_interval);
   f("usedForSeconds", balancer.used_for)("stoppedAgoSeconds", balancer.stopped);
   f("tooSlow", balancer.is_too_slow)("droppedAgoSeconds", balancer.dropped);
+  f("sharedSeconds", balancer.shared_for)("disableOn404", balancer.takes_404);
 }
 
 void problem_fields(Fields& f, Problems& problems) {
@@ -278,6 +279,7 @@ void fields(Fields& f, Node_Status& status) {
   });
   f.known("standbys", replication.known, replication.standbys);
   f("loadBalancers", status.balancers)("uncheckedSeconds", status.unchecked);
+  f.positive("httpPort", status.http_port);
   f("writeSectionSeconds", status.writes_reported)("cacheAgeSeconds", status.cache_age);
   f("nodesAgeSeconds", status.nodes_age).reason("nodesProblem", "nodesCause", status.nodes_problem);
   f("primaryRows", status.primary_rows).object("connections", [&](Fields& c) {

@@ -176,8 +176,13 @@ Cluster_Verdict judge_with_primary(const Assessment& assessment) {
   if (!situations::clients_cannot_write(view).empty()) {
     return unwritable("is the primary, but clients cannot write to it");
   }
-  if (!situations::writes_are_not_routed(view).empty())
-    return unwritable("is the primary, but no load balancer sends writes to it");
+  const bool is_routed = situations::writes_are_not_routed(view).empty();
+  if (!situations::second_server_is_up(view).empty()) {
+    const std::string fault =
+        "is the primary, but a load balancer has a second server up for writes";
+    return is_routed ? degraded(fault) : unwritable(fault);
+  }
+  if (!is_routed) return unwritable("is the primary, but no load balancer sends writes to it");
   if (!situations::primary_is_unreachable(view).empty())
     return degraded("is the primary, but a standby cannot connect to it, nor perhaps clients");
   if (const std::string weakness = find_weakness(assessment); !weakness.empty()) {

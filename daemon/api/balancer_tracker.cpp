@@ -35,19 +35,25 @@ std::optional<Load_Balancer> Load_Balancers::checked(const Request& check, Check
   Entry& entry = entries_[key];
   entry.address = check.client_address;
   const bool has_dropped = state && note_drop(entry, *state, status, now);
+  const bool has_restarted = state && is_new_process(entry, *state, now);
+  if (has_restarted) end_use(entry);
   const bool first = entry.checks == 0 || now - entry.last_check > max_silence;
   if (first) entry.first_check = now;
   // A gap in which checks have failed is a silence, and must not be the start of the average.
   if (!first && (entry.interval || !state || !state->is_changing)) count_interval(entry, now);
   entry.checks = first ? 1 : entry.checks + 1;
-  if (entry.status != status) entry.status_since = now;
+  // A new process has not acted on any answer yet.
+  if (entry.status != status || has_restarted) entry.status_since = now;
   entry.status = status;
   entry.request = std::move(request);
   entry.purpose = purpose;
+  entry.takes_404 = check.params.contains("disable-on-404");
+  if (!state || !state->is_shared() || has_restarted) entry.shared_since.reset();
+  if (state && state->is_shared() && !entry.shared_since) entry.shared_since = now;
   std::optional<Load_Balancer> changed;
   if (state && take_state(entry, std::move(*state), now)) changed = entry;
   entry.last_check = now;
-  const bool has_had_writes = last_write_report_ > now - kept;
+  const bool has_had_writes = last_write_report_ > now - write_report_memory;
   if (entry.state && entry.for_writes && (has_had_writes || counts(entry, now)))
     last_write_report_ = now;
   if (has_dropped) changed.emplace(entry).dropped = {Time::zero()};
@@ -68,6 +74,20 @@ bool Load_Balancers::note_drop(Entry& entry, const Server_State& state, int stat
   if (drops.size() == max_drops) drops.erase(drops.begin());
   drops.push_back(now);
   return true;
+}
+
+// A new process reports each server as up, with one try left, and has no name or number that would
+// tell it from the old one. A report without sessions may be of either, but shows no use during
+// the silence before it.
+bool Load_Balancers::is_new_process(const Entry& entry, const Server_State& state, Time now) {
+  const bool was_silent = entry.state && now - entry.last_check > 3 * entry.interval.value_or(1s);
+  return was_silent && state.up && (state.is_last_try || state.sessions == 0);
+}
+
+// The previous process has used the node until its last check at most.
+void Load_Balancers::end_use(Entry& entry) {
+  entry.last_200.reset();
+  if (entry.used_for && !entry.stopped_at) entry.stopped_at = entry.last_check;
 }
 
 void Load_Balancers::count_interval(Entry& entry, Time now) {
@@ -150,6 +170,7 @@ std::vector<Load_Balancer> Load_Balancers::list(Time now) const {
     balancer.age = now - balancer.last_check;
     balancer.checked_for = balancer.last_check - balancer.first_check;
     if (balancer.stopped_at) balancer.stopped = now - *balancer.stopped_at;
+    if (entry.shared_since) balancer.shared_for = entry.last_check - *entry.shared_since;
     for (const Time at : entry.dropped_at) balancer.dropped.push_back(now - at);
   }
   std::ranges::stable_sort(known, {}, &Load_Balancer::first_check);
@@ -163,8 +184,13 @@ std::optional<Time> Load_Balancers::last_check() const {
 
 std::optional<Time> Load_Balancers::time_since_write_report(Time now) const {
   const Mutex_Lock lock(mutex_);
-  if (!last_write_report_ || now - *last_write_report_ >= kept) return std::nullopt;
+  if (!last_write_report_ || now - *last_write_report_ >= write_report_memory) return std::nullopt;
   return std::max<Time>(now - *last_write_report_, 0s);
+}
+
+void Load_Balancers::restore_write_report(Time silence, Time now) {
+  const Mutex_Lock lock(mutex_);
+  last_write_report_ = now - silence;
 }
 
 }  // namespace primgr

@@ -18,7 +18,7 @@
 // - With a single check, he keeps --status from saying for some seconds that no load balancer
 //   checks.
 // - He can pose as a section for writes, and stop. A cluster without a load balancer is then
-//   DEGRADED for an hour.
+//   DEGRADED for an hour, and the daemon writes a file once a minute.
 //
 // What a client says that waits no longer is old, and does not count (Request::abandoned): HAProxy
 // gives a check up after its timeout, and this process may have been stopped meanwhile.
@@ -66,6 +66,9 @@ class Load_Balancers {
   // The time since a section for writes last reported its state. Once one has been listed, the
   // first check of any other counts, as after a restart of HAProxy. None: not within the last hour.
   std::optional<Time> time_since_write_report(Time now) const;
+  // Continues with the time_since_write_report() of an earlier process. The time without a daemon
+  // does not count, because no check could arrive then.
+  void restore_write_report(Time silence, Time now);
 
  private:
   // The address; and the names of the balancer and the server, or the request if there are none.
@@ -78,10 +81,13 @@ class Load_Balancers {
     std::optional<Time> last_200;  // the last 200 that it was sent while it used this node
     bool accepts_200 = false;  // it is up, and has counted a 200 as a success since `status_since`
     std::vector<Time> dropped_at;
+    std::optional<Time> shared_since;
   };
 
   bool make_room(const std::string& address, Time now) REQUIRES(mutex_);
   bool counts(const Entry& entry, Time now) const;
+  static bool is_new_process(const Entry& entry, const Server_State& state, Time now);
+  static void end_use(Entry& entry);
   static void count_interval(Entry& entry, Time now);
   bool note_drop(Entry& entry, const Server_State& state, int status, Time now) const;
   static bool take_state(Entry& entry, Server_State state, Time now);

@@ -64,6 +64,7 @@ class Endpoints {
   // and /metrics would lack its settings on a busy host. Blocks as look_up_conf() does, once for
   // each path. Call it from one thread only.
   void read_conf_ahead(const Report& report);
+  Load_Balancers& balancers() { return balancers_; }
 
  private:
   struct Endpoint;

@@ -249,6 +249,7 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   status.unchecked =
       std::max<Time>(now - process.balancers.last_check().value_or(process.started), 0s);
   status.writes_reported = process.balancers.time_since_write_report(now);
+  status.http_port = config.listen.port;
   if (const auto expiry = process.tls.expiry())
     status.certificate_left = from_seconds(*expiry - static_cast<double>(time(nullptr)));
   status.lacks_setup = !has_been_set_up(config.file);

@@ -246,6 +246,7 @@ struct Main_Loop {
                                 one_line(report.decision.reason);
     if (std::exchange(status, present) != present) notify_systemd(present);
     service.read_conf_ahead(report);
+    saved.save_write_silence(service.balancers().time_since_write_report(boottime()));
     node.set_drain(saved.drain());
     if (auto note = saved.take_lost_note()) node.tell({std::move(*note)});
     if (saved.take_forget_timeline_note()) node.tell({{}, true});
@@ -324,6 +325,8 @@ int run_daemon(const Config& config, const std::function<Config()>& read_again, 
   Connected_Node connected(config, tls, log, std::move(known));
   Service server(config, connected.node, tls, log,
                  std::bind_front(&Http_Client::get, connected.client.get()));
+  if (const auto silence = saved.write_silence())
+    server.balancers().restore_write_report(*silence, boottime());
   if (!listen(server.http(), config.listen)) {
     log(Log_Level::error,
         "cannot listen on " + print_address(config.listen) + ": " + describe_bind_error(errno));

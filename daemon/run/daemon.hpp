@@ -44,6 +44,7 @@ class Service {
   }
   void note_reload(const Config& read) { endpoints_.note_reload(read); }
   void read_conf_ahead(const Report& report) { endpoints_.read_conf_ahead(report); }
+  Load_Balancers& balancers() { return endpoints_.balancers(); }
 
   // hold() makes all requests wait until release() or stop(). The exceptions are requests of nodes
   // for lists of voters and for the state. May be called by any thread.

@@ -44,6 +44,18 @@ std::optional<Lost_Declaration> parse_lost_note(const std::string& text) {
   return note;
 }
 
+std::string print_write_silence(std::optional<std::chrono::minutes> silence) {
+  return dump({{"silentMinutes", silence ? Json(silence->count()) : Json()}}) + "\n";
+}
+
+std::optional<std::chrono::minutes> parse_write_silence(const std::string& text) {
+  const Json json = parse_json(text, 1);
+  const Json& minutes = at(json, "silentMinutes");
+  if (!minutes.is_number_unsigned() || minutes.get<std::uint64_t>() > 24h / 1min)
+    return std::nullopt;
+  return std::chrono::minutes(minutes.get<int>());
+}
+
 namespace {
 
 Json encode_keys(const std::vector<std::string>& keys) {

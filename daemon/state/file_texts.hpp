@@ -3,6 +3,7 @@
 
 #pragma once
 
+#include <chrono>
 #include <optional>
 #include <string>
 
@@ -27,6 +28,11 @@ std::optional<Lost_Declaration> parse_lost_note(const std::string& text);
 std::string print_saved_keys(const Saved_Keys& keys);
 // None if print_saved_keys() did not write it.
 std::optional<Saved_Keys> parse_saved_keys(const std::string& text);
+
+// For how long no section for writes has reported. None: this node knows of no such section.
+std::string print_write_silence(std::optional<std::chrono::minutes> silence);
+// Also none if print_write_silence() did not write it.
+std::optional<std::chrono::minutes> parse_write_silence(const std::string& text);
 
 // The last changes of state. `node` and `other`: the names of the node that has this history;
 // empty: none.

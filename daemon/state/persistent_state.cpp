@@ -59,6 +59,7 @@ int Persistent_State::open_state_directory(const Config& config) {
   load_voters(config.node.consensus_cluster);
   load_history();
   load_keys();
+  write_silence_ = directory_->read(routed_file, 2s).contents.and_then(parse_write_silence);
   directory_->read(drain_file, 2s);
   end_run(saved_.history, lock.last_alive,
           "primgr stopped unexpectedly: it was killed, or the host stopped");
@@ -129,6 +130,14 @@ std::optional<Lost_Declaration> Persistent_State::take_lost_note() {
     log_(Log_Level::error, "state_directory: the file of --lost cannot be read: run --lost again");
   }
   return note;
+}
+
+void Persistent_State::save_write_silence(std::optional<Time> silence) {
+  const auto minutes =
+      silence.transform([](Time time) { return std::chrono::floor<std::chrono::minutes>(time); });
+  if (!directory_ || minutes == write_silence_) return;
+  directory_->save(routed_file, print_write_silence(minutes));
+  write_silence_ = minutes;
 }
 
 void Persistent_State::end(History history) {

@@ -1,8 +1,10 @@
 // What the daemon saves for the time after a restart. Its promise is in state_file. The lists of
-// voters that count, its history and the cluster keys are in state_directory.
+// voters that count, its history, the cluster keys and whether an HAProxy routes writes are in
+// state_directory.
 
 #pragma once
 
+#include <chrono>
 #include <optional>
 #include <string>
 
@@ -33,6 +35,11 @@ class Persistent_State {
   bool take_forget_timeline_note() { return read(forget_timeline_note_file).has_value(); }
   // Whether an operator has drained this node, when the file was last read. Does not block.
   std::optional<Drain> drain();
+  // The saved Load_Balancers::time_since_write_report(), rounded down to minutes.
+  std::optional<Time> write_silence() const { return write_silence_; }
+  // Writes only if the rounded value changes, so never while HAProxy reports. Does not block. Only
+  // the thread that called open() may call these two.
+  void save_write_silence(std::optional<Time> silence);
   // Adds the end of this run to the history, and saves it.
   void end(History history);
 
@@ -52,6 +59,7 @@ class Persistent_State {
   // instead, which is `other_name_`; else that is empty.
   std::string owner_, other_name_;
   Node_Environment saved_;
+  std::optional<std::chrono::minutes> write_silence_;
 };
 
 }  // namespace primgr

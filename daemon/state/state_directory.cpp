@@ -33,6 +33,7 @@ State_Directory::State_Directory(const std::string& path, Logger log) : log_(std
   shared_.files = {{voters_file, {}},
                    {history_file, {}},
                    {keys_file, {}},
+                   {routed_file, {}},
                    {drain_file, {File::drain}},
                    {lost_note_file, {File::note}},
                    {forget_timeline_note_file, {File::note}}};

@@ -20,6 +20,7 @@ namespace primgr {
 inline constexpr const char* voters_file = "voters";
 inline constexpr const char* history_file = "history";
 inline constexpr const char* keys_file = "keys";
+inline constexpr const char* routed_file = "routed";
 inline constexpr const char* alive_file = "alive";
 // `primgr --drain` writes this one, and `primgr --undrain` removes it.
 inline constexpr const char* drain_file = "drained";

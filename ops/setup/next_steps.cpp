@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/text.hpp"
+#include "cluster/advice/routing.hpp"
 #include "cluster/advice/time_limits.hpp"
 #include "config/timing.hpp"
 #include "ops/host/system/shell_words.hpp"
@@ -50,15 +51,29 @@ Strings find_missing_settings(const Inputs& inputs) {
   return missing;
 }
 
-std::string print_sections_url(const Inputs& inputs) {
+Url own_daemon(const Inputs& inputs) {
   const Config& config = inputs.host.agent.config;
   const std::vector<Node_Host> hosts = hosts_of(*inputs.host.row());
   const std::string host = hosts.empty() ? inputs.host.name() : hosts.front().name;
-  return (config.tls.cert.empty() ? "http://" : "https://") +
-         print_address({host, config.listen.port}) + "/haproxy.cfg?sections";
+  return {.tls = !config.tls.cert.empty(), .address = {host, config.listen.port}};
+}
+
+// The nodes of a new cluster have no membership until all of them have a daemon.
+bool joins_cluster(const Inputs& inputs) {
+  return !inputs.has_membership &&
+         std::ranges::contains(inputs.ask_peers(), Peer_Daemon::Kind::member, &Peer_Daemon::kind);
 }
 
 }  // namespace
+
+void add_server_step(const Inputs& inputs, Plan& plan) {
+  if (!inputs.host.row() || inputs.is_witness() || !joins_cluster(inputs)) return;
+  const std::string& name = inputs.host.row()->name;
+  plan.note("When " + name + " has joined, add it to HAProxy. On HAProxy's host, run `" +
+            print_runtime_command(own_daemon(inputs), "add=" + url_encoded(name)) +
+            "`, which closes no session. Then put the node's `server` lines into both sections of "
+            "haproxy.cfg: see doc/loadbalancer.md#add-a-server.");
+}
 
 void add_next_steps(const Inputs& inputs, const Timing& timing, Plan& plan) {
   const Host& host = inputs.host;
@@ -72,9 +87,11 @@ void add_next_steps(const Inputs& inputs, const Timing& timing, Plan& plan) {
   const bool is_new = has_action(plan, "timing") || has_task(plan, "timing");
   plan.note(host.name() + (is_new ? " gets " : " has ") + describe_timing(timing) + ". " +
             describe_price(timing));
-  if (!inputs.has_membership) {
-    plan.note("When every node has primgr, put the lines of " + print_sections_url(inputs) +
-              " into haproxy.cfg, in place of the section that routes writes today.");
+  add_server_step(inputs, plan);
+  if (!inputs.has_membership && !joins_cluster(inputs)) {
+    plan.note("When every node has primgr, put the lines of " + print_url(own_daemon(inputs)) +
+              "/haproxy.cfg?sections into haproxy.cfg, in place of the section that routes writes "
+              "today.");
   }
   std::string check =
       "`" + quote_command(host.primgr_command({"--status"})) +

@@ -69,7 +69,7 @@ void remove_service(const Host& host, Plan& plan) {
     // The directory has the state of the other clusters too. A membership that stayed would keep a
     // later installation from choosing a timing.
     if (!is_last && !is_instance) {
-      for (const std::string name : {"voters", "history", "keys"}) {
+      for (const std::string name : {"voters", "history", "keys", "routed"}) {
         if (!std::ranges::contains(agent.other_units, "primgr@" + name))
           remove("this cluster's " + name, "/var/lib/primgr/" + name);
       }

@@ -157,6 +157,50 @@ TEST_CASE("a load balancer that goes on using a node that is not Primary any mor
   CHECK(haproxy.problems() == "");
 }
 
+TEST_CASE("a load balancer that was stopped during a switchover has not used the old primary") {
+  Haproxy haproxy;
+  haproxy.checks(30, 200);
+  SUBCASE("for some seconds") {
+    haproxy.now += 20s;
+  }
+  SUBCASE("for minutes, and its new process admits a client before the first check") {
+    haproxy.now += 5min;
+    haproxy.sessions = 1;
+  }
+  haproxy.failures = 2;  // as each server begins
+  haproxy.check(202);
+  CHECK(haproxy.problems() == "");
+  haproxy.sessions = 0;
+  haproxy.checks(20, 202);
+  CHECK(haproxy.problems() == "");
+}
+
+TEST_CASE("a load balancer that has kept its sessions through a silence has used the node") {
+  Haproxy haproxy;
+  haproxy.sessions = 1;
+  haproxy.checks(30, 200);
+  haproxy.now += 20s;
+  haproxy.check(509);
+  CHECK(count(haproxy.problems(), "split brain") == 1);
+}
+
+TEST_CASE("a node tells for how long its section has had another server up, and its parameters") {
+  Load_Balancers table(0s);
+  const std::string address = "10.0.0.9";
+  Time now = 1000s;
+  const auto check = [&](const std::string& weight, const Params& params) {
+    for (int i = 0; i < 11; ++i) {
+      table.checked({"OPTIONS", "/replica", params, address, false, field("UP", "r/n1", 0, weight)},
+                    Check_For::reads, 200, now += 1s);
+    }
+    return table.list(now).at(0);
+  };
+  CHECK(check("1/2", none).shared_for == 10s);
+  CHECK_FALSE(check("2/2", none).shared_for.has_value());
+  CHECK(check("1/1", none).takes_404 == false);
+  CHECK(check("1/1", {{"disable-on-404", ""}}).takes_404 == true);
+}
+
 TEST_CASE("a server that is taken out while it answers 200 was not used too long") {
   Haproxy haproxy;
   haproxy.checks(30, 200);

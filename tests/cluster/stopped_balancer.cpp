@@ -26,6 +26,11 @@ TEST_CASE("a section for writes is remembered for an hour, once it has been list
   check("renamed", Check_For::writes, 1);
   CHECK(table.time_since_write_report(now + 59min) == 59min);
   CHECK_FALSE(table.time_since_write_report(now + 1h).has_value());
+
+  Load_Balancers after_boot;
+  after_boot.restore_write_report(5min, 20s);
+  CHECK(after_boot.time_since_write_report(80s) == 6min);
+  CHECK_FALSE(after_boot.time_since_write_report(56min).has_value());
 }
 
 TEST_CASE("clients cannot write after all sections for writes have stopped") {
@@ -51,10 +56,22 @@ TEST_CASE("clients cannot write after all sections for writes have stopped") {
                                      {"intervalSeconds", 300},
                                      {"ageSeconds", 600}}};
   }
+  SUBCASE("the standbys have stored that long before they were switched on again") {
+    nodes.at(1)["uptimeSeconds"] = 86400;
+  }
   SUBCASE("another load balancer has taken its place") {
     nodes.at(1)["loadBalancers"] = {{{"status", 200}, {"ageSeconds", 1}}};
   }
   CHECK_FALSE(is_unrouted());
+}
+
+TEST_CASE("a new primary does not hide that the sections for writes have stopped") {
+  Nodes nodes;
+  nodes.at(1)["stateSeconds"] = 2;
+  nodes.at(1)["writeSectionSeconds"] = nodes.at(1)["uncheckedSeconds"] = 16;
+  CHECK(nodes.next().starts_with("Start HAProxy"));
+  nodes.at(1)["uncheckedSeconds"] = 0.2;  // by a load balancer that is not listed yet
+  CHECK_FALSE(nodes.next().starts_with("Start HAProxy"));
 }
 
 TEST_SUITE_END();

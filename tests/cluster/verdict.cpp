@@ -388,6 +388,62 @@ TEST_CASE("verdict: a node that HAProxy does not check is judged only when it co
   CHECK(left_out() == 0);
 }
 
+TEST_CASE("verdict: a standby that may be promoted needs the check of a section for writes") {
+  Judged_Nodes nodes;
+  nodes.checked_by("lb1", true);
+  for (Json& document : nodes.documents) {
+    document["uptimeSeconds"] = 1000;
+    document["loadBalancers"][0]["checkedSeconds"] = 100;
+  }
+  REQUIRE(nodes.judged().health == Health::healthy);
+  Json& check = nodes.at(3)["loadBalancers"][0];
+  check["server"] = "read/n3";
+  check["forWrites"] = false;
+  nodes.at(3)["httpPort"] = 6999;
+  CHECK(nodes.verdict() == "degraded: n1 accepts writes, but a failover may not work.");
+  CHECK(count(nodes.status().steps.at(0).why, "'http://n3:6999/haproxy.cfg?add=n3' | socat") == 1);
+  for (Json& document : nodes.documents) document["nodes"][2]["priority"] = 0;
+  CHECK(find_left_out(nodes.reports()).empty());
+}
+
+TEST_CASE("verdict: a section for writes has a second server up, which is no node") {
+  Judged_Nodes nodes;
+  nodes.checked_by("lb1", true);
+  for (Json& document : nodes.documents) document["loadBalancers"][0]["totalWeight"] = 2;
+  nodes.at(1)["loadBalancers"][0]["sharedSeconds"] = 0.5;  // HAProxy has just started
+  CHECK(nodes.judged().health == Health::healthy);
+  nodes.at(1)["loadBalancers"][0]["sharedSeconds"] = 6;
+  CHECK(count(nodes.verdict(), "a second server up for writes") == 1);
+  CHECK(nodes.judged().cannot_write);
+  CHECK(count(nodes.status().steps.at(0).why, "?remove=NAME") == 1);
+
+  nodes.checked_by("lb2", true);
+  CHECK(count(nodes.verdict(), "a second server up for writes") == 1);
+  CHECK_FALSE(nodes.judged().cannot_write);
+  CHECK(count(nodes.status().steps.at(0).why, "lb1 (write)") == 1);
+}
+
+TEST_CASE("--check-cluster warns of an HAProxy that checks /replica without disable-on-404") {
+  Judged_Nodes nodes;
+  nodes.checked_by("lb1", true);
+  Json& checks = nodes.at(2)["loadBalancers"];
+  checks.push_back({{"name", "lb1"},
+                    {"server", "read/n2"},
+                    {"request", "OPTIONS /replica"},
+                    {"up", true},
+                    {"ageSeconds", 0.1}});
+  const auto warnings = [&] {
+    return count(findings("load-balancers", nodes.status(), nodes.status()),
+                 "warning: the HAProxy lb1 (read) checks /replica without");
+  };
+  CHECK(warnings() == 0);  // the previous release does not tell
+  checks.back()["disableOn404"] = true;
+  CHECK(warnings() == 0);
+  checks.back()["disableOn404"] = false;
+  CHECK(warnings() == 1);
+  CHECK(nodes.judged().health == Health::healthy);
+}
+
 TEST_CASE("verdict: one of several load balancers that fails is a warning") {
   Judged_Nodes nodes;
   nodes.checked_by("lb1", false);

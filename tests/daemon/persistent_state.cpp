@@ -196,4 +196,34 @@ TEST_CASE(
   CHECK((node.log.find("ignores drained") != std::string::npos) == (heeded == "logged"));
 }
 
+TEST_CASE("the silence of the sections for writes is saved by the minute, for the next start") {
+  const State_Folder folder;
+  Config config;
+  config.state_directory = folder.folder;
+  const auto restart = [&](std::optional<Time> silence) {
+    Persistent_State saved([](Log_Level, const std::string&) {});
+    REQUIRE(saved.open(config) == 0);
+    const std::optional<Time> before = saved.write_silence();
+    saved.save_write_silence(silence);
+    const auto is_saved = [&] {
+      const std::string path = folder.path(routed_file);
+      const std::string text = std::filesystem::exists(path) ? read_file(path) : "";
+      return parse_write_silence(text) == saved.write_silence();
+    };
+    REQUIRE(eventually(20, is_saved));
+    return before;
+  };
+  CHECK_FALSE(restart(std::nullopt).has_value());
+  CHECK_FALSE(std::filesystem::exists(folder.path(routed_file)));
+  CHECK_FALSE(restart(300ms).has_value());
+  const auto written = std::filesystem::last_write_time(folder.path(routed_file));
+  CHECK(restart(59s) == 0s);
+  CHECK(std::filesystem::last_write_time(folder.path(routed_file)) == written);
+  CHECK(restart(150s) == 0s);
+  CHECK(restart(std::nullopt) == 2min);
+  CHECK_FALSE(restart(std::nullopt).has_value());
+  for (const char* damaged : {"", "{", R"({"silentMinutes":-1})", R"({"silentMinutes":1e30})"})
+    CHECK_FALSE(parse_write_silence(damaged).has_value());
+}
+
 TEST_SUITE_END();

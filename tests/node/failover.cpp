@@ -595,7 +595,7 @@ TEST_CASE("--check-cluster finds what a first set-up gets wrong") {
       {"add a witness",
        [](Json&, Json& s, Json&) { s["failover"]["problems"] = {"add a witness"}; }},
       {"send-state", [](Json& c, Json&, Json&) { c["loadBalancers"] = Json::array(); }},
-      {"lb1 checks other nodes, but no check reaches n1. First check the network",
+      {"lb1 checks other nodes, but no check reaches n1. If HAProxy has no server",
        [](Json&, Json& s, Json& n) {
          s["nodes"][0]["loadBalancers"] = Json::array();
          n["loadBalancers"] = {

@@ -295,6 +295,15 @@ TEST_CASE("--install ends with the timing, its price, and what is next") {
   CHECK(count(node.print_next_steps(), "DEGRADED") == 0);
 }
 
+TEST_CASE("--install on a node that joins a cluster prints the command that adds it to HAProxy") {
+  CHECK(count(New_Node().print_next_steps(), "?add=") == 0);
+  New_Node node({member("n1", tolerant_timing), member("n3", tolerant_timing)});
+  CHECK(count(node.print_next_steps(), "'http://n2:5999/haproxy.cfg?add=n2' | socat") == 1);
+  CHECK(count(node.print_next_steps(), "?sections") == 0);
+  node.inputs.has_membership = true;
+  CHECK(count(node.print_next_steps(), "haproxy.cfg") == 0);
+}
+
 TEST_CASE("--install warns of two voters, and does not promise HEALTHY") {
   New_Node node;
   CHECK(count(node.print_plan().remarks, "only two voters") == 0);

@@ -252,7 +252,7 @@ TEST_CASE_FIXTURE(Rehearsed_Nodes, "standbys that cannot connect count against t
 
 TEST_CASE_FIXTURE(Rehearsed_Nodes, "a standby that HAProxy does not check cannot take over") {
   at(2)["loadBalancers"][0]["ageSeconds"] = 20;
-  CHECK(forecast().ends_with("because lb would send no clients to n2."));
+  CHECK(forecast().ends_with("because lb would send no writes to n2."));
   SUBCASE("its daemon has just started") {
     at(2)["uptimeSeconds"] = 5;
   }
