@@ -684,13 +684,22 @@ class Httplib_Server : public Http_Server, private httplib::Server {
     return path.empty() ? "/" : path;
   }
 
+  // A proxy may also pass on the target in the absolute form in which it received it.
+  static bool is_forwarded(const httplib::Request& request) {
+    static const std::string fields[] = {"Via", "Forwarded", "X-Forwarded-For", "X-Real-IP",
+                                         "Proxy-Connection"};
+    return !request.path.starts_with('/') ||
+           std::ranges::any_of(fields, [&](const auto& name) { return request.has_header(name); });
+  }
+
   void answer(const httplib::Request& request, httplib::Response& to) {
     const std::string state = request.get_header_value("X-Haproxy-Server-State");
     Answer answer = handler_({request.method, path_of(request), params_of(request),
                               request.remote_addr, wants_page(request.get_header_value("Accept")),
                               state, !state.empty() && request.is_connection_closed(),
                               request.get_header_value(authentication_header),
-                              request.get_header_value("User-Agent")});
+                              request.get_header_value("User-Agent"),
+                              request.get_header_value("Host"), is_forwarded(request)});
     to.status = answer.status;
     for (const auto& [name, value] : answer.headers) to.set_header(name, value);
     to.set_content(std::move(answer.body), answer.type);

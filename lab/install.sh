@@ -139,7 +139,7 @@ replace_write_section() {
   old=$(awk '/^[a-z]/ { is_old = ($0 == "listen old_write") } is_old && $1 == "bind" { print $2; exit }' "$file")
   {
     sed '/^defaults/,$d' "$file"
-    sed "s|bind .*:5000\$|${old:+bind }${old:-&}|" "$DIR/sections.cfg"
+    sed "s|bind .*:5000\b.*|${old:+bind }${old:-&}|" "$DIR/sections.cfg"
     sed -n '/^defaults/,$p' "$file" | awk '/^[a-z]/ { is_old = ($0 == "listen old_write") } !is_old'
   } >"$DIR/edited.cfg"
   cat "$DIR/edited.cfg" >"$file"

@@ -100,6 +100,7 @@ configure() {
 haproxy_cfg() {
   local edits=(-e "s|^    bind .*:5000\$|    bind $WRITE_HOST:$WRITE_PORT|; s|^    bind .*:5001\$|    bind $WRITE_HOST:$READ_PORT|"
     -e "s|/run/haproxy\.|$DIR/haproxy.|; s|/etc/haproxy/primgr-ca.crt|$DIR/tls/ca.crt|; s|/etc/haproxy/primgr.pem|$DIR/tls/haproxy.pem|")
+  edits+=(-e '/^#     https\?:/d')  # its URL depends on the node
   is_root || edits+=(-e '/^    \(user\|group\|chroot\) /d')
   [[ $1 == *' 200' ]] || return 1
   sed "${edits[@]}" <<<"${1% 200}"
@@ -108,7 +109,7 @@ haproxy_cfg() {
 # get_haproxy_cfg NODE…: gets it when that node knows each of these.
 get_haproxy_cfg() {
   local name answer
-  answer=$(ask "${PRIMARY:?}" /haproxy.cfg)
+  answer=$(ask "${PRIMARY:?}" "/haproxy.cfg?bind=127.0.0.1")
   for name in "$@"; do
     [[ ${KIND[$name]} == witness || $answer == *"    server $name ${ADDRESS[$name]}:${PG_PORT[$name]} check"* ]] || return 1
   done
@@ -119,7 +120,7 @@ get_haproxy_cfg() {
 shipped_role() { psql_on "$1" -q -f "$DIR/primgr.sql" >>"$DIR/lab.log" 2>&1; }
 
 # print_haproxy_cfg NODE: fails if the answer is late, as it can be on a busy machine.
-print_haproxy_cfg() { haproxy_cfg "$(ask "$1" /haproxy.cfg)"; }
+print_haproxy_cfg() { haproxy_cfg "$(ask "$1" "/haproxy.cfg?bind=127.0.0.1")"; }
 
 ### The files of deploy/
 

@@ -14,7 +14,7 @@
 #include "base/json.hpp"
 #include "base/text.hpp"
 #include "base/time.hpp"
-#include "daemon/api/haproxy_cfg.hpp"
+#include "daemon/api/haproxy_endpoint.hpp"
 #include "daemon/api/metrics.hpp"
 #include "daemon/hook/change_hook.hpp"
 #include "node/rules/reads.hpp"
@@ -31,8 +31,6 @@ struct Endpoints::Endpoint {
 };
 
 namespace {
-
-constexpr const char* plain_text = "text/plain; charset=utf-8";
 
 // The body of an answer without a state.
 std::string error_body(const std::string& error) {
@@ -72,28 +70,6 @@ std::string read_problem(const Lag& lag, const Request& request, std::optional<L
     max_bytes.reset();
   }
   return lag_problem(lag, max_bytes, max_delay, recent, vote_lease);
-}
-
-// Why clients must not be routed to these nodes by primgr's answers yet; empty: they may be. The
-// primary of another site counts, because a load balancer may be prepared for a site of standbys.
-std::string find_routing_obstacle(const std::vector<Node>& nodes,
-                                  const std::vector<std::string>& primaries) {
-  if (primaries.empty()) return "no primary is known yet; primgr --status explains why";
-  const auto is_listed = [&](const std::string& name) { return find_node(nodes, name) != nullptr; };
-  return std::ranges::count_if(primaries, is_listed) > 1
-             ? "several nodes are primaries; primgr --status explains what to do"
-             : "";
-}
-
-// The answer to /haproxy.cfg?add=NAME.
-Answer answer_addition(const std::string& name, const std::vector<Node>& nodes,
-                       const Config& config, const Peer_Addresses& peers, const Resolve& resolve) {
-  const Node* node = find_node(nodes, name);
-  if (!node) return {404, error_body("repmgr.nodes has no node of that name")};
-  if (node->type == "witness") return {404, error_body("HAProxy needs no server for a witness")};
-  const auto commands = make_haproxy_addition(nodes, config, peers, resolve, node->id);
-  if (commands) return {200, *commands, plain_text};
-  return {503, error_body("the host of that node does not resolve here; ask another node")};
 }
 
 // The page for browsers, web/page.html.
@@ -431,43 +407,16 @@ void Endpoints::read_conf_ahead(const Report& report) {
   look_up_conf(process_.repmgr_confs, path, boottime());
 }
 
-// `site`: only the nodes of that site. `sections`: only the sections for an operator's own file.
-// `bind`: where HAProxy accepts clients. By default that is the address with which it reaches this
-// node, so that the database is offered to no further network. `add`: see answer_addition().
 Answer Endpoints::haproxy(const Request& request) {
-  for (const char* key : {"add", "bind"}) {
-    if (request.params.count(key) > 1)
-      return {400, error_body(std::string(key) + ": the parameter is given twice")};
-  }
-  std::vector<Node> nodes = node_.get_all_nodes();
-  if (nodes.empty()) return {503, error_body("repmgr.nodes has not been read yet")};
-  if (request.params.contains("site")) {
-    const std::string site = param(request.params, "site");
-    std::erase_if(nodes, [&](const Node& node) { return node.site != site; });
-    if (nodes.empty()) return {404, error_body("repmgr.nodes has no location of that name")};
-  }
-  const Peer_Addresses peers = process_.peers.get();
   const Wait_Limiter::Slot slot(waiting_for_nodes_, request.client_address);
   const auto resolve = [&](const std::string& host, Time timeout) {
     return resolve_(host, slot ? timeout : Time::zero());
   };
-  if (request.params.contains("add"))
-    return answer_addition(param(request.params, "add"), nodes, process_.config, peers, resolve);
-
-  const auto bind = parse_bind_address(
-      request.params.contains("bind") ? param(request.params, "bind") : request.client_address);
-  if (!bind) {
-    return {400, error_body("bind: give an IP address of the load balancer, without a port or a "
-                            "zone, or * for all of them")};
-  }
-  const bool wants_sections = request.params.contains("sections");
-  if (wants_sections) {
-    const std::string obstacle =
-        find_routing_obstacle(nodes, process_.port_guess().believed_claimants(node_));
-    if (!obstacle.empty()) return {503, error_body(obstacle)};
-  }
-  const auto make = wants_sections ? make_haproxy_sections : make_haproxy_cfg;
-  return {200, make(nodes, process_.config, peers, resolve, *bind), plain_text};
+  return answer_haproxy_cfg(request, {.nodes = node_.get_all_nodes(),
+                                      .primaries = process_.port_guess().believed_claimants(node_),
+                                      .config = process_.config,
+                                      .peers = process_.peers.get(),
+                                      .resolve = resolve});
 }
 
 }  // namespace primgr

@@ -8,6 +8,7 @@
 #include <array>
 #include <chrono>
 #include <cstdint>
+#include <format>
 #include <iterator>
 #include <map>
 #include <set>
@@ -30,7 +31,9 @@ constexpr std::string_view shipped_sections =
 // The example of the shipped files. They have further nodes, whose lines are left out.
 constexpr std::string_view example_name = "n1", example_address = "10.0.0.1:5432";
 // The shipped files are as a request from that address gets them.
-constexpr std::string_view localhost = "127.0.0.1", example_bind = "bind 127.0.0.1:";
+constexpr std::string_view localhost = "127.0.0.1";
+constexpr std::string_view example_file_url = "http://NODE:5999/haproxy.cfg",
+                           example_sections_url = "http://NODE:5999/haproxy.cfg?sections";
 
 using Replacements = std::vector<std::pair<std::string_view, std::string>>;
 
@@ -52,15 +55,25 @@ bool is_plain(char c) {
          std::string_view("-._:").contains(c);
 }
 
-// HAProxy's name for each node: that of the node, with _ for each character that HAProxy does not
-// take there. No two are equal.
-std::vector<std::string> server_names(const std::vector<Node>& nodes) {
+// The name of a node, with _ for each character that HAProxy does not take in that of a server.
+std::string plain_server_name(const std::string& node) {
   constexpr std::size_t longest = 100;
+  std::string name = node.substr(0, longest);
+  for (char& c : name) c = is_plain(c) ? c : '_';
+  return name;
+}
+
+std::vector<Node> without_witnesses(std::vector<Node> nodes) {
+  std::erase_if(nodes, [](const Node& node) { return node.type == "witness"; });
+  return nodes;
+}
+
+// HAProxy's name for each node. No two are equal.
+std::vector<std::string> server_names(const std::vector<Node>& nodes) {
   std::set<std::string> taken;
   std::vector<std::string> names;
   for (const Node& node : nodes) {
-    std::string name = node.name.substr(0, longest);
-    for (char& c : name) c = is_plain(c) ? c : '_';
+    std::string name = plain_server_name(node.name);
     while (name.empty() || !taken.insert(name).second) name += "_" + std::to_string(node.id);
     names.push_back(name);
   }
@@ -80,6 +93,10 @@ std::pair<Address, Address> places_of(const Node& node, const Config& config,
 
 bool is_host(const std::string& host) {
   return !host.empty() && host.size() < 256 && std::all_of(host.begin(), host.end(), is_plain);
+}
+
+bool is_loopback(const std::string& address) {
+  return address.starts_with("127.") || address == "::1";
 }
 
 // The address of this host on its way to another one; empty if there is no way. Sends nothing.
@@ -111,7 +128,7 @@ std::map<std::string, std::string> addresses_of(const std::set<std::string>& hos
   for (const std::string& host : hosts) {
     const auto left = std::chrono::duration_cast<Time>(until - std::chrono::steady_clock::now());
     for (const std::string& address : resolve(host, std::max<Time>(left, Time::zero()))) {
-      const bool is_own = address != host && (address.starts_with("127.") || address == "::1");
+      const bool is_own = address != host && is_loopback(address);
       if (is_own) own.push_back(host);
       if (!is_own && !address.contains('%')) known.emplace(host, address);
     }
@@ -129,12 +146,13 @@ struct Haproxy_Server {
   std::string name;
   std::optional<Address> database;  // none: it has no host that HAProxy can use
   std::string resolved;             // the IP address of that host; empty: it has none
-  std::string check_options;        // where its primgr is, if the defaults do not lead there
+  std::string check_address;        // the IP address of its primgr; empty: it is on that host
+  int check_port = 0;
 };
 
-std::vector<Haproxy_Server> find_servers(std::vector<Node> nodes, const Config& config,
+std::vector<Haproxy_Server> find_servers(const std::vector<Node>& all, const Config& config,
                                          const Peer_Addresses& peers, const Resolve& resolve) {
-  std::erase_if(nodes, [](const Node& node) { return node.type == "witness"; });
+  const std::vector<Node> nodes = without_witnesses(all);
   std::set<std::string> hosts;
   for (const Node& node : nodes) {
     const auto& [database, primgr] = places_of(node, config, peers);
@@ -157,8 +175,8 @@ std::vector<Haproxy_Server> find_servers(std::vector<Node> nodes, const Config& 
     if (!is_host(database.host) || (is_elsewhere && check == addresses.end())) continue;
     server.database = database;
     if (address != addresses.end()) server.resolved = address->second;
-    if (is_elsewhere) server.check_options += " addr " + check->second;
-    if (primgr.port != peers.port) server.check_options += " port " + std::to_string(primgr.port);
+    if (is_elsewhere) server.check_address = check->second;
+    server.check_port = primgr.port;
   }
   return servers;
 }
@@ -237,14 +255,20 @@ int write_port_for(int peer_port) {
   return lowest + (offset % range + range) % range;
 }
 
+std::string section_suffix(int peer_port) {
+  return peer_port == Peer_Addresses().port ? "" : "_" + std::to_string(peer_port);
+}
+
+// Only a further cluster of a host, which needs a file of its own, gets other ports: the manual
+// names the usual ones.
+int sections_write_port(const Config& config, const Peer_Addresses& peers) {
+  return write_port_for(config.file == "/etc/primgr.conf" ? Peer_Addresses().port : peers.port);
+}
+
 // The names and ports that let the sections of several clusters share a file. The name of a
-// variable begins with that of its section. Only a further cluster of a host, which needs a file of
-// its own, gets other ports: the manual names the usual ones.
-Replacements names_and_ports(int peer_port, const std::string& config_file) {
-  const bool is_default = peer_port == Peer_Addresses().port;
-  const std::string suffix = is_default ? "" : "_" + std::to_string(peer_port);
-  const bool is_first = config_file == "/etc/primgr.conf";
-  const int write_port = write_port_for(is_first ? Peer_Addresses().port : peer_port);
+// variable begins with that of its section.
+Replacements names_and_ports(int peer_port, int write_port) {
+  const std::string suffix = section_suffix(peer_port);
   return {{"postgres_write", "postgres_write" + suffix},
           {"postgres_read", "postgres_read" + suffix},
           {"postgres_start", "postgres_start" + suffix},
@@ -277,7 +301,8 @@ std::string adapt(std::string_view shipped, Replacements general,
       }
       text += replaced(
           line, {{example_address, print_address(*server.database)}, {example_name, server.name}});
-      text += server.check_options;
+      if (!server.check_address.empty()) text += " addr " + server.check_address;
+      if (server.check_port != peers.port) text += " port " + std::to_string(server.check_port);
       if (server.resolved.empty()) {
         all_resolve = false;
         text += " init-addr libc,none " + replaced(example_resolvers, general) +
@@ -292,28 +317,35 @@ std::string adapt(std::string_view shipped, Replacements general,
   return text;
 }
 
-// A `bind` line up to its port.
-std::string print_bind(std::string_view address) {
-  return "bind " + print_address({std::string(address), 0}) + ":";
+// With `transparent`, HAProxy starts although its host does not have the address yet. A wrong
+// address then fails silently, so the manual's commands look for the mark of a guess.
+std::string print_bind(const Haproxy_Request& request, int port) {
+  const std::string& address = request.bind;
+  const std::string line = "bind " + print_address({address, port});
+  if (address == "*" || address == "::" || is_loopback(address)) return line;
+  return line + (request.is_guess ? " transparent # guessed" : " transparent");
 }
 
 // The generated file has `noreuseport`, so HAProxy would not start if two of its addresses overlap.
-Replacements generated_binds(const std::string& bind) {
+Replacements generated_binds(const Haproxy_Request& request) {
+  const std::string& bind = request.bind;
   const bool covers_localhost = bind == localhost || bind == "*" || bind == "::";
-  const auto lines = [&](const std::string& port) {
-    return print_bind(bind) + port +
-           (covers_localhost ? "" : "\n    " + print_bind(localhost) + port);
+  const auto lines = [&](int port) {
+    return print_bind(request, port) +
+           (covers_localhost ? "" : std::format("\n    bind {}:{}", localhost, port));
   };
-  Replacements binds = {{"bind 127.0.0.1:5000", lines("5000")},
-                        {"bind 127.0.0.1:5001", lines("5001")}};
+  Replacements binds = {{"bind 127.0.0.1:5000", lines(5000)}, {"bind 127.0.0.1:5001", lines(5001)}};
   if (bind.contains(':')) binds.emplace_back("bind :::", "#bind :::");
   return binds;
 }
 
 std::string make_sections(const std::vector<Haproxy_Server>& servers, const Config& config,
-                          const Peer_Addresses& peers, std::string_view bind) {
-  Replacements own = names_and_ports(peers.port, config.file);
-  own.emplace_back(example_bind, print_bind(bind));
+                          const Peer_Addresses& peers, const Haproxy_Request& request) {
+  const int write_port = sections_write_port(config, peers);
+  Replacements own = names_and_ports(peers.port, write_port);
+  own.emplace_back("bind 127.0.0.1:5000", print_bind(request, write_port));
+  own.emplace_back("bind 127.0.0.1:5001", print_bind(request, write_port + 1));
+  if (!request.url.empty()) own.emplace_back(example_sections_url, request.url);
   if (!config.tls.cert.empty()) own.emplace_back("rise 1", "rise 1 " + tls_options(config.tls));
   return adapt(shipped_sections, std::move(own), servers, config, peers);
 }
@@ -325,10 +357,26 @@ std::string make_sections(const std::vector<Haproxy_Server>& servers, const Conf
 // Here it leaves by way of `drain`, and is marked as `stopping`. Neither state admits a client, and
 // only a passed check ends the second one. `health down` would serve as well, but it closes the
 // sessions if the commands are sent for a server that HAProxy already has.
-std::vector<std::string> addition_commands(const std::string& server, const std::string& settings) {
-  return {"add server " + server + " " + settings, "enable health " + server,
-          "set server " + server + " state drain", "set server " + server + " health stopping",
-          "set server " + server + " state ready"};
+//
+// If HAProxy has a server of that name, the first command fails, and the others correct its
+// addresses. The check address 0.0.0.0 stands for none, so the checks follow the server's address.
+std::vector<std::string> addition_commands(const std::string& server, const Address& database,
+                                           const Haproxy_Server& added,
+                                           const std::string& settings) {
+  const std::string set = "set server " + server;
+  const std::string check = added.check_address.empty() ? "0.0.0.0" : added.check_address;
+  return {std::format("add server {} {} {}", server, print_address(database), settings),
+          "enable health " + server,
+          set + " state drain",
+          std::format("{} addr {} port {}", set, database.host, database.port),
+          std::format("{} check-addr {} port {}", set, check, added.check_port),
+          set + " health stopping",
+          set + " state ready"};
+}
+
+// Without a prompt, HAProxy reads only one line from a connection.
+std::string as_one_line(const std::vector<std::string>& commands) {
+  return joined(commands, "; ") + "\n";
 }
 
 }  // namespace
@@ -341,13 +389,36 @@ std::optional<std::string> parse_bind_address(const std::string& text) {
   if (inet_pton(family, text.c_str(), &address) != 1) return std::nullopt;
   if (family == AF_INET6 && IN6_IS_ADDR_V4MAPPED(&address)) return std::nullopt;
   std::array<char, INET6_ADDRSTRLEN> printed{};
-  return inet_ntop(family, &address, printed.data(), printed.size());
+  std::string usual = inet_ntop(family, &address, printed.data(), printed.size());
+  const bool is_link_local =
+      family == AF_INET6 ? IN6_IS_ADDR_LINKLOCAL(&address) : usual.starts_with("169.254.");
+  return is_link_local ? std::nullopt : std::optional(std::move(usual));
+}
+
+std::optional<Address> find_preferred_daemon(const std::vector<Node>& nodes, const Config& config,
+                                             const Peer_Addresses& peers, const Resolve& resolve) {
+  // A host name may have addresses of both families, of which a server gets only one.
+  const Resolve ipv4_first = [&](const std::string& host, Time timeout) {
+    std::vector<std::string> addresses = resolve(host, timeout);
+    std::ranges::stable_partition(addresses, [](const auto& a) { return !a.contains(':'); });
+    return addresses;
+  };
+  std::optional<Address> found;
+  for (const Haproxy_Server& server : find_servers(nodes, config, peers, ipv4_first)) {
+    if (server.resolved.empty()) continue;
+    const Address daemon{server.check_address.empty() ? server.resolved : server.check_address,
+                         server.check_port};
+    if (!daemon.host.contains(':')) return daemon;
+    if (!found) found = daemon;
+  }
+  return found;
 }
 
 std::string make_haproxy_cfg(const std::vector<Node>& nodes, const Config& config,
                              const Peer_Addresses& peers, const Resolve& resolve,
-                             const std::string& bind) {
-  Replacements own = generated_binds(bind);
+                             const Haproxy_Request& request) {
+  Replacements own = generated_binds(request);
+  if (!request.url.empty()) own.emplace_back(example_file_url, request.url);
   if (!config.tls.cert.empty()) {
     own.emplace_back("#default-server", "default-server");
     own.emplace_back(verified_checks, tls_options(config.tls));
@@ -358,8 +429,8 @@ std::string make_haproxy_cfg(const std::vector<Node>& nodes, const Config& confi
 
 std::string make_haproxy_sections(const std::vector<Node>& nodes, const Config& config,
                                   const Peer_Addresses& peers, const Resolve& resolve,
-                                  const std::string& bind) {
-  return make_sections(find_servers(nodes, config, peers, resolve), config, peers, bind);
+                                  const Haproxy_Request& request) {
+  return make_sections(find_servers(nodes, config, peers, resolve), config, peers, request);
 }
 
 // The commands are a translation of the short sections with that one server. An added server
@@ -377,7 +448,8 @@ std::optional<std::string> make_haproxy_addition(const std::vector<Node>& nodes,
 
   std::vector<std::string> commands;
   std::string section, defaults;
-  for (const std::string& line : split(make_sections(servers, config, peers, localhost), '\n')) {
+  const std::string sections = make_sections(servers, config, peers, {.bind = "*"});
+  for (const std::string& line : split(sections, '\n')) {
     const std::vector<std::string> words = split(trimmed(line), ' ');
     const auto words_from = [&](std::ptrdiff_t first) {
       return joined({words.begin() + first, words.end()}, " ");
@@ -385,12 +457,32 @@ std::optional<std::string> make_haproxy_addition(const std::vector<Node>& nodes,
     if (words[0] == "listen") section = words[1];
     if (words[0] == "default-server") defaults = words_from(1);
     if (words[0] != "server" || words[2] != address) continue;
-    std::ranges::move(addition_commands(section + "/" + added.name,
-                                        address + " " + defaults + " " + words_from(3)),
+    std::ranges::move(addition_commands(section + "/" + added.name, *added.database, added,
+                                        defaults + " " + words_from(3)),
                       std::back_inserter(commands));
   }
-  // Without a prompt, HAProxy reads only one line from a connection.
-  return joined(commands, "; ") + "\n";
+  return as_one_line(commands);
+}
+
+std::string find_server_name(const std::vector<Node>& nodes, const std::string& name) {
+  const std::vector<Node> servers = without_witnesses(nodes);
+  const Node* node = find_node(servers, name);
+  if (!node) return plain_server_name(name);
+  return server_names(servers)[static_cast<std::size_t>(node - servers.data())];
+}
+
+// A server in maintenance gets neither checks nor clients, so it is harmless if HAProxy does not
+// delete it. HAProxy refuses that while a session is still closing, so these commands come last.
+std::string make_haproxy_removal(const std::string& server, const Peer_Addresses& peers) {
+  std::vector<std::string> commands, deletions;
+  for (const char* section : {"postgres_write", "postgres_read"}) {
+    const std::string name = section + section_suffix(peers.port) + "/" + server;
+    commands.push_back("set server " + name + " state maint");
+    commands.push_back("shutdown sessions server " + name);
+    deletions.push_back("del server " + name);
+  }
+  std::ranges::move(deletions, std::back_inserter(commands));
+  return as_one_line(commands);
 }
 
 }  // namespace primgr

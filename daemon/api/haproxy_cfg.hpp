@@ -15,27 +15,47 @@
 
 namespace primgr {
 
-// An IP address in its usual notation, or `*` for every IPv4 address. None for any other text.
+// An IP address in its usual notation, or `*` for every IPv4 address. None for a link-local
+// address, and for any other text.
 std::optional<std::string> parse_bind_address(const std::string& text);
 
-// The complete file, from deploy/haproxy.cfg. It accepts clients at `bind`, which is a result of
-// parse_bind_address(), and on localhost. A server that has a host name also has the address that
-// `resolve` finds for it, for an HAProxy that starts while DNS is down.
+struct Haproxy_Request {
+  std::string bind;       // where HAProxy accepts clients: a result of parse_bind_address()
+  bool is_guess = false;  // the operator has not chosen `bind`
+  std::string url = {};   // that makes these lines, as one word; empty: that of the shipped file
+};
+
+// The IP address and port of a database node's daemon, in the address family that clients are
+// likely to use: IPv4, unless the nodes have only IPv6 addresses. None: no host has an address.
+std::optional<Address> find_preferred_daemon(const std::vector<Node>& nodes, const Config& config,
+                                             const Peer_Addresses& peers, const Resolve& resolve);
+
+// The complete file, from deploy/haproxy.cfg. It accepts clients at `request.bind`, and on
+// localhost. A server that has a host name also has the address that `resolve` finds for it, for an
+// HAProxy that starts while DNS is down.
 std::string make_haproxy_cfg(const std::vector<Node>& nodes, const Config& config,
                              const Peer_Addresses& peers, const Resolve& resolve,
-                             const std::string& bind);
+                             const Haproxy_Request& request);
 
 // Only the sections for an operator's own file, from deploy/haproxy-sections.cfg. They accept
-// clients at `bind` alone. Their names and their ports depend on `peers.port`, so that they do not
-// collide with those of another cluster on the same hosts.
+// clients at `request.bind` alone. Their names and their ports depend on `peers.port`, so that they
+// do not collide with those of another cluster on the same hosts.
 std::string make_haproxy_sections(const std::vector<Node>& nodes, const Config& config,
                                   const Peer_Addresses& peers, const Resolve& resolve,
-                                  const std::string& bind);
+                                  const Haproxy_Request& request);
 
 // One line of commands for HAProxy's runtime API, which add that node to the sections of either
-// form. None: its host has no address. HAProxy does not resolve the name of such a server.
+// form. A server that has its name already gets its address, and keeps its sessions. None: its host
+// has no address. HAProxy does not resolve the name of such a server.
 std::optional<std::string> make_haproxy_addition(const std::vector<Node>& nodes,
                                                  const Config& config, const Peer_Addresses& peers,
                                                  const Resolve& resolve, int node_id);
+
+// HAProxy's name for the node with that name, which need not be one of `nodes` any more.
+std::string find_server_name(const std::vector<Node>& nodes, const std::string& name);
+
+// One line of commands that close the sessions of that server in both sections, and delete it.
+// `server`: a result of find_server_name().
+std::string make_haproxy_removal(const std::string& server, const Peer_Addresses& peers);
 
 }  // namespace primgr

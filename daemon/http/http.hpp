@@ -52,6 +52,8 @@ struct Request {
   bool abandoned = false;             // the client has closed its side: it waits no longer
   std::string authentication = {};    // the value of its authentication_header
   std::string user_agent = {};        // the field User-Agent; empty: it has none
+  std::string host = {};              // the field Host; empty: it has none
+  bool is_forwarded = false;          // it shows that it has passed through an HTTP proxy
 };
 
 // Whether an Accept field is a browser's, which names text/html first. Those of load balancers do

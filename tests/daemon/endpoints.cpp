@@ -3,6 +3,7 @@
 #include <filesystem>
 #include <fstream>
 #include <nlohmann/json.hpp>
+#include <regex>
 
 #include "base/file.hpp"
 #include "daemon/api/endpoints.hpp"
@@ -113,11 +114,25 @@ TEST_CASE("/haproxy.cfg binds the address of the request, unless bind names anot
     for (const char* all : {"*", "%2A", "0.0.0.0"}) CHECK(count(ask(all).body, " bind *:500") == 2);
     for (const char* wrong :
          {"", "lb", "10.0.0", "10.0.0.9:5000", "10.0.0.9%0Adaemon", "10.0.0.9%00", "fe80::1%25eth0",
-          "::ffff:127.0.0.1", "*&bind=10.0.0.9"}) {
+          "::ffff:127.0.0.1", "*&bind=10.0.0.9", "fe80::1", "169.254.0.9"}) {
       CAPTURE(wrong);
       CHECK(ask(wrong).status == 400);
     }
   }
+}
+
+TEST_CASE("/haproxy.cfg guesses no address if the request shows a proxy") {
+  World world;
+  const Served served(world);
+  world.look(make_facts(make_site(3)));
+  for (const char* field : {"Via: 1.1 gw\r\n", "X-Forwarded-For: 10.0.0.9\r\n",
+                            "forwarded: for=10.0.0.9\r\n", "Proxy-Connection: Keep-Alive\r\n"}) {
+    CAPTURE(field);
+    CHECK(served.ask("GET", "/haproxy.cfg", field).status == 400);
+    CHECK(served.ask("GET", "/haproxy.cfg?bind=10.0.0.9", field).status == 200);
+    CHECK(served.ask("GET", "/haproxy.cfg?remove=n9", field).status == 200);
+  }
+  CHECK(served.ask("GET", "http://n1:5999/haproxy.cfg").status == 400);
 }
 
 TEST_CASE("/haproxy.cfg?add prints the commands for a database node, also without a primary") {
@@ -154,7 +169,10 @@ TEST_CASE("/haproxy.cfg?sections answers only while clients can be routed to a p
 
   world.states["n1"] = {200, R"({"state":"Primary"})", ""};
   world.pass(1s);
-  CHECK(ask().body == read_file("deploy/haproxy-sections.cfg"));
+  const auto without_url = [](const std::string& text) {
+    return std::regex_replace(text, std::regex("http://[^/]+"), "");
+  };
+  CHECK(without_url(ask().body) == without_url(read_file("deploy/haproxy-sections.cfg")));
   CHECK(count(ask("&site=west").body, ":5432 check") == 2);
   CHECK(ask("&site=east").status == 404);
 

@@ -152,7 +152,7 @@ std::vector<std::string> resolve(const std::string& host, Time) {
 
 std::string make_cfg(const std::vector<Node>& nodes, const Config& config = on_n1(),
                      const std::string& bind = "127.0.0.1") {
-  return make_haproxy_cfg(nodes, config, config.peers, resolve, bind);
+  return make_haproxy_cfg(nodes, config, config.peers, resolve, {bind});
 }
 
 Node at_host(int id, const std::string& name, const std::string& host) {
@@ -163,7 +163,7 @@ Node at_host(int id, const std::string& name, const std::string& host) {
 
 std::string make_sections(const std::vector<Node>& nodes, const Config& config = on_n1(),
                           const std::string& bind = "127.0.0.1") {
-  return make_haproxy_sections(nodes, config, config.peers, resolve, bind);
+  return make_haproxy_sections(nodes, config, config.peers, resolve, {bind});
 }
 
 std::vector<Node> example_nodes() {
@@ -411,6 +411,8 @@ TEST_CASE("/haproxy.cfg binds one address, and the generated file also localhost
       CHECK(matches(sections, line) == Binds{in_sections});
       CHECK(matches(cfg, line) == in_file);
     }
+    const std::size_t single = bind == "10.0.0.9" || bind == "fd00::9" ? 2 : 0;
+    for (const std::string& text : {sections, cfg}) CHECK(count(text, " transparent\n") == single);
     CHECK(is_taken(in_own_file(sections)));
     CHECK(is_taken(cfg));
   }

@@ -447,6 +447,46 @@ void added_without_primary(const Configuration& configuration) {
   CHECK(cluster[3].connections() == 0);
 }
 
+// HAProxy has the name n2 for the host of n3, where it also sends the checks.
+void added_under_old_name(const Configuration& configuration) {
+  Fake_Cluster cluster;
+  Front front(whole_file(with_setting(without_n3(configuration.text), "n2 10.0.0.2:5432 check",
+                                      "n2 10.0.0.3:6432 check addr 10.0.0.3")));
+  start_plainly(front);
+  if (!can_add_servers(front)) return;
+  const auto writer = open_session(write_port, "n1");
+  REQUIRE(front.has("postgres_read/n2 DOWN"));
+  CHECK(add_server(front, 2) == 0);
+  open_session(read_port, "n2");
+  CHECK(writer->commits());
+  CHECK(cluster[3].connections() == 0);
+}
+
+// The host of n2 becomes the primary of another cluster.
+void removed_standby(const Configuration& configuration) {
+  Fake_Cluster cluster;
+  Front front(whole_file(configuration.text));
+  start_plainly(front);
+  const auto writer = open_session(write_port, "n1"), reader = open_session(read_port, "n2");
+  std::string commands = haproxy_removal("n2");
+  commands.pop_back();  // Front::ask() ends the line
+  front.ask(commands);
+  CHECK(reader->ends(20));
+  if (can_add_servers(front)) {
+    CHECK(eventually(20, [&] {
+      front.ask(commands);
+      return count(front.ask("show stat"), ",n2,") == 0;
+    }));
+  }
+  const std::size_t connections = cluster[2].connections();
+  cluster[2].primary();
+  CHECK(writer->commits());
+  cluster[1].unknown();
+  REQUIRE(front.has("postgres_write/n1 DOWN"));
+  CHECK(Session(write_port).server().empty());
+  CHECK(cluster[2].connections() == connections);
+}
+
 struct Event {
   const char* outcome;
   void (*play)(const Configuration&);
@@ -476,6 +516,8 @@ constexpr std::array tolerant_events = {
     Event{"a session ends if its client has left a busy server", abandoned_sessions},
     Event{"a standby is added without a closed session or a rejected client", added_standby},
     Event{"an added server gets no client before its first check", added_without_primary},
+    Event{"a name that HAProxy has already gets its new address", added_under_old_name},
+    Event{"a removed server gets no client, whatever its host answers", removed_standby},
 };
 
 void play_events(std::span<const Event> events, const Configuration& configuration) {
@@ -505,6 +547,24 @@ TEST_CASE("HAProxy events: the tolerant short sections bear silence, and obey a 
 TEST_CASE("HAProxy events: the tolerant generated file bears silence, and obeys a refusal") {
   if (!lab_possible("the tolerant generated file")) return;
   play_events(tolerant_events, generated_file(tolerant_haproxy_cfg(), tolerant_delay));
+}
+
+TEST_CASE("HAProxy starts with our lines before its host has the address for clients") {
+  if (!lab_possible("an address that comes late")) return;
+  const Fake_Cluster cluster;
+  const primgr::Haproxy_Request request{"10.0.0.100"};
+  Configuration configuration;
+  SUBCASE("the short sections") {
+    configuration = short_sections(tolerant_haproxy_sections(request), tolerant_delay);
+  }
+  SUBCASE("the generated file") {
+    configuration = generated_file(tolerant_haproxy_cfg(request), tolerant_delay);
+  }
+  Front front(whole_file(configuration.text));
+  start_plainly(front);
+  REQUIRE(shell("ip address add 10.0.0.100/32 dev lo").status == 0);
+  const std::string greeting = "timeout 5 bash -c 'head -c 2 </dev/tcp/10.0.0.100/5000' 2>&1";
+  CHECK(eventually(60, [&] { return shell(greeting).output == "n1"; }));
 }
 
 TEST_CASE("the short sections log their clients where the operator's file says") {

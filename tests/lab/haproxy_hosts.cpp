@@ -90,7 +90,7 @@ TEST_CASE("haproxy.cfg: a node is used as soon as DNS knows its name, and from t
   const auto resolve = [](const std::string& host, Time) {
     return host.ends_with(".invalid") ? std::vector<std::string>() : std::vector{host};
   };
-  Front front({{read_file("deploy/haproxy.cfg"), make_haproxy_cfg(nodes, {}, {}, resolve, "*")},
+  Front front({{read_file("deploy/haproxy.cfg"), make_haproxy_cfg(nodes, {}, {}, resolve, {"*"})},
                // HAProxy would take the address away after 1 s, but for the retries.
                {"    parse-resolv-conf\n", "    nameserver dns 127.0.0.1:53\n    hold nx 1s\n"}});
   front.start();

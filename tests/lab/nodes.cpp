@@ -242,16 +242,20 @@ auto with_tolerant_timing(const auto& make, const auto& last) {
 
 }  // namespace
 
-std::string tolerant_haproxy_cfg() {
-  return with_tolerant_timing(primgr::make_haproxy_cfg, "127.0.0.1");
+std::string tolerant_haproxy_cfg(const primgr::Haproxy_Request& request) {
+  return with_tolerant_timing(primgr::make_haproxy_cfg, request);
 }
 
-std::string tolerant_haproxy_sections() {
-  return with_tolerant_timing(primgr::make_haproxy_sections, "127.0.0.1");
+std::string tolerant_haproxy_sections(const primgr::Haproxy_Request& request) {
+  return with_tolerant_timing(primgr::make_haproxy_sections, request);
 }
 
 std::string tolerant_haproxy_addition(int number) {
   return with_tolerant_timing(primgr::make_haproxy_addition, number).value();
+}
+
+std::string haproxy_removal(const std::string& server) {
+  return primgr::make_haproxy_removal(server, {});
 }
 
 void Front::configure(const Edits& edits) {

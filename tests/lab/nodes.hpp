@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "daemon/api/haproxy_cfg.hpp"
 #include "tests/state_folder.hpp"
 #include "tests/support.hpp"
 
@@ -138,11 +139,13 @@ int start_child(const std::string& command);
 void end_child(int pid);
 
 // The file that the nodes of a Fake_Cluster would generate with the tolerant timing.
-std::string tolerant_haproxy_cfg();
+std::string tolerant_haproxy_cfg(const primgr::Haproxy_Request& request = {"127.0.0.1"});
 // Their answer to /haproxy.cfg?sections.
-std::string tolerant_haproxy_sections();
+std::string tolerant_haproxy_sections(const primgr::Haproxy_Request& request = {"127.0.0.1"});
 // Their answer to /haproxy.cfg?add=NODE.
 std::string tolerant_haproxy_addition(int number);
+// Their answer to /haproxy.cfg?remove=NODE.
+std::string haproxy_removal(const std::string& server);
 
 // A HAProxy that runs deploy/haproxy.cfg as Debian's unit does, except for the edits. An edit is a
 // text and its replacement. Only the first occurrence is replaced.

@@ -19,19 +19,23 @@ play_listeners() {
   [[ $(grep -cv ' 127.0.0.1:' <<<"$said") == 1 && $said == *haproxy* ]] || fail "one section listens: $said"
 }
 
-# HAProxy lacks a node, as after adding one.
+# A node is removed from the running HAProxy, which then lacks it as after adding one.
 play_list_of_servers() {
-  local node=${standbys[0]} port
+  local node=${standbys[0]} port printed
   recipe $page 'Change the list of servers'
   fetch_configuration
-  delete_server_lines "$node"
-  if is_managed; then apply_change; else add_admin_socket; fi
+  is_managed || add_admin_socket
+  instead[n4]=$node
+  remove_server "$node"
   await "--check-cluster misses $node" says "$primary" "primgr --check-cluster | tr -s ' \n' ' '" \
-    "but no check reaches $node. First check the network"
+    "but no check reaches $node. If HAProxy has no server"
+  await "--status prints the command that adds $node" says "$primary" 'primgr --status' "?add=$node"
+  printed=$(on "$primary" root 'primgr --status' | tr '`' '\n' | grep '^curl ') || true
   for port in 5000 5001; do open_session $port; done
   forget_errors
-  instead[n4]=$node
   add_server
+  must lb root "$printed"
+  [[ $said == *'Already exists'* ]] || fail "the command of --status is the same: $said"
   await_healthy
   for port in 5000 5001; do await_answer $port; done
   expect_no_errors
@@ -56,7 +60,7 @@ play_ipv6() {
     recipe $page 'IPv6'
     play
   else
-    edit_haproxy "s/bind \\S+:5000/$(quoted $page 'IPv6' bind)/"
+    edit_haproxy "s/bind \\S+:5000.*/$(quoted $page 'IPv6' bind)/"
     apply_change
   fi
   await 'a client writes over IPv6' writes_to "$primary" 'host=::1 port=5000'

@@ -125,7 +125,7 @@ await_commits
 expect_no_errors
 unset 'nodes[-1]'
 find_primary
-after_change delete_server_lines n4
+after_change remove_server n4
 expect_undisturbed
 
 step 'a move of the primary, by a switchover'

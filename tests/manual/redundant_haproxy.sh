@@ -12,7 +12,7 @@ readonly page=doc/loadbalancer.md heading='Redundant HAProxy with a virtual IP' 
 
 # prepare HOST OTHER
 prepare() {
-  instead+=([10.0.0.8]=$(address_of "$1") [10.0.0.9]=$(address_of "$2") [10.0.0.100]=$address)
+  instead+=([10.0.0.8]=$(address_of "$1") [10.0.0.9]=$(address_of "$2"))
   copy_examples "$1" haproxy-check
   replaced <deploy/examples/haproxy-keepalived.conf | put "$1" haproxy-keepalived.conf
   copy lb "$1" /etc/haproxy/haproxy.cfg
@@ -40,6 +40,7 @@ has_moved_from() { [[ $(print_active) == lb[12] && $(print_active) != "$1" ]]; }
 
 cluster_with_past "$1"
 for host in lb1 lb2; do lab/lab add-host $host plain; done
+instead+=([10.0.0.100]=$address)
 fetch_configuration "$(quoted $page "$heading" bind=)"
 must lb root 'systemctl stop haproxy'
 prepare lb1 lb2
@@ -48,10 +49,11 @@ if ! is_managed; then
   refuses_without_socket
   for host in lb1 lb2; do add_admin_socket $host; done
 fi
-for host in lb1 lb2; do await "HAProxy on $host admits clients" writes_to "$primary" "host=$host port=5000"; done
+for host in lb1 lb2; do await "HAProxy on $host listens without the address" says $host 'ss -Hltn' "$address:5000"; done
 recipe $page "$heading"
 take_installation keepalived
 play
+await 'a client writes through the address' writes_to "$primary" "host=$address port=5000"
 start_client "host=$address port=5000"
 
 step 'the active HAProxy stops'

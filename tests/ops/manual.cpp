@@ -156,4 +156,32 @@ TEST_CASE("the manual's guards against a second listener hold with and without p
   }
 }
 
+TEST_CASE("the manual's commands install no guessed address that is not this host's") {
+  const std::string stand_ins =
+      "cd() { :; }; curl() { :; }; haproxy() { echo checked; false; }; "
+      "hostname() { echo '10.0.0.9 fd00::9 '; }; ";
+  for (const std::string section :
+       {"README.md 'The health check'", "doc/loadbalancer.md 'The generated file'",
+        "doc/loadbalancer.md 'Apply a change'",
+        "doc/loadbalancer.md 'Run a second HAProxy instance'"}) {
+    CAPTURE(section);
+    const std::string command =
+        shell("lab/commands " + section + " | grep 'haproxy -c' | cut -d '#' -f 2-").output;
+    const auto run = [&](const std::string& bind) {
+      return shell("d=$(mktemp -d) && cd \"$d\" && echo '    bind " + bind +
+                   "' | tee haproxy.cfg haproxy.cfg.new >postgres.cfg.new && bash -o pipefail -c " +
+                   shell_word(stand_ins + command) + " 2>&1; rm -r \"$d\"")
+          .output;
+    };
+    for (const std::string own : {"10.0.0.9", "[fd00::9]", "lb", "*"})
+      CHECK(run(own + ":5000 transparent # guessed") == "checked");
+    CHECK(run("10.0.0.100:5000 transparent") == "checked");
+    for (const std::string foreign : {"10.0.0.90", "[fd00::1]"}) {
+      const std::string said = run(foreign + ":5000 transparent # guessed");
+      CHECK(said.starts_with("Error: not an address of this host"));
+      CHECK(count(said, "checked") == 0);
+    }
+  }
+}
+
 TEST_SUITE_END();

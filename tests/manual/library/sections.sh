@@ -36,5 +36,16 @@ add_server() {
   must lb root 'haproxy -c -f /etc/haproxy/haproxy.cfg'
 }
 
+# remove_server NODE: "Remove a server". REQUIRES: HAProxy has the socket, and `instead` calls that node n4.
+remove_server() {
+  recipe doc/loadbalancer.md 'Remove a server'
+  delete_server_lines "$1"
+  take remove=
+  await "HAProxy has deleted $1" lacks_server_after "${taken#*# }" "$1"
+}
+
+# lacks_server_after COMMAND NODE
+lacks_server_after() { on lb root "$1 && echo 'show stat' | socat - /run/haproxy.sock >stat && ! grep ',$2,' stat"; }
+
 # delete_server_lines NODE: in the file only.
 delete_server_lines() { edit_haproxy "s/^ +server $1 .*\\n//mg"; }

@@ -1,6 +1,7 @@
 - name: Wait for a primary, without which the new configuration would stop all writes
   ansible.builtin.uri:
     url: "{{ primgr_url }}/realPrimary"
+    use_proxy: false
   register: primgr_real_primary
   until: primgr_real_primary.status == 200
   retries: 40
@@ -12,12 +13,28 @@
   ansible.builtin.uri:
     url: "{{ primgr_url }}/haproxy.cfg{{ '?bind=' ~ primgr_haproxy_bind | urlencode if primgr_haproxy_bind else '' }}"
     return_content: true
+    use_proxy: false
   register: primgr_haproxy
-  until: primgr_haproxy.status == 200 or ansible_check_mode
+  until: primgr_haproxy.status in [200, 400] or ansible_check_mode
   retries: 20
   delay: 1
   failed_when: primgr_haproxy.status != 200 and not ansible_check_mode
   check_mode: false
+
+- name: List the addresses of this host
+  ansible.builtin.command: hostname -I
+  register: primgr_addresses
+  changed_when: false
+  check_mode: false
+
+# HAProxy would start with a foreign address, as after a request through NAT, and get no clients.
+- name: Make sure that a guessed address for clients is one of them
+  ansible.builtin.assert:
+    that: primgr_guessed | difference(primgr_addresses.stdout.split()) | length == 0
+    fail_msg: "{{ primgr_guessed | unique | join(', ') }} is not an address of this host. Set primgr_haproxy_bind."
+    quiet: true
+  vars:
+    primgr_guessed: "{{ primgr_haproxy.content | default('') | regex_findall('bind \\[?([0-9a-f.:]+)\\]?:[0-9]+ transparent . guessed') }}"
 
 # The command fails where SELinux is absent or disabled.
 - name: Read HAProxy's SELinux boolean
