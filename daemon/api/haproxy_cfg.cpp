@@ -369,7 +369,8 @@ std::vector<std::string> addition_commands(const std::string& server, const Addr
           "enable health " + server,
           set + " state drain",
           std::format("{} addr {} port {}", set, database.host, database.port),
-          std::format("{} check-addr {} port {}", set, check, added.check_port),
+          std::format("{} check-addr {}", set, check),
+          std::format("{} check-port {}", set, added.check_port),
           set + " health stopping",
           set + " state ready"};
 }

@@ -447,15 +447,17 @@ void added_without_primary(const Configuration& configuration) {
   CHECK(cluster[3].connections() == 0);
 }
 
-// HAProxy has the name n2 for the host of n3, where it also sends the checks.
+// HAProxy has the name n2 for the host of n3, and other ports.
 void added_under_old_name(const Configuration& configuration) {
   Fake_Cluster cluster;
   Front front(whole_file(with_setting(without_n3(configuration.text), "n2 10.0.0.2:5432 check",
-                                      "n2 10.0.0.3:6432 check addr 10.0.0.3")));
+                                      "n2 10.0.0.3:6432 check port 6999")));
   start_plainly(front);
   if (!can_add_servers(front)) return;
   const auto writer = open_session(write_port, "n1");
   REQUIRE(front.has("postgres_read/n2 DOWN"));
+  // As the option `addr` would. HAProxy 3.4.7 refuses this command.
+  front.ask("set server postgres_read/n2 check-addr 10.0.0.3");
   CHECK(add_server(front, 2) == 0);
   open_session(read_port, "n2");
   CHECK(writer->commits());
