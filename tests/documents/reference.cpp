@@ -183,6 +183,7 @@ struct Situations {
       send("/leader", "UP; name=write/n; node=lb1; scur=2/3");
       send("/health", "UP; name=other/n");
       send("/replica", "UP; name=drained/n; weight=0/1");
+      send("/replica", "UP; name=read/n; weight=1/2");
       send("/state", "");
     }
     for (int i = 0; i < 2; ++i) send("/leader", "UP; name=other/n");
