@@ -252,13 +252,13 @@ std::string lag_problem(const Lag& lag, std::optional<Lsn> max_bytes, std::optio
   if (lag.streaming && ((max_bytes && !lag.replay) || (max_delay && !lag.delay))) {
     return lag.problem.empty() ? "its replay lag is not known" : lag.problem;
   }
-  if (max_delay && lag.paused > *max_delay) {
-    return "its replay has been paused for " + milliseconds(lag.paused) + ", more than " +
-           milliseconds(*max_delay);
-  }
   if (max_bytes && lag.replay > *max_bytes) {
     return "it has " + std::to_string(*lag.replay) + " bytes of WAL to replay, more than " +
            std::to_string(*max_bytes);
+  }
+  if (max_delay && lag.paused > *max_delay) {
+    return "its replay has been paused for " + milliseconds(lag.paused) + ", more than " +
+           milliseconds(*max_delay);
   }
   if (max_delay && lag.delay > *max_delay) {
     return "its replay lag is " + milliseconds(*lag.delay) + ", more than " +

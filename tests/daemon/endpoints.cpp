@@ -556,7 +556,7 @@ TEST_CASE("/replica?disable-on-404 answers 404 as long as the node is a current 
     CHECK(status() == 404);
     stay_paused(2s);
     CHECK(status() == 503);
-    CHECK(count(served.ask("GET", path).body, "its replay has been paused for") == 1);
+    CHECK(count(served.ask("GET", "/replica?delay=10s").body, "has been paused for") == 1);
     world.node.set_drain(Drain{"a dump", "2026-01-31T12:00:00.000Z"});
     CHECK(status() == 404);
   }

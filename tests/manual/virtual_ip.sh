@@ -91,6 +91,11 @@ hook_waits_for_primary() {
 
 LAB_TIMING=$2 cluster_with_past "$1"
 must lb root 'systemctl stop haproxy'
+# As --status advises for an HAProxy that was removed on purpose.
+for node in "${nodes[@]}"; do
+  must "$node" root 'rm -f /var/lib/primgr/routed && systemctl restart primgr'
+  await 'all nodes vote' says "$primary" 'primgr --status' '| 3 of 3 |'
+done
 instead[10.0.0.100]=$address
 play_keepalived
 fails_closed

@@ -184,4 +184,19 @@ TEST_CASE("the manual's commands install no guessed address that is not this hos
   }
 }
 
+TEST_CASE("the manual installs no generated file whose download has failed, and shows a refusal") {
+  const std::string command =
+      shell("lab/commands doc/loadbalancer.md 'The generated file' | cut -d '#' -f 2-").output;
+  for (const std::string body : {"global", "# Error: why"}) {
+    const std::string stand_ins =
+        "cd() { :; }; haproxy() { echo checked; false; }; curl() { [[ $* == *realPrimary ]] || "
+        "! echo '" +
+        body + "' >haproxy.cfg.new; }; ";
+    const std::string said = shell("d=$(mktemp -d) && cd \"$d\" && bash -c " +
+                                   shell_word(stand_ins + command) + " 2>&1; rm -r \"$d\"")
+                                 .output;
+    CHECK(said == (body == "global" ? "" : body));
+  }
+}
+
 TEST_SUITE_END();
