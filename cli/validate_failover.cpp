@@ -67,8 +67,8 @@ Validation judge_once(const ops::Host& host, const Loss_Limit& limit, Election_J
       ops::gather_election(host, reply.cluster.value_or(Cluster_Status()).diagnosed_nodes());
   Validation validation = judge.judge(evidence, boottime());
   if (validation.result != Result::approved) return validation;
-  // Without its daemon, the node would get no writes, so the veto costs no downtime. A daemon that
-  // is logged in to the server listens elsewhere, as after --listen.
+  // Without its daemon, the node would get no writes anyway. A daemon that is logged in to the
+  // server listens elsewhere, as after --listen.
   if (reply.is_refused && !ops::has_daemon_session(host)) {
     validation.reason = "primgr is not running on " + host.name();
   } else {

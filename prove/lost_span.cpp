@@ -192,6 +192,11 @@ class Span_Model {
     node.server = Server::up;
     node.decision.state = State::primary;
     node.position = node.last_position;
+    for (std::size_t i = 0; i < scope_.standbys; ++i) {
+      const Lsn unsent = cluster.reading->position - cluster.followers.at(i).stored;
+      node.replication.standbys.push_back({name_of_follower(i), "", "", "", {}, {}});
+      node.replication.standbys.back().unsent = unsent;
+    }
     return node;
   }
 
@@ -300,6 +305,8 @@ class Span_Model {
         !std::ranges::all_of(cluster.followers, is_current))
       return;
     const std::vector<Node_Status> nodes = reports_of(cluster);
+    // A standby that lacks little is not accused before its daemon has measured anything.
+    if (!nodes[1].lag.received_age) return;
     const Primary_Host host = lacks(Span_Rule::forecast_ignores_transactions)
                                   ? Primary_Host::as_reported
                                   : Primary_Host::may_be_lost;

@@ -21,15 +21,23 @@ std::optional<Primary_Position> known_position(const Node_Status& node,
   return Primary_Position{primary, node.last_position, node.is_up() ? 0s : node.time_in_state};
 }
 
-// What the nodes know of the WAL of that primary, or have recorded with a veto.
+// What the nodes know of the WAL of that primary. A position that a veto has recorded counts only
+// if no daemon has a later one, because it may be from before a failover and a switch back.
 std::vector<Primary_Position> list_positions(const std::vector<Node_Status>& nodes,
                                              const std::string& primary) {
   std::vector<Primary_Position> positions;
+  Time youngest = Time::max();
   for (const Node_Status& node : nodes) {
-    for (const auto& known : {known_position(node, primary), node.position_of_veto()}) {
-      if (known && known->position && names_equal(known->name, primary))
-        positions.push_back(*known);
-    }
+    const std::optional<Primary_Position> known = known_position(node, primary);
+    if (!known) continue;
+    positions.push_back(*known);
+    youngest = std::min(youngest, known->age);
+  }
+  for (const Node_Status& node : nodes) {
+    const std::optional<Primary_Position> recorded = node.position_of_veto();
+    if (recorded && recorded->position && names_equal(recorded->name, primary) &&
+        recorded->age <= youngest)
+      positions.push_back(*recorded);
   }
   return positions;
 }
@@ -124,12 +132,14 @@ std::optional<Lsn> find_unsent_wal(const Node_Status& primary, const Node_Status
 }
 
 // While a primary writes, the standbys that keep up with it overtake each other all the time, and
-// are usually level when it fails. Such a standby confirms each write at once.
-bool keeps_up(const Node_Status& primary, const Node_Status& standby) {
+// are usually level when it fails. Such a standby confirms each write at once. Behind a slow link,
+// little WAL can still be the commits of a long time.
+bool keeps_up(const Node_Status& primary, const Node_Status& standby, Time longest_span) {
   constexpr Lsn in_flight = 1 << 20;
   const Attached_Standby* attached = find_attached(primary, standby.row.name);
   const Loss_Limit& limit = standby.conf.max_loss;
   return attached && attached->silent.value_or(0s) < 1s &&
+         standby.lag.stale.value_or(0s) <= longest_span &&
          attached->unsent <= (limit > 0U ? std::min(*limit, in_flight) : in_flight);
 }
 
@@ -144,7 +154,8 @@ void assume_failure_now(const std::vector<Node_Status>& nodes, const Node_Status
   account.primary.waited_since = std::min(account.primary.waited_since, end);
   for (Standby_Wal& standby : account.standbys) {
     const Node_Status& node = *find_status(nodes, standby.name);
-    const std::optional<Lsn> unsent = keeps_up(primary, node) ? 0 : find_unsent_wal(primary, node);
+    const bool is_level = keeps_up(primary, node, longest_lost_span(account));
+    const std::optional<Lsn> unsent = is_level ? 0 : find_unsent_wal(primary, node);
     if (!unsent || !names_equal(standby.primary, primary.row.name)) continue;
     standby.received = standby.replayed = end - std::min(end, *unsent);
   }
@@ -197,10 +208,12 @@ Wal_Account reported_account(const std::vector<Node_Status>& nodes, const Node_S
 std::string find_loss_veto(const std::vector<Node_Status>& nodes, const Node_Status& candidate,
                            Primary_Host host) {
   Wal_Account account = reported_account(nodes, candidate);
-  if (host == Primary_Host::may_be_lost) account.primary.transactions.reset();
+  const bool is_forecast = host == Primary_Host::may_be_lost;
+  if (is_forecast) account.primary.transactions.reset();
   const std::string veto =
       find_veto(candidate.conf.max_loss, account, *account.find(candidate.row.name));
-  return veto.empty() && candidate.is_vetoed_for(Veto_Cause::loss) ? candidate.veto->reason : veto;
+  const bool stands = !is_forecast && candidate.is_vetoed_for(Veto_Cause::loss);
+  return veto.empty() && stands ? candidate.veto->reason : veto;
 }
 
 std::string find_reported_veto(const std::vector<Node_Status>& nodes, const Node_Status& candidate,

@@ -203,8 +203,10 @@ bool have_elections_ended(const std::vector<Node_Status>& nodes, const Node& pri
     if (node.veto) since_election = std::min(since_election, node.veto->ago);
   }
   const bool has_had_veto = since_election < since_sight || since_sight > veto_lifetime;
+  // repmgrd sleeps after a veto. Only --setup shortens its election_rerun_interval.
+  const Time sleep = chosen.lacks_setup ? 15s : 0s;
   return has_had_veto && std::min(since_election, status->time_in_state) >
-                             with_limits_of(primary, chosen.conf.times).longest_failover();
+                             with_limits_of(primary, chosen.conf.times).longest_failover() + sleep;
 }
 
 bool lacks_more_than_size_limit(const std::vector<Node_Status>& nodes, const Node_Status& standby) {

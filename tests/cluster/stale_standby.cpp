@@ -139,6 +139,28 @@ TEST_CASE("a forecast does not rest on the snapshot, which is lost with the prim
   CHECK(nodes.veto_of_n2() == "");
 }
 
+TEST_CASE("a forecast counts a little unsent WAL if the standby has been behind for long") {
+  Lagging_Nodes nodes(true);
+  const auto is_foreseen = [&](int age) {
+    nodes.set_age(age);
+    std::vector<Node_Status> reports = nodes.told();
+    reports.at(0).replication.standbys = {{.name = "n2", .unsent = 700 << 10}};
+    reports.at(1).veto = Veto_Record{"it was stale earlier", Veto_Cause::loss, 1s, 1min};
+    return !find_reported_veto(reports, reports.at(1), Primary_Host::may_be_lost).empty();
+  };
+  CHECK_FALSE(is_foreseen(2));
+  CHECK(is_foreseen(7));
+}
+
+TEST_CASE("the position of an old veto does not count beside a later one") {
+  Lagging_Nodes nodes(true);
+  nodes.crash(3);
+  std::vector<Node_Status> reports = nodes.told();
+  reports.at(2).notes.upstream_seen.reset();
+  reports.at(2).veto = Veto_Record{.ago = 720h, .primary_position = {{"n1", Lsn{1} << 40}}};
+  CHECK(reported_account(reports, reports.at(1)).primary.end == 0x6000000);
+}
+
 TEST_CASE("a veto stands after restarts of all daemons and of the winner's server") {
   Lagging_Nodes nodes(true);
   nodes.crash(30);
