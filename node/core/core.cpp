@@ -128,8 +128,7 @@ void Core_Step::operator()(const Looked& event) {
   const Facts& facts = core_.facts;
   if (!core_.looks.first_over) {
     core_.looks.first_over = now_.time;
-    // A node that yields to another one has its own lease too, but was not Primary.
-    if (facts.reachable && core_.voted.last.standing.yields_to == 0 &&
+    if (facts.reachable && core_.voted.last.standing.has_quorum &&
         names_equal(core_.promise.bound_to(now_.time), core_.settings.node_name))
       core_.overtaking.continues_until = now_.time + core_.settings.peer_timeout;
   }
@@ -234,7 +233,7 @@ void Core_Step::operator()(const Turn& event) {
 
 void Core_Step::ask_states() {
   const Time interval = core_.settings.refresh_interval;
-  const Voter_List others = core_.others();
+  const Voter_List others = core_.watched();
   const State_Question question{core_.scope.system};
   for (const Node& peer : others) ask(question, peer, interval);
   if (const Node* self = who_asks_itself(core_)) ask(question, *self, interval);
@@ -366,6 +365,15 @@ Voter_List Core::others() const {
   for (const Site& site : sites) std::ranges::for_each(site.voters, add);
   for (const Lost_Voter& voter : lost.voters) add(voter.node);
   std::erase_if(all, [&](const Node& node) { return node.id == id; });
+  return all;
+}
+
+Voter_List Core::watched() const {
+  if (!nodes.empty() || voted.last.standing.served_timeline == 0) return others();
+  Voter_List all;
+  for (const auto& [node_id, address] : addresses()) {
+    if (!names_equal(address.name, settings.node_name)) all.push_back(node_of(node_id));
+  }
   return all;
 }
 
@@ -554,8 +562,8 @@ State_Report Core::state_report(Now at) const {
   // The system identifier of a witness's own server is not that of the cluster.
   report.system = row && row->type == "witness" ? voted.last.system : facts.system;
   report.claim = claim(at);
-  // A server that is starting cannot be asked.
-  if (report.claim.served != 0 && report.system == 0) report.system = voted.last.system;
+  // A server that is down cannot be asked.
+  if (report.claim.served_timeline != 0 && report.system == 0) report.system = voted.last.system;
   const Time max_age = std::max<Time>(2 * settings.refresh_interval, 1s);
   if (r.known && now - r.asked_at <= max_age) {
     if (report.state == State::primary) report.position = r.position;

@@ -191,6 +191,9 @@ struct Core {
   // All other nodes that it asks: those in repmgr.nodes, voters, also of other sites, and lost
   // ones.
   Voter_List others() const;
+  // The nodes whose states it asks for. These are others(), unless its server has been down since
+  // this process started: a node with a claim then looks for a successor at all stored addresses.
+  Voter_List watched() const;
   // Whether that node is in another site, and has other voters.
   bool is_elsewhere(const Node& node) const { return scope.site && node.site != *scope.site; }
   // The node_id of the node with that name, among these and itself; 0: there is none.
@@ -357,6 +360,9 @@ struct Core {
   struct Precedence {
     Rival_Evidence evidence;       // as of the last decision
     Time forgot_at = Time::min();  // the last --forget-timeline
+    // Since when a Primary would be its successor: its server went down then, and this node has not
+    // been Primary since. Time::max(): the server has run throughout.
+    Time down_since = Time::min();
   } precedence;
 
   // The store.

@@ -239,7 +239,7 @@ void Core_Step::have_own_part() {
 
 // Forgets the nodes that are neither asked nor voters.
 void Core_Step::forget_others() {
-  lists::Members kept = members_of(core_.others());
+  lists::Members kept = members_of(core_.watched());
   for (const lists::Participant& part : core_.parts) kept = lists::to_ask(part, std::move(kept));
   std::erase_if(core_.members.all, [&](const auto& known) {
     return known.first != core_.id && !lists::has(kept, known.first);

@@ -2,6 +2,8 @@
 // the rules are those of that header.
 
 #include <algorithm>
+#include <format>
+#include <tuple>
 
 #include "node/core/core_step.hpp"
 
@@ -22,17 +24,32 @@ const std::pair<State_Report, Time>* find_evidence(const Core& core, const Node&
   return are_two_clusters(reported->first.system, core.voted.last.system) ? nullptr : &*reported;
 }
 
-// Rule 1. A report from before --forget-timeline confirms nothing, because the operator may have
-// stopped that server since.
+// Rule 1: what that node claims. A report from before --forget-timeline confirms nothing, because
+// the operator may have stopped that server since.
+Rival_Evidence::Served find_claim(const Core& core, const Node& node) {
+  const Standing& standing = core.voted.last.standing;
+  // The host of a server that is down may be rebooting, which does not end its claim.
+  if (node.id == standing.yields_to_node && !core.members[node.id].report().detailed)
+    return {.node = node.id, .timeline = standing.is_preferred ? 0 : standing.awaited_timeline};
+  const auto* reported = find_evidence(core, node);
+  if (!reported) return {};
+  const auto& [report, asked_at] = *reported;
+  // A daemon that has just started is Down until its first decision, even if its server runs.
+  const bool is_down = report.state == State::down && !report.timeline;
+  if (is_down && standing.is_preferred) return {};
+  const int timeline = report.claim.served_timeline;
+  return {.node = node.id,
+          .timeline = timeline,
+          .is_confirmed = report.timeline == timeline && asked_at >= core.precedence.forgot_at};
+}
+
 Rival_Evidence::Served find_newest_timeline(const Core& core) {
   Rival_Evidence::Served newest;
   for (const Node& node : core.nodes) {
-    const auto* reported = find_evidence(core, node);
-    if (!reported) continue;
-    const auto& [report, asked_at] = *reported;
-    const int served = report.claim.served;
-    if (served <= newest.timeline || is_recorded_as_overtaken(core, node.id)) continue;
-    newest = {node.id, served, report.timeline == served && asked_at > core.precedence.forgot_at};
+    const Rival_Evidence::Served claim = find_claim(core, node);
+    const bool is_stronger = std::tie(claim.timeline, claim.is_confirmed) >
+                             std::tie(newest.timeline, newest.is_confirmed);
+    if (is_stronger && !is_recorded_as_overtaken(core, node.id)) newest = claim;
   }
   return newest;
 }
@@ -42,20 +59,31 @@ Rival_Evidence::Sighting find_primary_elsewhere(const Core& core, Time now) {
   Rival_Evidence::Sighting found = core.precedence.evidence.elsewhere;
   const auto denies = [&](int id) {
     const auto& reported = core.members[id].reported;
-    return reported && reported->first.claim.holder != id;
+    return reported && reported->first.claim.holder_node != id;
   };
   if (now - found.seen_at > core.max_peer_age() || denies(found.node)) found.node = 0;
   for (const Node& node : core.nodes) {
     const auto* reported = find_evidence(core, node);
-    const int holder = reported ? reported->first.claim.holder : 0;
+    const int holder = reported ? reported->first.claim.holder_node : 0;
     if (holder == 0 || holder == core.id || denies(holder)) continue;
     // A Primary that was registered after this node stopped replicating has no row here.
     const Node* row = find_node(core.nodes, holder);
     if (!core.is_elsewhere(row ? *row : node)) continue;
     if (found.node == 0 || reported->second > found.seen_at)
-      found = {holder, reported->second, found.since};
+      found = {.node = holder, .seen_at = reported->second, .since = found.since};
   }
   return found.node == 0 ? Rival_Evidence::Sighting() : found;
+}
+
+// Rule 3. REQUIRES: the evidence is up to date.
+bool sees_successor(const Core& core) {
+  const Time down_since = core.precedence.down_since;
+  const Rival_Evidence::Sighting& elsewhere = core.precedence.evidence.elsewhere;
+  if (elsewhere.node != 0 && elsewhere.seen_at >= down_since) return true;
+  return std::ranges::any_of(core.watched(), [&](const Node& node) {
+    const auto* reported = find_evidence(core, node);
+    return reported && reported->first.state == State::primary && reported->second >= down_since;
+  });
 }
 
 // --once has no earlier reports, so it waits for the first ones. A silent node of its own site is
@@ -76,19 +104,18 @@ const Node* find_unanswered_node(const Core& core, Time now) {
 Claim Core::claim(Now now) const {
   const Standing& standing = voted.last.standing;
   Claim claim;
-  // After a power cut in both sites, the newer primary may need longer for its crash recovery.
-  const bool is_starting = !looks.first_over || facts.problem.cause() == Cause::starting;
-  const bool runs = facts.reachable ? !facts.in_recovery : is_starting;
-  if (runs && has_served(standing, timeline)) claim.served = standing.served;
-  claim.contends = candidate() && claim.served == 0 && state_at(now) != State::primary &&
+  const bool is_standby = facts.reachable && facts.in_recovery;
+  if (!is_standby && has_served(standing, timeline))
+    claim.served_timeline = standing.served_timeline;
+  claim.contends = candidate() && claim.served_timeline == 0 && state_at(now) != State::primary &&
                    find_precedence(standing, timeline, {}) == Cause::none;
   claim.is_void = is_void(standing, timeline);
   const int bound_to = id_of(promise.bound_to(now.time));
   const auto& reported = members[bound_to].reported;
   if (state_at(now) == State::primary) {
-    claim.holder = id;
-  } else if (bound_to != id && reported && reported->first.claim.holder == bound_to) {
-    claim.holder = bound_to;
+    claim.holder_node = id;
+  } else if (bound_to != id && reported && reported->first.claim.holder_node == bound_to) {
+    claim.holder_node = bound_to;
   }
   return claim;
 }
@@ -102,12 +129,17 @@ void Core_Step::watch_precedence() {
   Rival_Evidence& evidence = core_.precedence.evidence;
   // A standby has no history of its own, and its next promotion may reuse a timeline's number.
   if (core_.facts.reachable && core_.facts.in_recovery) standing = {};
-  if (is_declared_lost(core_, standing.yields_to)) standing = {.served = standing.served};
+  if (is_declared_lost(core_, standing.yields_to_node))
+    standing = {.served_timeline = standing.served_timeline};
+  Time& down_since = core_.precedence.down_since;
+  if (!core_.facts.reachable) down_since = std::min(down_since, now_.time);
   if (has_unbroken_quorum(core_, now_)) {
     evidence = {};
     return;
   }
   evidence = {find_newest_timeline(core_), find_primary_elsewhere(core_, now_.time)};
+  if (standing != without_claim(standing) && sees_successor(core_))
+    standing = without_claim(standing);
   if (!core_.candidate()) return evidence.elsewhere.since.reset();
   if (evidence.elsewhere.node != 0 && !evidence.elsewhere.since) {
     evidence.elsewhere.since = now_.time;
@@ -119,14 +151,35 @@ void Core_Step::watch_precedence() {
 
 void Core_Step::note_service(const Decision& next) {
   Standing& standing = core_.voted.last.standing;
-  if (next.state == State::primary)
-    standing = {.served = core_.timeline != 0 ? core_.timeline : standing.served};
+  if (next.state == State::primary) {
+    standing = {.served_timeline = core_.timeline != 0 ? core_.timeline : standing.served_timeline,
+                .has_quorum = true};
+    core_.precedence.down_since = Time::max();
+  } else if (now_.time >= core_.overtaking.continues_until) {
+    standing.has_quorum = false;
+  }
+}
+
+void Core_Step::prefer_this_node() {
+  core_.voted.last.standing.is_preferred = true;
+  core_.precedence.forgot_at = now_.time;
+  // The last reports may still show the Primary that the operator has just stopped.
+  core_.precedence.down_since = now_.time;
+  core_.precedence.evidence.elsewhere.since.reset();
 }
 
 Reason Core_Step::why_it_yields() const {
   const Standing& standing = core_.voted.last.standing;
   const Cause cause = find_precedence(standing, core_.timeline, core_.precedence.evidence);
-  if (cause != Cause::none) return {cause, core_.node_of(standing.yields_to).name};
+  if (cause != Cause::none) {
+    const std::string other = core_.node_of(standing.yields_to_node).name;
+    if (!awaits_server(standing, core_.timeline)) return {cause, other};
+    return {
+        std::format("it has a quorum, but waits for the server of {}, which has been the primary "
+                    "on a newer timeline, and may have commits that this one lacks",
+                    other),
+        cause};
+  }
   if (core_.settings.asks_for_votes) return {};
   const Node* awaited = find_unanswered_node(core_, now_.time);
   if (!awaited) return {};

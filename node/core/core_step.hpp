@@ -102,6 +102,8 @@ class Core_Step {
   // In node/core/core_precedence.cpp.
   void watch_precedence();
   void note_service(const Decision& next);
+  // The part of --forget-timeline that concerns this node as a candidate.
+  void prefer_this_node();
   // Why this node leaves the state Primary to another one, although it has a quorum; empty: it may
   // be Primary.
   Reason why_it_yields() const;

@@ -460,7 +460,7 @@ void Core_Step::hand_votes_back() {
 
 void Core_Step::forget_timeline() {
   Primary_Timeline& voted = core_.voted.last;
-  const int yields_to = voted.standing.yields_to;
+  const int yields_to = voted.standing.yields_to_node;
   if (yields_to != 0) {
     log(Log_Level::warning, "--forget-timeline: this node may become Primary once " +
                                 core_.node_of(yields_to).name + " is stopped");
@@ -479,8 +479,7 @@ void Core_Step::forget_timeline() {
   // The operator gives up the WAL that the standbys have and the primary lacks.
   core_.voted.wal.received.at = Time::max();
   core_.voted.wal.doubted = {};
-  core_.precedence.forgot_at = now_.time;
-  core_.precedence.evidence.elsewhere.since.reset();
+  prefer_this_node();
 }
 
 // Updates the timeline and the cluster of the Primary that this node has voted for, from what that

@@ -92,8 +92,8 @@ Last_Vote last_vote_of(const Core& core) {
 void report_precedence(const Core& core, Report& report) {
   const Standing& standing = core.voted.last.standing;
   if (find_precedence(standing, core.timeline, core.precedence.evidence) == Cause::none) return;
-  if (standing.yields_to == 0) return;
-  report.yields_to = core.node_of(standing.yields_to).name;
+  if (standing.yields_to_node == 0) return;
+  report.yields_to = core.node_of(standing.yields_to_node).name;
   if (!is_void(standing, core.timeline)) return;
   if (!lists::has(core.voted.last.overtaken, core.id))
     report.overtaken.push_back(core.settings.node_name);

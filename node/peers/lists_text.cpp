@@ -49,16 +49,11 @@ void print_host(const auto& of, Json& json) {
   }
 }
 
-// Those of the lists' members. JSON has only valid UTF-8, but a name may have any bytes.
-Json print_addresses(const std::vector<Held>& all, const Addresses& addresses) {
-  std::set<int> members;
-  for (const Held& held : all) {
-    members.insert(held.current.members.begin(), held.current.members.end());
-    members.insert(held.pending.members.begin(), held.pending.members.end());
-  }
+// JSON has only valid UTF-8, but a name may have any bytes.
+Json print_addresses(const Addresses& addresses) {
   Json json = Json::array();
   for (const auto& [id, address] : addresses) {
-    if (!members.contains(id) || address.name.size() > longest_name) continue;
+    if (address.name.size() > longest_name) continue;
     json.push_back({{"id", id}, {"name", url_encoded(address.name)}});
     print_host(address, json.back());
   }
@@ -66,8 +61,10 @@ Json print_addresses(const std::vector<Held>& all, const Addresses& addresses) {
 }
 
 Json print_standing(const Standing& standing) {
-  const auto& [served, newer, voided, yields_to] = standing;
-  return {{"served", served}, {"newer", newer}, {"voided", voided}, {"yieldsTo", yields_to}};
+  return {{"served", standing.served_timeline},   {"newer", standing.newer_timeline},
+          {"awaited", standing.awaited_timeline}, {"voided", standing.void_timeline},
+          {"yieldsTo", standing.yields_to_node},  {"quorum", standing.has_quorum},
+          {"preferred", standing.is_preferred}};
 }
 
 // ---- reading: these throw Input_Error
@@ -163,7 +160,17 @@ std::set<int> read_addresses(const Json& json, std::size_t most, Addresses& addr
 
 Standing read_standing(const Json& json) {
   const auto number = [&](const char* key) { return read_whole<int>(at(json, key)); };
-  return {number("served"), number("newer"), number("voided"), number("yieldsTo")};
+  Standing standing{.served_timeline = number("served"),
+                    .newer_timeline = number("newer"),
+                    .awaited_timeline = json.contains("awaited") ? number("awaited") : 0,
+                    .void_timeline = number("voided"),
+                    .yields_to_node = number("yieldsTo"),
+                    .has_quorum = read_flag(json, "quorum"),
+                    .is_preferred = read_flag(json, "preferred")};
+  // Version 3.0 did not store that, and its Primary must keep the quorum through the upgrade.
+  if (!json.contains("quorum"))
+    standing.has_quorum = standing.served_timeline != 0 && standing.yields_to_node == 0;
+  return standing;
 }
 
 // Version 1.0 wrote the confirmed list, the lists that were received since, and the lost voters.
@@ -198,7 +205,12 @@ Answer lists_answer(const Served_Lists& lists) {
   json["round"] = served.round;
   json["leads"] = served.leads;
   json["made"] = served.made;
-  json["addresses"] = print_addresses({served.held}, addresses);
+  Addresses of_members = addresses;
+  std::erase_if(of_members, [&](const auto& entry) {
+    return !std::ranges::contains(served.held.current.members, entry.first) &&
+           !std::ranges::contains(served.held.pending.members, entry.first);
+  });
+  json["addresses"] = print_addresses(of_members);
   return {200, dump(json) + "\n"};
 }
 
@@ -230,7 +242,7 @@ std::string print_held(const Voter_Lists& lists) {
   if (standing != Standing()) voted["standing"] = print_standing(standing);
   return dump({{"version", version},
                {"lists", sets},
-               {"addresses", print_addresses(lists.held, lists.addresses)},
+               {"addresses", print_addresses(lists.addresses)},
                {"lost", lost},
                {"voted", voted},
                {"lease", lists.vote_lease / std::chrono::milliseconds(1)}}) +

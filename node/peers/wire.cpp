@@ -328,9 +328,9 @@ Answer state_answer(const State_Report& report) {
     body["followedAge"] = std::chrono::ceil<milliseconds>(role->age) / 1ms;
   }
   if (report.promoting) body["promoting"] = true;
-  if (report.claim.served) body["served"] = report.claim.served;
+  if (report.claim.served_timeline) body["served"] = report.claim.served_timeline;
   if (report.claim.contends) body["contends"] = true;
-  if (report.claim.holder) body["holder"] = report.claim.holder;
+  if (report.claim.holder_node) body["holder"] = report.claim.holder_node;
   if (report.claim.is_void) body["void"] = true;
   // Lists that would make the answer too long are left out, and are then not known.
   std::size_t size = dump(body).size();
@@ -430,8 +430,10 @@ State_Report http_node_reports_state(const Http_Reply& reply) {
     report.regular_role = {*milliseconds_at(body, "followedAge", year), *primary};
   }
   report.promoting = at(body, "promoting") == true;
-  report.claim = {positive_at(body, "served").value_or(0), at(body, "contends") == true,
-                  positive_at(body, "holder").value_or(0), at(body, "void") == true};
+  report.claim = {.served_timeline = positive_at(body, "served").value_or(0),
+                  .contends = at(body, "contends") == true,
+                  .holder_node = positive_at(body, "holder").value_or(0),
+                  .is_void = at(body, "void") == true};
   if (*state != State::primary) return report;
   report.position = parse_lsn(string_at(body, "position"));
   const auto absent = members_at(body, "absent"), overtaken = members_at(body, "overtaken");

@@ -292,11 +292,15 @@ struct Facts {
 // ---- voters -------------------------------------------------------------------------------------
 
 // What a node stores about its own claim to be Primary: see node/rules/precedence.hpp. 0: none.
+// Other nodes learn the result as its Claim.
 struct Standing {
-  int served = 0;  // the timeline on which it has been Primary since it last was a standby
-  int newer = 0;   // a newer timeline on which another node has been Primary
-  int voided = 0;  // its own timeline, if the Primary of another site has outlasted its promotion
-  int yields_to = 0;  // the node_id of the last node that has kept it from becoming Primary
+  int served_timeline = 0;    // on which it has been Primary, for as long as it keeps that claim
+  int newer_timeline = 0;     // on which another node has been Primary, and its server was running
+  int awaited_timeline = 0;   // a newer one, which `yields_to_node` claims while its server is down
+  int void_timeline = 0;      // its own, if the Primary of another site has outlasted its promotion
+  int yields_to_node = 0;     // the node_id of the last node that has kept it from becoming Primary
+  bool has_quorum = false;    // it is Primary, or continues the quorum of its previous process
+  bool is_preferred = false;  // by --forget-timeline, to the nodes whose servers are down
 
   bool operator==(const Standing&) const = default;
 };
@@ -309,7 +313,7 @@ struct Primary_Timeline {
   int lost = 0;  // the node_id of a server that has lost WAL, until it is a standby; 0: none
   // The nodes whose promotion, if they have one, is void: see node/rules/overtaking.hpp.
   lists::Members overtaken = {};
-  Standing standing = {};  // of the node that has this record; no vote depends on it
+  Standing standing = {};  // of the node that has this record
 
   bool operator==(const Primary_Timeline&) const = default;
 };
@@ -428,6 +432,7 @@ struct Voter {
   bool late = false;    // it learns so late who the primary is that `names` may be out of date
   std::optional<Time> age, left;   // of the vote: since it was asked for, until it expires
   std::optional<Time> lease = {};  // its vote_lease, as sent with its last vote
+  bool forgetful = false;          // it votes for the candidate, but see Vote::forgetful
 };
 
 // A decision, and how long it is valid.

@@ -9,11 +9,7 @@ bool is_about(int stored_timeline, int timeline) {
 }
 
 bool is_superseded(const Standing& standing, int timeline) {
-  return standing.newer > timeline;
-}
-
-bool sees_newer_timeline(int timeline, const Rival_Evidence& evidence) {
-  return timeline != 0 && evidence.newest.timeline > timeline;
+  return standing.newer_timeline > timeline;
 }
 
 bool waits_for_other_site(const Standing& standing, int timeline, const Rival_Evidence& evidence) {
@@ -23,37 +19,49 @@ bool waits_for_other_site(const Standing& standing, int timeline, const Rival_Ev
 }  // namespace
 
 bool has_served(const Standing& standing, int timeline) {
-  return is_about(standing.served, timeline);
+  return is_about(standing.served_timeline, timeline);
 }
 
 bool is_void(const Standing& standing, int timeline) {
-  return is_about(standing.voided, timeline);
+  return is_about(standing.void_timeline, timeline);
+}
+
+Standing without_claim(Standing standing) {
+  standing.served_timeline = 0;
+  standing.is_preferred = false;
+  return standing;
 }
 
 Standing with_evidence(Standing standing, int timeline, const Rival_Evidence& evidence,
                        const Lease& lease) {
   const auto& [newest, elsewhere] = evidence;
-  const bool sees_newer = sees_newer_timeline(timeline, evidence);
-  if (sees_newer && newest.is_confirmed && newest.timeline > standing.newer) {
-    standing.newer = newest.timeline;
-    standing.yields_to = newest.node;
+  const bool sees_newer = timeline != 0 && newest.timeline > timeline;
+  if (sees_newer && newest.is_confirmed && newest.timeline > standing.newer_timeline) {
+    standing.newer_timeline = newest.timeline;
+    standing.yields_to_node = newest.node;
   }
+  if (timeline != 0) standing.awaited_timeline = 0;
   if (is_superseded(standing, timeline) || is_void(standing, timeline)) return standing;
   if (sees_newer) {
-    standing.yields_to = newest.node;
-  } else if (waits_for_other_site(standing, timeline, evidence)) {
-    standing.yields_to = elsewhere.node;
+    standing.awaited_timeline = newest.timeline;
+    standing.yields_to_node = newest.node;
+  } else if (standing.awaited_timeline == 0 && waits_for_other_site(standing, timeline, evidence)) {
+    standing.yields_to_node = elsewhere.node;
     if (elsewhere.since && elsewhere.seen_at - *elsewhere.since >= time_until_void(lease))
-      standing.voided = timeline;
+      standing.void_timeline = timeline;
   }
   return standing;
 }
 
 Cause find_precedence(const Standing& standing, int timeline, const Rival_Evidence& evidence) {
-  if (is_superseded(standing, timeline)) return Cause::superseded;
+  if (is_superseded(standing, timeline) || awaits_server(standing, timeline))
+    return Cause::superseded;
   if (is_void(standing, timeline)) return Cause::void_promotion;
-  if (sees_newer_timeline(timeline, evidence)) return Cause::superseded;
   return waits_for_other_site(standing, timeline, evidence) ? Cause::other_site : Cause::none;
+}
+
+bool awaits_server(const Standing& standing, int timeline) {
+  return standing.awaited_timeline > timeline;
 }
 
 }  // namespace primgr

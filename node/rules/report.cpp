@@ -112,7 +112,9 @@ std::string describe_missing_votes(const Report& primary) {
 Vote_Count count_votes(const std::vector<Voter>& voters) {
   if (voters.empty()) return {};
   const auto counted = static_cast<std::size_t>(std::ranges::count_if(voters, &Voter::counts));
-  return {counted, votes_needed(voters.size()), voters.size()};
+  // As in elected_until(): the votes of the other voters are a majority, or all agree.
+  const auto forgetful = static_cast<std::size_t>(std::ranges::count_if(voters, &Voter::forgetful));
+  return {counted, std::min(votes_needed(voters.size()) + forgetful, voters.size()), voters.size()};
 }
 
 std::string describe_decision(const Report& report) {
@@ -138,6 +140,8 @@ std::string describe_lists(const std::vector<std::vector<Voter>>& lists) {
       if (voter.self) text += " (this node)";
       text += voter.names.empty() ? ": " + voter.why : " votes for " + voter.names;
       if (voter.late) text += " (it is lagging, and sees a promotion late)";
+      if (voter.forgetful)
+        text += " (it has lost its stored membership, so that counts only if all voters agree)";
     }
   }
   return text;

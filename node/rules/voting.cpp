@@ -123,6 +123,7 @@ std::vector<Voter> describe_voters(const std::vector<Node>& voters, const Tally&
     voter.age = tally.now - vote.sent_at;
     voter.left = expiry - tally.now;
     voter.counts = vote.to == tally.self.id;
+    voter.forgetful = voter.counts && vote.forgetful;
   }
   return described;
 }

@@ -142,8 +142,10 @@ class Encoder {
     if (settings_.snapshots) number(lost);
     if (settings_.histories) ids(overtaken);
     // Without reports of states, no node learns another's.
-    const auto& [served, newer, voided, yields_to] = standing;
-    if (settings_.reads) number(served), number(newer), number(voided), number(yields_to);
+    if (!settings_.reads) return;
+    const auto& [served, newer, awaited, voided, yields_to, has_quorum, is_preferred] = standing;
+    number(served), number(newer), number(awaited), number(voided), number(yields_to);
+    flag(has_quorum), flag(is_preferred);
   }
   void participant(const lists::Participant& part) {
     const auto& [id, its, forgetful, candidate] = part;
@@ -371,8 +373,15 @@ class Encoder {
       since(kept_until.value_or(first_over.value_or(now_))), ids(for_now);
       timeline(host_.lists.voted);
     }
-    // Nobody runs --forget-timeline, and each decision finds `newest` afresh.
-    const auto& [evidence, forgot_at] = precedence;
+    // Each decision finds `newest` afresh. Of the two times, only their order with reports matters.
+    const auto& [evidence, forgot_at, down_since] = precedence;
+    if (settings_.reads) {
+      flag(down_since == Time::max());
+      for (const auto& [its_id, known] : members.all) {
+        if (!known.reported) continue;
+        flag(known.reported->second >= forgot_at), flag(known.reported->second >= down_since);
+      }
+    }
     const auto& [newest, elsewhere] = evidence;
     const auto& [sighted, seen_at, waits_since] = elsewhere;
     number(sighted);
@@ -387,6 +396,7 @@ class Encoder {
     const auto& [state, valid_until, reason] = decision;
     byte(static_cast<unsigned>(state));
     if (state == State::primary) until(valid_until);
+    if (settings_.histories) number(static_cast<int>(reason.cause()));
     number(static_cast<std::int64_t>(parts.size()));
     for (const lists::Participant& part : parts) participant(part);
     if (checks_reads_) {

@@ -40,11 +40,14 @@ void erase_key(std::string& body, const std::string& key) {
 
 void leave_out_of_claim(Left_Out left_out, State_Report& report) {
   Claim& claim = report.claim;
-  if (left_out == Left_Out::served_told) claim.served = 0;
+  if (left_out == Left_Out::served_told ||
+      (left_out == Left_Out::claim_kept && report.state == State::down)) {
+    claim.served_timeline = 0;
+  }
   if (left_out == Left_Out::void_told) claim.is_void = false;
   if (left_out == Left_Out::other_site ||
       (left_out == Left_Out::holder_told && report.state != State::primary)) {
-    claim.holder = 0;
+    claim.holder_node = 0;
   }
 }
 
@@ -241,8 +244,34 @@ void Host::ask_others() {
   run(Turn{Phase::states});
 }
 
-void Host::decide(Store store) {
+void Host::take_decision() {
+  const Left_Out left_out = settings->left_out;
+  Standing& standing = core.voted.last.standing;
+  Time& down_since = core.precedence.down_since;
+  if (left_out == Left_Out::awaited_kept) standing.awaited_timeline = 0;
+  if (left_out == Left_Out::unbroken && is_primary()) core.decision.until = now;
+  if (left_out == Left_Out::successor_later && !database.up) down_since = Time::min();
+  const bool reaches_primary = !core.claimants(moment()).empty() || core.nodes.empty();
+  // Only in n2, so that the counterexample is a node that was given up.
+  const bool keeps_claim = self == 1 && left_out == (reaches_primary ? Left_Out::successor_seen
+                                                                     : Left_Out::successor_told);
+  const Standing before = standing;
+  const Time was_down_since = keeps_claim ? std::exchange(down_since, Time::max()) : down_since;
   run(Turn{Phase::decision});
+  const bool is_standby = database.up && database.in_recovery;
+  if (keeps_claim && !is_standby && !is_primary()) {
+    standing.served_timeline = before.served_timeline;
+    down_since = std::min(down_since, was_down_since);
+  }
+  if (left_out == Left_Out::standby_forgets && is_standby) standing = before;
+  if (left_out == Left_Out::preferred_ends && !is_primary())
+    standing.is_preferred = before.is_preferred;
+  if (left_out == Left_Out::awaited_ends)
+    standing.newer_timeline = std::max(standing.newer_timeline, standing.awaited_timeline);
+}
+
+void Host::decide(Store store) {
+  take_decision();
   // A node updates its record in this phase. With a long peer_timeout, every vote is recent.
   const Time peer_timeout = core.settings.peer_timeout;
   if (settings->left_out == Left_Out::recent_quorum) core.settings.peer_timeout = 1h;
@@ -250,8 +279,8 @@ void Host::decide(Store store) {
   core.settings.peer_timeout = peer_timeout;
   if (settings->left_out == Left_Out::refused_for_now) core.overtaking.for_now.clear();
   for (Standing* standing : {&core.voted.last.standing, &lists.voted.standing}) {
-    if (settings->left_out == Left_Out::newer_kept) standing->newer = 0;
-    if (settings->left_out == Left_Out::void_kept) standing->voided = 0;
+    if (settings->left_out == Left_Out::newer_kept) standing->newer_timeline = 0;
+    if (settings->left_out == Left_Out::void_kept) standing->void_timeline = 0;
   }
   if (settings->left_out == Left_Out::hand_back_delay) core.last_200.reset();
   const auto members = core.members.all;
@@ -407,15 +436,25 @@ void Host::restart() {
     for (lists::Held& held : lists.held) held.pending = {};
   }
   if (left_out == Left_Out::record_kept) lists.voted.overtaken.clear();
-  if (left_out == Left_Out::served_kept) lists.voted.standing.served = 0;
+  if (left_out == Left_Out::served_kept) lists.voted.standing.served_timeline = 0;
+  if (left_out == Left_Out::successor_asked) lists.addresses.clear();
+  Standing& standing = lists.voted.standing;
+  if (left_out == Left_Out::quorum_stored) standing.has_quorum = standing.yields_to_node == 0;
+  if (left_out == Left_Out::quorum_continued) standing.has_quorum = false;
   if (settings->restored && self == 2) lists.voted = {};
   if (settings->new_disks >> self & 1 || left_out == Left_Out::former_lists) lists = {};
   if (settings->to_cluster >> self & 1) core.settings.consensus_cluster = true;
   core = Core(core.settings, remembered(core.settings, known, has_file, now), lists);
   if (has_file && !known) kept = Promise::silence(core.settings.vote_lease, now);
+  if (left_out == Left_Out::down_assumed) core.precedence.down_since = Time::max();
   missed = {};
   asked.clear();
   first_look();
+}
+
+void Host::reboot() {
+  kept.reset();
+  restart();
 }
 
 void Host::pass(Time counted) {
@@ -428,6 +467,14 @@ void Host::stand_still(Time time) {
 
 void Host::declare_lost(int other) {
   run(Told{Lost_Declaration{{name(other)}, "now"}});
+}
+
+void Host::forget_timeline() {
+  run(Told{.forget_timeline = true});
+  in_turn(Turn{Phase::lists}, Store::works);
+  if (settings->left_out == Left_Out::preferred)
+    core.voted.last.standing.is_preferred = lists.voted.standing.is_preferred = false;
+  if (settings->left_out == Left_Out::forgot_later) core.precedence.forgot_at = Time::min();
 }
 
 bool Host::is_apart(const Host& other) const {

@@ -68,6 +68,21 @@ enum class Left_Out {
   holder_told,           // only a Primary itself does
   void_kept,             // a promotion in another site never becomes void
   void_told,             // a voter does not learn that a promotion in another site is void
+  claim_kept,            // a node reports no claim while its server is down
+  awaited_kept,          // a candidate forgets such a claim when that node does not answer
+  awaited_ends,          // it stores such a claim for good
+  successor_seen,        // the report of a Primary ends no claim
+  successor_told,        // that of its voter ends none
+  successor_asked,       // a daemon that has not read repmgr.nodes asks nobody
+  successor_later,       // a report from before the server went down ends the claim too
+  down_assumed,      // a daemon that has just started assumes that its server has run throughout
+  standby_forgets,   // a node keeps its standing as a standby
+  preferred,         // --forget-timeline does not override the claim of a stopped server
+  preferred_ends,    // it still does after the node has seen a successor
+  forgot_later,      // reports from before --forget-timeline count
+  unbroken,          // the rules of precedence apply to a Primary too
+  quorum_stored,     // a daemon takes its own lease for an unbroken quorum
+  quorum_continued,  // a daemon never continues the quorum of its previous process
 };
 
 // The result of a store. fails_written: it fails for the caller, but the data is on the disk.
@@ -132,6 +147,8 @@ class Host {
   void take(Question_Kind kind, int peer, bool current, const Http_Reply& reply);
   // The process ends, and starts again.
   void restart();
+  // The same, but the state_file is of the previous boot.
+  void reboot();
   void look(const Database_State& database);
   // pass(): time passes by the node's clock. stand_still(): the machine is stopped, and its clock
   // too.
@@ -139,6 +156,8 @@ class Host {
   void stand_still(Time time);
   // The operator declares another node lost.
   void declare_lost(int other);
+  // The operator runs --forget-timeline, and the node stores the result.
+  void forget_timeline();
 
   // -- The questions since the last call.
   std::vector<Sent> take_questions();
@@ -178,6 +197,7 @@ class Host {
   void read_database(const Database_State& says);
   void read_history(const Database_State& says, Facts& facts) const;
   void first_look();
+  void take_decision();
   Http_Reply serve_vote(const std::string& target, const std::string& fresh, Store store);
   Now moment() const;
   void send(const Effects& effects);

@@ -239,6 +239,12 @@ const Result& Core_Memory::run(std::uint32_t of, const Operation& o,
     case Operation::declares:
       host.declare_lost(o.peer);
       break;
+    case Operation::reboots:
+      host.reboot();
+      break;
+    case Operation::forgets:
+      host.forget_timeline();
+      break;
   }
   const auto origin = [&](const std::string& token) {
     if (token == fresh_token) return fresh;

@@ -26,7 +26,9 @@ struct Operation {
     looks,
     passes,
     stops,
-    declares
+    declares,
+    reboots,
+    forgets
   } kind{};
   Store store{};
   Question_Kind question{};      // for takes

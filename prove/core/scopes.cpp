@@ -7,8 +7,8 @@ using namespace std::chrono_literals;
 namespace {
 
 // A scope with histories, in which so many of these faults happen.
-Core_Scope story(const char* name, const char* what, int faults, bool witness = false,
-                 int count = 1) {
+Core_Scope story(const char* name, const char* what, const Story_Faults& faults,
+                 bool witness = false, int count = 1) {
   return {.name = name,
           .what = what,
           .any_database = false,
@@ -22,7 +22,8 @@ Core_Scope story(const char* name, const char* what, int faults, bool witness = 
 }
 
 // The same with the tolerant timing, whose votes count for longer than the grace period.
-Core_Scope tolerant_story(const char* name, const char* what, int faults, bool witness = false) {
+Core_Scope tolerant_story(const char* name, const char* what, const Story_Faults& faults,
+                          bool witness = false) {
   Core_Scope scope = story(name, what, faults, witness);
   scope.unit = 2s;
   scope.vote_lease = 14s;
@@ -33,7 +34,8 @@ Core_Scope tolerant_story(const char* name, const char* what, int faults, bool w
 }
 
 // The same with n1 and the witness n3 in one site, and n2 in another.
-Core_Scope story_of_sites(const char* name, const char* what, int faults, int count = 1) {
+Core_Scope story_of_sites(const char* name, const char* what, const Story_Faults& faults,
+                          int count = 1) {
   Core_Scope scope = story(name, what, faults, true, count);
   scope.two_sites = true;
   scope.units = 7;
@@ -42,14 +44,39 @@ Core_Scope story_of_sites(const char* name, const char* what, int faults, int co
 
 // It begins after n2 has taken over from n1, which has lost power. If they are in one site, its
 // witness n3 forgets its votes when it boots.
-Core_Scope story_of_a_return(const char* name, const char* what, int faults, bool two_sites) {
+Core_Scope story_of_a_return(const char* name, const char* what, const Story_Faults& faults,
+                             bool two_sites) {
   Core_Scope scope = story(name, what, faults, true, 2);
-  scope.has_failed_over = true;
+  scope.opening = Opening::failed_over;
   scope.two_sites = two_sites;
   scope.restored = !two_sites;
   scope.promotion_wait = 1s;
   return scope;
 }
+
+// A story of two sites in which n1 and n2 have a state_file, and the witness stays with n1.
+Core_Scope story_of_claims(const char* name, const char* what, Opening opening,
+                           const Story_Faults& faults, int count, int units) {
+  Core_Scope scope = story_of_sites(name, what, faults, count);
+  scope.opening = opening;
+  scope.files = 3;
+  scope.n3_may_follow = false;
+  scope.promotion_wait = 1s;
+  scope.units = units;
+  return scope;
+}
+
+constexpr Story_Faults stops_of_the_server{.server_stops = 1},
+    stops_of_the_daemon{.daemon_stops = 2}, partitions{.partitions = true},
+    power_cuts_of_database_nodes{.power_cuts = 3}, power_cuts_of_the_voter{.power_cuts = 4},
+    all_faults{.server_stops = 1, .daemon_stops = 2, .power_cuts = 7, .partitions = true};
+constexpr Story_Faults any_event{.server_stops = 7,
+                                 .daemon_stops = 7,
+                                 .power_cuts = 7,
+                                 .partitions = true,
+                                 .overrides = 3,
+                                 .rejoins = true,
+                                 .stale_reports = true};
 
 }  // namespace
 
@@ -403,7 +430,7 @@ const std::vector<Core_Scope>& core_scopes() {
        .rounds = 4,
        .changes = 2,
        .units = 3},
-      story("history", "n2 is promoted beside n1, and n3 follows, step by step", 0),
+      story("history", "n2 is promoted beside n1, and n3 follows, step by step", {}),
       story("history-witness", "the same; n3 is a witness, and n1's server stops and starts",
             stops_of_the_server, true),
       story("history-return", "the same with the standby n3", stops_of_the_server),
@@ -414,13 +441,13 @@ const std::vector<Core_Scope>& core_scopes() {
             partitions),
       story("history-power", "n2 is promoted in steps, and n1 or n2 loses power and boots",
             power_cuts_of_database_nodes),
-      tolerant_story("tolerant", "votes outlast the grace period; n2 is promoted in steps", 0),
+      tolerant_story("tolerant", "votes outlast the grace period; n2 is promoted in steps", {}),
       tolerant_story("tolerant-network", "the same, and the network splits and heals", partitions),
       tolerant_story("tolerant-witness",
                      "the same; n3 is a witness, and n1's server stops and starts",
                      stops_of_the_server, true),
       tolerant_story("tolerant-power", "the same, and any node loses power and boots",
-                     power_cuts_of_database_nodes | power_cuts_of_the_voter),
+                     {.power_cuts = 7}),
       story("history-twice", "n2 is promoted in steps, and any two faults begin and end",
             all_faults, false, 2),
       story_of_sites("sites-network",
@@ -435,7 +462,27 @@ const std::vector<Core_Scope>& core_scopes() {
                         power_cuts_of_database_nodes, true),
       story_of_a_return("restored-witness",
                         "n2 has taken over; n1 boots, n3 boots from a snapshot, n2's daemon stops",
-                        power_cuts_of_the_voter | stops_of_the_daemon, false),
+                        {.daemon_stops = 2, .power_cuts = 4}, false),
+      story_of_claims("claims-return",
+                      "n2 has taken over; n1 boots; n2's server or daemon stops, twice",
+                      Opening::failed_over, {.server_stops = 2, .daemon_stops = 2}, 2, 4),
+      story_of_claims(
+          "claims-override", "n1 yields to n2; n2's server stops, and --forget-timeline runs on n1",
+          Opening::returned, {.server_stops = 2, .overrides = 1, .stale_reports = true}, 3, 3),
+      story_of_claims(
+          "claims-daemon",
+          "n2 is promoted in another site; the network splits, and n1's daemon restarts",
+          Opening::healthy, {.daemon_stops = 1, .partitions = true}, 2, 4),
+      story_of_claims("claims-drill", "n1 and n2 are Primary; any two events", Opening::drill,
+                      any_event, 2, 2),
+      story_of_claims("claims-servers",
+                      "n1 and n2 are Primary; servers stop, n2's daemon stops, or reports are late",
+                      Opening::drill, {.server_stops = 3, .daemon_stops = 2, .stale_reports = true},
+                      3, 3),
+      story_of_claims("claims-any", "n1 yields to n2; any three events", Opening::returned,
+                      any_event, 3, 2),
+      story_of_claims("claims-drill-any", "n1 and n2 are Primary; any three events", Opening::drill,
+                      any_event, 3, 2),
   };
   return all;
 }
@@ -514,7 +561,7 @@ const std::vector<Core_Rule>& core_rules() {
       {Left_Out::recent_quorum, "recent-quorum",
        "a Primary that is cut off reports absent nodes until its votes expire", "tolerant-network"},
       {Left_Out::served_told, "served-told", "a primary returns beside that of another site",
-       "sites-return"},
+       "claims-return"},
       {Left_Out::served_told, "served-in-site", "only the voters remember the newest timeline",
        "restored-witness"},
       {Left_Out::served_kept, "served-kept", "a node forgets in a reboot that it has been Primary",
@@ -529,6 +576,35 @@ const std::vector<Core_Rule>& core_rules() {
        "a voter that follows a void node of another site votes for nobody", "sites-return"},
       {Left_Out::void_kept, "void-kept", "a promotion in another site never becomes void",
        "sites-return"},
+      {Left_Out::claim_kept, "claim-kept", "a node has no claim while its server is down",
+       "claims-return"},
+      {Left_Out::awaited_kept, "awaited-kept",
+       "the claim of a stopped server ends when its daemon does not answer", "claims-return"},
+      {Left_Out::awaited_ends, "awaited-ends",
+       "a candidate stores the claim of a stopped server for good", "claims-any"},
+      {Left_Out::successor_seen, "successor-seen",
+       "a node that was given up keeps its claim beside a Primary", "claims-override"},
+      {Left_Out::successor_told, "successor-told",
+       "it keeps its claim if only a voter tells of that Primary", "claims-drill"},
+      {Left_Out::successor_asked, "successor-asked",
+       "a daemon that starts without its server asks for no states", "claims-servers"},
+      {Left_Out::successor_later, "successor-later",
+       "a report from before the server went down ends the claim", "claims-servers"},
+      {Left_Out::down_assumed, "down-assumed",
+       "a node whose host boots keeps its claim beside a Primary", "claims-drill"},
+      {Left_Out::standby_forgets, "standby-forgets", "a node keeps its claim as a standby",
+       "claims-drill"},
+      {Left_Out::preferred, "preferred", "--forget-timeline does not override a stopped server",
+       "claims-override"},
+      {Left_Out::preferred_ends, "preferred-ends", "--forget-timeline outlasts a successor",
+       "claims-override"},
+      {Left_Out::forgot_later, "forgot-later", "a report from before --forget-timeline undoes it",
+       "claims-override"},
+      {Left_Out::unbroken, "unbroken", "a Primary yields to a drill", "claims-drill"},
+      {Left_Out::quorum_stored, "quorum-stored",
+       "a daemon takes its own lease for an unbroken quorum", "claims-daemon"},
+      {Left_Out::quorum_continued, "quorum-continued", "a restart of the daemon breaks the quorum",
+       "claims-drill"},
   };
   return all;
 }

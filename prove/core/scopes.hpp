@@ -11,14 +11,22 @@
 
 namespace primgr::prove {
 
-// The faults of a scope with histories, as bits.
-enum Story_Faults {
-  stops_of_the_server = 1,  // of n1
-  partitions = 2,
-  power_cuts_of_database_nodes = 4,  // of n1 or n2
-  power_cuts_of_the_voter = 8,       // of n3
-  stops_of_the_daemon = 16,          // of n2
-  all_faults = 31,
+// The faults of a scope with histories. Each number has the nodes that it can happen to: bit 0 is
+// n1.
+struct Story_Faults {
+  int server_stops = 0, daemon_stops = 0, power_cuts = 0;
+  bool partitions = false;
+  int overrides = 0;           // the operator runs --forget-timeline
+  bool rejoins = false;        // n2 becomes a standby of n1 again
+  bool stale_reports = false;  // in a step of time, the nodes first decide without new reports
+};
+
+// What has happened before a scope with histories begins.
+enum class Opening {
+  healthy,      // nothing
+  failed_over,  // n1 has lost power, and n2 has taken over
+  returned,     // the same, and n1 has booted again
+  drill,        // n2 has become Primary while it was cut off, and the network has healed
 };
 
 struct Core_Scope {
@@ -55,12 +63,13 @@ struct Core_Scope {
   bool at_once = false;    // it does so before any time has passed
   // The steps are those of story.cpp, and `changes` is the number of faults. Needs `reads`.
   bool histories = false;
-  int faults = 0;        // Story_Faults
+  Story_Faults faults = {};
+  Opening opening = Opening::healthy;
+  bool n3_may_follow = true;
   bool witness = false;  // n3 is one
   // With either of these, the rules of node/rules/precedence.hpp are checked instead.
-  bool two_sites = false;        // n2 is in a site of its own
-  bool restored = false;         // n3 boots from a snapshot that is older than the promotion
-  bool has_failed_over = false;  // at the beginning, n1 has lost power and n2 has taken over
+  bool two_sites = false;  // n2 is in a site of its own
+  bool restored = false;   // n3 boots from a snapshot that is older than the promotion
   Time promotion_wait = std::chrono::seconds(3);
   // A node that a candidate reaches fetches its lists at once, if there is anything to fetch.
   bool fused = false;

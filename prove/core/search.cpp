@@ -314,7 +314,7 @@ Core_Search::State Core_Search::first_state() {
   if (scope_.histories) {
     pass(state, -1);
     pass_in_story(state);
-    if (scope_.has_failed_over) fail_over_in_story(state);
+    open_story(state);
     return state;
   }
   look(state, 0, database_of(0, 0, scope_.first));

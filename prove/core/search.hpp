@@ -13,6 +13,9 @@
 
 namespace primgr::prove {
 
+// The nodes of a scope with histories, as indexes.
+inline constexpr int n1 = 0, n2 = 1, n3 = 2;
+
 // For the lines about the steps: the name of node k, and a time in seconds.
 inline std::string n(int k) {
   return Host::name(k);
@@ -45,10 +48,21 @@ class Core_Search {
     std::uint8_t used, reply, kind, asker, peer, current;
     Token tokens[tokens_of_text];
   };
+  // What the rules of precedence must conclude about n1 or n2, see claims.cpp.
+  struct Expected_Claim {
+    bool claims;        // it has been Primary, and has seen no successor
+    bool was_down;      // its server or its daemon, since it was Primary
+    bool had_quorum;    // at its last decision
+    bool continues;     // its daemon has just restarted within that quorum
+    bool is_preferred;  // by the operator
+  };
+  // What n2 has last reported to n1. `outdated`: a running server, before --forget-timeline.
+  enum class Reported_Claim : std::uint8_t { no_answer, none, down, running, outdated };
   // What has happened in a scope with histories, see story.cpp.
   struct Story {
     std::uint8_t stage, partition;
-    bool n3_follows, server_stopped, only_daemon_stopped;
+    bool n3_follows;
+    std::uint8_t stopped_servers, stopped_daemons;  // on hosts that have power; bit 0 is n1
     // For n1 and n2: the steps of time in which the other one was Primary after n2's promotion was
     // requested.
     std::uint8_t lacks[2];
@@ -59,10 +73,13 @@ class Core_Search {
     // daemons answered it. Bit 0 is n1.
     std::uint8_t regular_standbys;
     // For the rules of precedence:
-    bool n2_served;          // n2 has been Primary
-    bool n1_has_seen;        // n1 has reached it since, while n1 was a candidate without a quorum
+    Expected_Claim expected[2];
+    Reported_Claim n2_reported;
+    // What n1 has seen as a candidate without a quorum: that n2 had a claim while its server ran;
+    // that it had one in its last report.
+    bool n1_has_seen, n1_awaits;
     std::uint8_t n2_waited;  // the steps of time in a row in which n2 could see n1 as Primary
-    std::uint8_t unused[2];
+    std::uint8_t unused[3];
   };
   struct State {
     std::uint32_t host[most_nodes];
@@ -140,7 +157,7 @@ class Core_Search {
   Late serve(State& state, int asker, int peer, const Open& question, Store store);
   void take(State& state, const Late& answer);
   void fail(State& state, int asker, int peer, Question_Kind kind);
-  void turn(State& state, int k, const std::uint8_t* fates, Store store);
+  void turn(State& state, int k, const std::uint8_t* fates, Store store, bool asks_states = true);
   void pass(State& state, int standing);
   void pass_healthily(State& state);
   void look(State& state, int k, const Database_State& database);
@@ -151,21 +168,28 @@ class Core_Search {
   void intrude(State& state, int voter, int request);
   // In prove/core/story.cpp.
   static bool has_server(const State& state, int k);
+  static bool reaches(const State& state, int a, int b);
   Database_State database_in_story(const State& state, int k) const;
   std::vector<Action> story_steps(const State& state) const;
   void boot(State& state, int k);
-  void take_turns(State& state);
+  void take_turns(State& state, bool asks_states);
   void pass_in_story(State& state);
-  void fail_over_in_story(State& state);
+  void open_story(State& state);
   int most_lost_units() const;
   void continue_story(State& state, const Action& action);
   void check_history(const State& state, int k);
-  bool reaches(const State& state, int a, int b) const;
-  void check_precedence(State& state, int k, bool was_primary);
-  void count_wait(State& state);
-  int units_until_void() const;
   void check_records(const State& state);
   bool story_ends_well(const State& from, bool without_n1);
+  // In prove/core/claims.cpp.
+  void expect_after_boot(State& state, int k, bool has_lease) const;
+  static void expect_after_override(State& state, int k);
+  bool sees_primary(const State& state, int k) const;
+  Reported_Claim claim_of_n2(const State& state) const;
+  void expect_of_n1(State& state) const;
+  std::string find_broken_precedence(const State& state, int k, bool was_primary) const;
+  void check_precedence(State& state, int k, bool was_primary, bool has_reports);
+  void count_wait(State& state) const;
+  int units_until_void() const;
 
   void rename_tokens(State& state);
   void check(const State& state, int k, bool was_primary);

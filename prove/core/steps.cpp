@@ -227,7 +227,8 @@ void Core_Search::deliver(State& state, int k, const Open& question, Fate fate) 
 
 // ---- what happens -------------------------------------------------------------------------------
 
-void Core_Search::turn(State& state, int k, const std::uint8_t* fates, Store store) {
+void Core_Search::turn(State& state, int k, const std::uint8_t* fates, Store store,
+                       bool asks_states) {
   Operation operation;
   operation.kind = Operation::begins;
   operation.store = store;
@@ -235,7 +236,7 @@ void Core_Search::turn(State& state, int k, const std::uint8_t* fates, Store sto
     deliver(state, k, question, static_cast<Fate>(fates[question.to]));
   }
   operation.kind = Operation::asks;
-  for (const Open& question : ask(state, k, operation)) {
+  for (const Open& question : asks_states ? ask(state, k, operation) : std::vector<Open>()) {
     deliver(state, k, question, static_cast<Fate>(fates[question.to]));
   }
   operation.kind = Operation::decides;

@@ -5,8 +5,8 @@
 //
 // Each step of time in which a node is Primary has commits.
 //
-// With two sites, or with a voter that forgets, the rules of node/rules/precedence.hpp are checked.
-// They promise something only as far as the nodes reach each other.
+// With two sites, or with a voter that forgets, claims.cpp checks the rules of
+// node/rules/precedence.hpp instead.
 
 #include <algorithm>
 #include <utility>
@@ -24,22 +24,31 @@ enum Story_Event : std::uint8_t {
   is_requested,
   is_promoted,
   n3_follows,
-  server_starts,
+  server_starts,  // of node `a`
   network_heals,
-  boots,  // node `a`
+  boots,  // node `a`, or only its daemon
   // The faults:
-  server_stops,
+  server_stops,    // of node `a`
   network_splits,  // `a`: a Partition
   loses_power,     // node `a`
-  daemon_stops,
+  daemon_stops,    // of node `a`
+  overrides,       // on node `a`
+  rejoins,
+  reports_are_late,
 };
 
-constexpr int n1 = 0, n2 = 1, n3 = 2;
+bool has(int nodes, int k) {
+  return nodes >> k & 1;
+}
+
+void set(std::uint8_t& nodes, int k, bool is_in) {
+  nodes = static_cast<std::uint8_t>(is_in ? nodes | 1U << k : nodes & ~(1U << k));
+}
 
 bool is_split(int partition, int a, int b) {
-  const auto has = [&](int k) { return a != b && (a == k || b == k); };
-  return (partition == n1_from_n2 && has(n1) && has(n2)) || (partition == n1_from_all && has(n1)) ||
-         (partition == n2_from_all && has(n2));
+  const auto is_end = [&](int k) { return a != b && (a == k || b == k); };
+  return (partition == n1_from_n2 && is_end(n1) && is_end(n2)) ||
+         (partition == n1_from_all && is_end(n1)) || (partition == n2_from_all && is_end(n2));
 }
 
 // The nodes that the host knows to have had a regular role at most that long ago. Bit 0 is n1.
@@ -55,8 +64,13 @@ std::uint8_t seen_in_regular_role(const Host& host, Time age) {
 }  // namespace
 
 bool Core_Search::has_server(const State& state, int k) {
-  if (k == n1 && state.story.server_stopped) return false;
-  return !(state.gone >> k & 1) || (k == n2 && state.story.only_daemon_stopped);
+  const bool has_power = !has(state.gone, k) || has(state.story.stopped_daemons, k);
+  return has_power && !has(state.story.stopped_servers, k);
+}
+
+// Whether the daemons do.
+bool Core_Search::reaches(const State& state, int a, int b) {
+  return !has(state.gone, a) && !has(state.gone, b) && !is_split(state.story.partition, a, b);
 }
 
 Database_State Core_Search::database_in_story(const State& state, int k) const {
@@ -90,35 +104,41 @@ std::vector<Core_Search::Action> Core_Search::story_steps(const State& state) co
   step(true, time_passes);
   step(story.stage == standby && has_server(state, n2), is_requested);
   step(story.stage == requested && has_server(state, n2), is_promoted);
-  step(story.stage == promoted_n2 && !story.n3_follows && has_server(state, n2) &&
-           has_server(state, n3) && !is_split(story.partition, n2, n3),
+  step(scope_.n3_may_follow && story.stage == promoted_n2 && !story.n3_follows &&
+           has_server(state, n2) && has_server(state, n3) && !is_split(story.partition, n2, n3),
        n3_follows);
-  step(story.server_stopped, server_starts);
   step(story.partition != whole, network_heals);
-  for (const int k : {n1, n2, n3}) step(state.gone >> k & 1, boots, k);
-  const int faults = state.changes ? scope_.faults : 0;
-  step(faults & stops_of_the_server && !story.server_stopped, server_stops);
+  const Story_Faults faults = state.changes ? scope_.faults : Story_Faults();
   for (const int partition : {n1_from_n2, n1_from_all, n2_from_all}) {
-    step(faults & partitions && story.partition == whole, network_splits, partition);
+    step(faults.partitions && story.partition == whole, network_splits, partition);
   }
   for (const int k : {n1, n2, n3}) {
-    const int kind = k == n3 ? power_cuts_of_the_voter : power_cuts_of_database_nodes;
-    step(faults & kind && !(state.gone >> k & 1), loses_power, k);
+    const bool runs = !has(state.gone, k);
+    step(has(story.stopped_servers, k), server_starts, k);
+    step(!runs, boots, k);
+    step(has(faults.server_stops, k) && has_server(state, k), server_stops, k);
+    step(has(faults.power_cuts, k) && runs, loses_power, k);
+    step(has(faults.daemon_stops, k) && runs, daemon_stops, k);
+    step(has(faults.overrides, k) && runs, overrides, k);
   }
-  step(faults & stops_of_the_daemon && !(state.gone >> n2 & 1), daemon_stops);
+  step(faults.rejoins && story.stage == promoted_n2, rejoins);
+  step(faults.stale_reports, reports_are_late);
   return steps;
 }
 
 void Core_Search::boot(State& state, int k) {
-  state.gone &= static_cast<std::uint8_t>(~(1U << k));
-  if (k == n2) state.story.only_daemon_stopped = false;
-  // Only the result of the wait is stored, so a new daemon begins to count afresh.
-  if (k == n2 && state.story.n2_waited < units_until_void()) state.story.n2_waited = 0;
+  const bool had_power = has(state.story.stopped_daemons, k);
+  set(state.gone, k, false);
+  set(state.story.stopped_daemons, k, false);
   look(state, k, database_in_story(state, k));
-  apply(state, k, {.kind = Operation::restarts}, nullptr, 0, nullptr);
+  apply(state, k, {.kind = had_power ? Operation::restarts : Operation::reboots}, nullptr, 0,
+        nullptr);
+  const Host& host = known(state, k).host;
+  if (scope_.checks_precedence() && k != n3)
+    expect_after_boot(state, k, host.core.promise.bound_to(host.now) == n(k));
 }
 
-void Core_Search::take_turns(State& state) {
+void Core_Search::take_turns(State& state, bool asks_states) {
   Story& story = state.story;
   const bool n1_was_primary = primary(state, n1);
   // Until its first turn, a daemon that has just started says Down, which tells nothing.
@@ -141,8 +161,8 @@ void Core_Search::take_turns(State& state) {
     }
     if (state.gone >> k & 1) continue;
     const bool was_primary = primary(state, k);
-    turn(state, k, fates, Store::works);
-    if (scope_.checks_precedence()) check_precedence(state, k, was_primary);
+    turn(state, k, fates, Store::works, asks_states);
+    if (scope_.checks_precedence() && k != n3) check_precedence(state, k, was_primary, asks_states);
     rename_tokens(state);
   }
   check_records(state);
@@ -154,7 +174,7 @@ void Core_Search::take_turns(State& state) {
 
 void Core_Search::pass_in_story(State& state) {
   Story& story = state.story;
-  take_turns(state);
+  take_turns(state, true);
   for (const int k : {n1, n2}) {
     if (!primary(state, k) || state.gone >> k & 1) continue;
     if (k == n1 && story.stage == standby) {
@@ -165,15 +185,30 @@ void Core_Search::pass_in_story(State& state) {
     }
   }
   if (scope_.two_sites) count_wait(state);
+  for (Expected_Claim& expected : story.expected) expected.continues = false;
   pass(state, -1);
 }
 
-void Core_Search::fail_over_in_story(State& state) {
-  state.gone |= 1U << n1;
-  state.story.stage = promoted_n2;
-  state.story.n3_follows = !scope_.two_sites;
-  state.story.forgot = true;
-  for (int unit = 0; unit <= longest_units_ + 1; ++unit) pass_in_story(state);
+void Core_Search::open_story(State& state) {
+  Story& story = state.story;
+  const auto outlast_leases = [&] {
+    for (int unit = 0; unit <= longest_units_ + 1; ++unit) pass_in_story(state);
+  };
+  if (scope_.opening == Opening::healthy) return;
+  story.stage = promoted_n2;
+  if (scope_.opening == Opening::drill) {
+    story.partition = n2_from_all;
+    outlast_leases();
+    story.partition = whole;
+    return pass_in_story(state);
+  }
+  set(state.gone, n1, true);
+  story.n3_follows = !scope_.two_sites;
+  story.forgot = true;
+  outlast_leases();
+  if (scope_.opening == Opening::failed_over) return;
+  boot(state, n1);
+  outlast_leases();
 }
 
 int Core_Search::most_lost_units() const {
@@ -207,8 +242,8 @@ void Core_Search::continue_story(State& state, const Action& action) {
       return;
     case server_starts:
     case server_stops:
-      story.server_stopped = action.b == server_stops;
-      return say(story.server_stopped ? "n1's server stops" : "n1's server starts");
+      set(story.stopped_servers, k, action.b == server_stops);
+      return say(n(k) + (action.b == server_stops ? "'s server stops" : "'s server starts"));
     case network_heals:
     case network_splits:
       story.regular_standbys = 0;
@@ -226,15 +261,28 @@ void Core_Search::continue_story(State& state, const Action& action) {
       return boot(state, k);
     case loses_power:
       say(n(k) + " loses power");
-      state.gone |= static_cast<std::uint8_t>(1U << k);
+      set(state.gone, k, true);
       story.forgot = true;
       if (k == n3 && scope_.restored) story.n3_follows = false;
       return;
     case daemon_stops:
-      say("primgr on n2 is stopped");
-      state.gone |= 1U << n2;
-      story.only_daemon_stopped = story.forgot = true;
+      say("primgr on " + n(k) + " is stopped");
+      set(state.gone, k, true);
+      set(story.stopped_daemons, k, true);
+      story.forgot = true;
       return;
+    case overrides:
+      say("the operator runs --forget-timeline on " + n(k));
+      apply(state, k, {.kind = Operation::forgets}, nullptr, 0, nullptr);
+      return expect_after_override(state, k);
+    case rejoins:
+      say("n2's server is rewound, and is a standby of n1 from now on");
+      story.stage = standby;
+      story.n3_follows = false;
+      return;
+    case reports_are_late:
+      say("the nodes take their turns before new reports of states arrive");
+      return take_turns(state, false);
   }
 }
 
@@ -249,46 +297,6 @@ void Core_Search::check_history(const State& state, int k) {
         "n2 is Primary, and lacks what n1 acknowledged after it had returned within reach of "
         "the promotion";
   }
-}
-
-bool Core_Search::reaches(const State& state, int a, int b) const {
-  return !(state.gone >> a & 1) && !(state.gone >> b & 1) && !is_split(state.story.partition, a, b);
-}
-
-// With one step for the report to arrive.
-int Core_Search::units_until_void() const {
-  return static_cast<int>(time_until_void({scope_.vote_lease, scope_.check_delay}) / scope_.unit) +
-         1;
-}
-
-void Core_Search::count_wait(State& state) {
-  Story& story = state.story;
-  if (story.n2_waited >= units_until_void()) return;
-  const bool sees_n1 = story.stage == promoted_n2 && !story.n2_served && primary(state, n1) &&
-                       reaches(state, n1, n2);
-  story.n2_waited = sees_n1 ? static_cast<std::uint8_t>(story.n2_waited + 1) : std::uint8_t{};
-}
-
-// After a turn of node k. `was_primary`: before it.
-void Core_Search::check_precedence(State& state, int k, bool was_primary) {
-  Story& story = state.story;
-  const bool becomes_primary = !was_primary && primary(state, k);
-  if (k == n1 && !was_primary && has_server(state, n1) && reaches(state, n1, n2)) {
-    const bool is_overtaken = known(state, n1).host.core.is_overtaken(n2 + 1);
-    story.n1_has_seen = story.n1_has_seen || (story.n2_served && !is_overtaken);
-  }
-  if (k == n1 && becomes_primary && story.n1_has_seen)
-    result =
-        "n1 becomes Primary, although it has seen that n2 has been Primary on a newer timeline";
-  if (k != n2 || !becomes_primary || std::exchange(story.n2_served, true)) return;
-  const Host& witness = known(state, n3).host;
-  const bool is_told = reaches(state, n2, n3) && reaches(state, n3, n1) &&
-                       witness.core.promise.bound_to(witness.now) == n(n1) &&
-                       witness.core.members[n1 + 1].state() == primgr::State::primary;
-  if (scope_.two_sites && primary(state, n1) && (reaches(state, n2, n1) || is_told))
-    result = "n2 becomes Primary, although it can see that n1 is";
-  if (story.n2_waited >= units_until_void())
-    result = "n2 becomes Primary, although n1 has outlasted its promotion";
 }
 
 // A partition that leaves a quorum on the other side is an ordinary failover. A voter that recorded
@@ -310,10 +318,12 @@ bool Core_Search::story_ends_well(const State& from, bool without_n1) {
   State state = from;
   Story& story = state.story;
   if (without_n1 && (story.lacks[n2] || (story.lagged && story.forgot))) return true;
+  // Only the operator may give up the timeline of a node that has been rewound.
+  if (!without_n1 && story.stage == standby && story.n1_has_seen) return true;
   say(without_n1 ? "all faults end, but n1's server stops, and n2 is promoted" : "all faults end");
   story.partition = whole;
   story.regular_standbys = 0;
-  story.server_stopped = without_n1;
+  story.stopped_servers = without_n1 ? 1U << n1 : 0;
   if (without_n1) story.returned_knowing = false;
   if (story.stage != standby || without_n1) story.stage = promoted_n2, story.n3_follows = true;
   for (const int k : {n1, n2, n3}) {

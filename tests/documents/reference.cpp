@@ -427,7 +427,7 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
   reference.check("/state", Json::parse(get_reported_state(refuses.node, {{"node", "n2"}}).body),
                   true);
   State_Report claims;
-  claims.claim = {.served = 1, .contends = true, .holder = 1, .is_void = true};
+  claims.claim = {.served_timeline = 1, .contends = true, .holder_node = 1, .is_void = true};
   reference.check("/state", Json::parse(state_answer(claims).body), true);
   Voter_Lists unreadable;
   unreadable.unreadable = "damaged";

@@ -542,7 +542,12 @@ TEST_CASE(
   CHECK(returns.changes.empty());
   CHECK(pass(returns, primary, 200ms) == State::primary);
 
-  World restarted(World::named("n1"), {[] { return Grant{"n1", 1002s}; }, nullptr});
+  World restarted(World::named("n1"),
+                  {[] {
+                     return Grant{"n1", 1002s};
+                   },
+                   nullptr},
+                  {}, returns.stored);
   silent_n3(restarted, "n1");
   CHECK(pass(restarted, primary, 100ms) == State::primary);
 

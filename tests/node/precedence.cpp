@@ -209,7 +209,7 @@ TEST_CASE("the old primary of a lost site yields to the newer timeline, also whe
   CHECK(nodes.report(1).yields_to.empty());
 }
 
-TEST_CASE("an old primary waits for the crash recovery of the newer one, and stores nothing yet") {
+TEST_CASE("an old primary waits for the crash recovery of the newer one, until that is a standby") {
   Site_Cluster nodes;
   lose_east(nodes);
   nodes.power_off(2);
@@ -222,6 +222,151 @@ TEST_CASE("an old primary waits for the crash recovery of the newer one, and sto
   nodes.databases[2] = {};
   nodes.pass(2s);
   CHECK(nodes.is_primary(1));
+}
+
+TEST_CASE("an old primary waits while the server of the newer one is down") {
+  Site_Cluster nodes;
+  lose_east(nodes);
+  nodes.databases[2].down = Cause::stopped;
+  for (const int id : {1, 3}) nodes.boot(id);
+  nodes.pass(10s);
+  SUBCASE("its daemon runs throughout") {}
+  SUBCASE("its host reboots, and so does the old primary's daemon") {
+    nodes.power_off(2);
+    nodes.pass(10s);
+    nodes.restart_daemon(1);
+    nodes.pass(10s);
+    nodes.boot(2);
+  }
+  SUBCASE("--forget-timeline has run on the old primary while the newer one was running") {
+    nodes.databases[2].down = Cause::none;
+    nodes.databases[1].down = Cause::stopped;
+    nodes.pass(5s);
+    nodes.forget_timeline(1);
+    nodes.pass(2s);
+    nodes.databases[2].down = Cause::stopped;
+    nodes.pass(2s);
+    nodes.databases[1].down = Cause::none;
+  }
+  nodes.pass(10s);
+  CHECK(nodes.served[1] == 0s);
+  CHECK(nodes.cause(1) == Cause::superseded);
+  CHECK(nodes.report(1).decision.reason.contains("may have commits"));
+  nodes.databases[2].down = Cause::none;
+  nodes.pass(2s);
+  CHECK(nodes.is_primary(2));
+}
+
+TEST_CASE("a primary that was given up does not resume beside its successor") {
+  Site_Cluster nodes;
+  lose_east(nodes);
+  for (const int id : {1, 3}) nodes.boot(id);
+  nodes.pass(10s);
+  const auto prefer_n1 = [&] {
+    nodes.pass(2s);
+    nodes.forget_timeline(1);
+    nodes.pass(3s);
+    REQUIRE(nodes.is_primary(1));
+    nodes.served.clear();
+  };
+  SUBCASE("its server was stopped") {
+    nodes.databases[2].down = Cause::stopped;
+    prefer_n1();
+  }
+  SUBCASE("its host was powered off, and its server is up before its daemon") {
+    nodes.power_off(2);
+    prefer_n1();
+    nodes.boot(2);
+  }
+  SUBCASE("it reaches only the witness") {
+    nodes.databases[2].down = Cause::stopped;
+    nodes.cut = {{1, 2}};
+    prefer_n1();
+  }
+  nodes.databases[2].down = Cause::none;
+  nodes.pass(20s);
+  CHECK(nodes.served[2] == 0s);
+  CHECK(nodes.cause(2) == Cause::void_promotion);
+  CHECK(nodes.is_primary(1));
+}
+
+TEST_CASE("--forget-timeline outlasts a restart of the daemon, until the node is Primary") {
+  Site_Cluster nodes;
+  lose_east(nodes);
+  nodes.databases[2].down = Cause::stopped;
+  nodes.boot(1);
+  nodes.pass(5s);
+  nodes.forget_timeline(1);
+  nodes.pass(1s);
+  nodes.restart_daemon(1);
+  nodes.boot(3);
+  nodes.pass(8s);
+  CHECK(nodes.is_primary(1));
+  CHECK_FALSE(nodes[1].stored.voted.standing.is_preferred);
+}
+
+TEST_CASE("a daemon that starts without its server finds its successor at the stored addresses") {
+  Site_Cluster nodes;
+  drill_in_west(nodes);
+  nodes.power_off(2);
+  nodes.databases[2].down = Cause::starting;
+  nodes.boot(2);
+  nodes.pass(3s);
+  restart_server(nodes, 1);
+  CHECK(nodes.is_primary(1));
+}
+
+TEST_CASE("the newer of two primaries keeps its claim if both servers stop together") {
+  Site_Cluster nodes;
+  drill_in_west(nodes);
+  for (const int id : {1, 2}) nodes.databases[id].down = Cause::stopped;
+  nodes.pass(5s);
+  nodes.databases[1].down = Cause::none;
+  nodes.pass(5s);
+  CHECK(nodes.cause(1) == Cause::superseded);
+}
+
+TEST_CASE("a restart of the daemon continues only a quorum that the node had") {
+  Site_Cluster nodes;
+  nodes.cut = {{1, 2}, {1, 3}};
+  nodes.pass(6s);
+  nodes.promote(2);
+  nodes.pass(2s);
+  REQUIRE(nodes.is_primary(2));
+  nodes.served.clear();
+  nodes.stop_daemon(1);
+  nodes.cut.clear();
+  nodes.start_daemon(1);
+  nodes.pass(5s);
+  CHECK(nodes.served[1] == 0s);
+  CHECK(nodes.cause(1) == Cause::superseded);
+}
+
+TEST_CASE("the standing that version 3.0 has stored opens, and its Primary keeps the quorum") {
+  const auto read = [](const Json& standing) {
+    Json file = Json::parse(print_held({}));
+    file["voted"]["standing"] = standing;
+    std::string why;
+    const auto lists = parse_held(dump(file), false, why);
+    REQUIRE(lists);
+    return lists->voted.standing;
+  };
+  CHECK(read({{"served", 1}, {"newer", 0}, {"voided", 0}, {"yieldsTo", 0}}) ==
+        Standing{.served_timeline = 1, .has_quorum = true});
+  CHECK(
+      read({{"served", 1}, {"newer", 2}, {"voided", 3}, {"yieldsTo", 4}}) ==
+      Standing{.served_timeline = 1, .newer_timeline = 2, .void_timeline = 3, .yields_to_node = 4});
+
+  for (const Standing& standing :
+       {Standing{.served_timeline = 1}, Standing{.awaited_timeline = 2, .is_preferred = true}}) {
+    Voter_Lists lists;
+    lists.voted.standing = standing;
+    const Json written = Json::parse(print_held(lists))["voted"]["standing"];
+    CHECK(read(written) == standing);
+    // Version 3.0 requires these keys, and ignores all others.
+    for (const char* key : {"served", "newer", "voided", "yieldsTo"})
+      CHECK(written.at(key).is_number_unsigned());
+  }
 }
 
 TEST_CASE("--forget-timeline overrides only a node that is stopped, however recently") {
@@ -361,6 +506,11 @@ TEST_CASE("a drill in another site does not touch the primary, and leaves nothin
   SUBCASE("its server is stopped") {
     nodes.databases[2].down = Cause::stopped;
   }
+  SUBCASE("it is being restored as a standby") {
+    nodes.databases[2].down = Cause::stopped;
+    nodes.pass(2s);
+    nodes.databases[2].down = Cause::starting;
+  }
   SUBCASE("it has rejoined") {
     nodes.databases[2] = {};
   }
@@ -454,6 +604,20 @@ TEST_CASE("--once without a daemon does not say Primary beside the primary") {
   CHECK(nodes.once(2) == State::unknown);
   CHECK(nodes.once(1) == State::primary);
   CHECK(get_reported_primary(nodes[3].node, {}).body == R"({"Primary":"n2"})");
+}
+
+TEST_CASE("a candidate says why the vote of a voter without a stored membership is not enough") {
+  Site_Cluster nodes(default_timing, "east");
+  for (const int id : {1, 3}) nodes.power_off(id);
+  nodes.stored.erase(3);
+  nodes.promote(2);
+  nodes.databases[3].names = 2;
+  nodes.boot(3);
+  nodes.pass(10s);
+  REQUIRE_FALSE(nodes.is_primary(2));
+  const std::string decision = describe_decision(nodes.report(2));
+  CHECK(decision.contains("2 of 3 votes, 3 needed"));
+  CHECK(decision.contains("n3 votes for n2 (it has lost its stored membership"));
 }
 
 TEST_CASE("a voter that has just booted says that it waits for earlier leases") {

@@ -242,6 +242,21 @@ TEST_CASE("with all rules, the search over step() finds no violation") {
   }
 }
 
+TEST_CASE("each rule of precedence is needed, and with all of them the search finds no violation") {
+  bool exhausted = false;
+  for (const char* name :
+       {"claims-return", "claims-override", "claims-daemon", "claims-drill", "claims-servers"}) {
+    CAPTURE(std::string(name));
+    CHECK(search(scope_named(name), Left_Out::nothing, exhausted).empty());
+    CHECK(exhausted);
+  }
+  for (const Core_Rule& rule : core_rules()) {
+    if (!scope_named(rule.scope).checks_precedence()) continue;
+    CAPTURE(std::string(rule.name));
+    CHECK(search(scope_named(rule.scope), rule.left_out, exhausted) != "");
+  }
+}
+
 // This takes minutes, so `make prove` runs it.
 TEST_CASE("each rule is needed: without it the search over step() finds a violation" *
           doctest::skip(std::getenv("PROVE_RULES") == nullptr)) {

@@ -229,10 +229,12 @@ TEST_CASE("a voter that has voted for a Primary votes for none on an older timel
 
 TEST_CASE("a node that was Primary itself is none on an older timeline") {
   Pair nodes;
-  CHECK(nodes.stored("n1").voted == Primary_Timeline{7, 1, 1, 0, {}, {.served = 1}});
+  CHECK(nodes.stored("n1").voted ==
+        Primary_Timeline{7, 1, 1, 0, {}, {.served_timeline = 1, .has_quorum = true}});
   nodes.servers["n1"].timeline = 4;
   nodes.turn(4);
-  CHECK(nodes.stored("n1").voted == Primary_Timeline{7, 4, 1, 0, {}, {.served = 4}});
+  CHECK(nodes.stored("n1").voted ==
+        Primary_Timeline{7, 4, 1, 0, {}, {.served_timeline = 4, .has_quorum = true}});
   nodes.servers["n1"].timeline = 3;  // it is rebuilt from a backup
   nodes.turn(20);
   CHECK(nodes.state("n1") == State::unknown);

@@ -170,8 +170,8 @@ TEST_CASE("no node becomes Primary beside a better one that it can see in anothe
     const bool held = simulation.run_failover();
     INFO("replay with SIM_SEED=" << seed << ": " << simulation.what());
     REQUIRE(held);
-    superseded += simulation.standing(0).newer != 0;
-    voided += simulation.standing(1).voided != 0;
+    superseded += simulation.standing(0).newer_timeline != 0;
+    voided += simulation.standing(1).void_timeline != 0;
   }
   MESSAGE(seeds, " failovers: ", superseded, " old primaries yielded, ", voided, " were void");
   if (seeds > 20) CHECK((superseded > 0 && voided > 0));
