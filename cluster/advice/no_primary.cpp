@@ -7,6 +7,7 @@
 #include "cluster/advice/situations.hpp"
 #include "cluster/advice/succession.hpp"
 #include "cluster/advice/waits.hpp"
+#include "cluster/advice/yielding.hpp"
 #include "cluster/failover/failover_loss.hpp"
 #include "cluster/failover/following.hpp"
 #include "cluster/reports/leases.hpp"
@@ -327,6 +328,10 @@ Advices promotion_is_pending(const Cluster_View& view) {
 
 Advices failover_under_way(const Cluster_View& view) {
   if (view.primary) return {};
+  for (const Node_Status* writer : view.writers) {
+    if (view.starting && is_yielding(*writer) && view.starting == view.find(writer->yields_to))
+      return resolve_yielding(view, *writer);
+  }
   if (view.starting && (!view.last || view.starting == view.last)) {
     Advices wait = {wait_for_recovery(
         {Repair::wait, *view.starting, "Wait: PostgreSQL on {node} is starting."})};

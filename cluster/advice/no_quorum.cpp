@@ -228,8 +228,12 @@ Advices keep_or_replace(const Cluster_View& view, const Node_Status& writer) {
     return resolve_yielding(view, writer);
   const Node_Status* later = view.former_primary;
   if (later && later != &writer && writer.reigned()) {
-    return {stop_in_favour_of(writer, *later,
-                              "Stop {node}, an old primary: {other} was the primary after it.")};
+    Advice stop =
+        stop_in_favour_of(writer, *later,
+                          "Stop {node}, an old primary: {other} was the primary after it, "
+                          "and may have commits that {node} lacks.");
+    if (later->server == Server::stopped) stop.remark = stop.fill("Then {other} can be started.");
+    return {stop};
   }
   for (const Node_Status* standby : view.standbys) {
     const bool is_newer = timeline_of(writer) != 0 && timeline_of(*standby) > timeline_of(writer);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <tuple>
+#include <utility>
 
 #include "cluster/advice/situations.hpp"
 #include "cluster/advice/succession.hpp"
@@ -49,6 +50,31 @@ const Node_Status* writer_to_keep(const Cluster_View& view, const Node_Pointers&
                       ago.has_value(), -ago.value_or(0), timeline_of(*node),
                       node->position.value_or(0));
   });
+}
+
+// The only one of these primaries that a load balancer has sent writes to since they have all been
+// Primary. Null: there is none, there are several, or it is not known.
+const Node_Status* find_primary_in_use(const Node_Pointers& primaries) {
+  const Time side_by_side =
+      std::ranges::min(primaries, {}, &Node_Status::time_in_state)->time_in_state;
+  const Node_Status* found = nullptr;
+  for (const Node_Status* node : primaries) {
+    if (!node->without_writes) return nullptr;
+    if (*node->without_writes < side_by_side && std::exchange(found, node)) return nullptr;
+  }
+  return found;
+}
+
+const Node_Status& primary_to_keep(const Cluster_View& view) {
+  const Node_Pointers& primaries = view.primaries;
+  const auto declared_other_lost = std::ranges::find_if(primaries, [&](const Node_Status* node) {
+    return std::ranges::any_of(primaries, [&](const Node_Status* other) {
+      return std::ranges::contains(node->lost, other->row.name);
+    });
+  });
+  if (declared_other_lost != primaries.end()) return **declared_other_lost;
+  const Node_Status* in_use = find_primary_in_use(primaries);
+  return *(in_use ? in_use : writer_to_keep(view, primaries));
 }
 
 // Whether repmgr.nodes on `observer` has the node as a failed primary.
@@ -169,16 +195,15 @@ Advices two_primaries(const Cluster_View& view) {
              "Two nodes accept writes (split brain), and {node} does not answer here. Run primgr "
              "--status on a host that reaches both."}};
   }
-  const auto declared_other_lost = std::ranges::find_if(primaries, [&](const Node_Status* node) {
-    return std::ranges::any_of(primaries, [&](const Node_Status* other) {
-      return std::ranges::contains(node->lost, other->row.name);
-    });
-  });
-  const Node_Status* keep = declared_other_lost == primaries.end() ? writer_to_keep(view, primaries)
-                                                                   : *declared_other_lost;
-  return {stop_in_favour_of(*primaries[primaries[0] == keep ? 1 : 0], *keep,
-                            "Two nodes accept writes (split brain). Stop {node}; {other} remains "
-                            "the primary.")};
+  const Node_Status& keep = primary_to_keep(view);
+  const Node_Status& other = *primaries[primaries[0] == &keep ? 1 : 0];
+  const char* why =
+      &keep == find_primary_in_use(primaries)
+          ? "Two nodes accept writes (split brain). Stop {node}; {other} remains the primary, "
+            "because only {other} has been getting writes from a load balancer."
+          : "Two nodes accept writes (split brain). Stop {node}; {other} remains the primary.";
+  return or_else({stop_in_favour_of(other, keep, why)}, "To keep {other} instead",
+                 {stop_in_favour_of(keep, other, "Stop {node}.")});
 }
 
 Advices primary_lost_wal(const Cluster_View& view) {

@@ -18,6 +18,19 @@ Advice let_it_lead(const Node_Status& writer) {
       .with_warning("The commits that {value} has acknowledged and {node} lacks are lost.");
 }
 
+// `other` has stopped. No repair starts it beside a server that accepts writes.
+Advice bring_back(const Node_Status& other, const Node_Status& writer) {
+  if (!other.answered) return start_host_of_better_primary(other, writer);
+  if (is_safe_to_start(other)) {
+    return {Repair::start, other, writer,
+            "Start the standby {node}: it has been the primary, and may have commits that {other} "
+            "lacks."};
+  }
+  return {Repair::by_hand, other, writer,
+          "Stop PostgreSQL on {other}, and then start it on {node}, which has been the primary, "
+          "and may have commits that {other} lacks."};
+}
+
 Advice await_other_site(const Cluster_View& view, const Node_Status& writer) {
   const Time limit = time_until_void({.vote_lease = wait_for_leases(view.all, writer)});
   return wait_until(
@@ -45,7 +58,7 @@ bool yields_to_earlier_primary(const Cluster_View& view, const Node_Status& writ
 Advice start_host_of_better_primary(const Node_Status& better, const Node_Status& writer) {
   return {Repair::by_hand, better, writer,
           "Start the host of {node}, or repair the network to it: it has been the primary, and "
-          "has commits that {other} lacks."};
+          "may have commits that {other} lacks."};
 }
 
 Advices resolve_yielding(const Cluster_View& view, const Node_Status& writer) {
@@ -54,21 +67,12 @@ Advices resolve_yielding(const Cluster_View& view, const Node_Status& writer) {
   const Node_Status* other = view.find(writer.yields_to);
   if (other && other->server == Server::starting) {
     return {wait_for_recovery({Repair::wait, *other, writer,
-                               "Wait: PostgreSQL on {node} is starting, and has commits that "
+                               "Wait: PostgreSQL on {node} is starting, and may have commits that "
                                "{other} lacks."})};
   }
-  if (!other || other->is_up() || yields_to_earlier_primary(view, writer))
-    return {let_it_lead(writer)};
-  if (!other->answered) return {start_host_of_better_primary(*other, writer)};
-  if (is_safe_to_start(*other)) {
-    return {{Repair::start, *other, writer,
-             "Start the standby {node}: it has been the primary, and may have commits that {other} "
-             "lacks."}};
-  }
-  return {
-      {Repair::by_hand, *other, writer,
-       "Stop PostgreSQL on {other}, and then start it on {node}, which has been the primary, and "
-       "has commits that {other} lacks."}};
+  if (!other || other->is_up()) return {let_it_lead(writer)};
+  if (!yields_to_earlier_primary(view, writer)) return {bring_back(*other, writer)};
+  return or_else({let_it_lead(writer)}, "To keep {node} instead", {bring_back(*other, writer)});
 }
 
 Advices with_override(const Cluster_View& view, Advices steps) {

@@ -280,6 +280,7 @@ void fields(Fields& f, Node_Status& status) {
   f.known("standbys", replication.known, replication.standbys);
   f("loadBalancers", status.balancers)("uncheckedSeconds", status.unchecked);
   f.positive("httpPort", status.http_port);
+  f("writesRoutedSeconds", status.without_writes);
   f("writeSectionSeconds", status.writes_reported)("cacheAgeSeconds", status.cache_age);
   f("nodesAgeSeconds", status.nodes_age).reason("nodesProblem", "nodesCause", status.nodes_problem);
   f("primaryRows", status.primary_rows).object("connections", [&](Fields& c) {

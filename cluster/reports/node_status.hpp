@@ -114,6 +114,8 @@ struct Node_Status : Report {
   // Since a load balancer last reported a section for writes. None: not within the last hour.
   std::optional<Time> writes_reported;
   int http_port = 0;  // at which its daemon listens
+  // Since a load balancer last sent writes to it; `uptime` if none has. None: not known.
+  std::optional<Time> without_writes;
   std::string state_file, state_directory, consensus, version;
   std::size_t most_connections = 0;
   std::string role;       // as which primgr logs in to the server

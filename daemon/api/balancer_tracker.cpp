@@ -21,6 +21,12 @@ bool is_interactive_or_script(std::string_view user_agent) {
                              [&](std::string_view name) { return user_agent.starts_with(name); });
 }
 
+bool routes_writes(const Load_Balancer& balancer) {
+  const std::optional<Server_State>& state = balancer.state;
+  return balancer.for_writes && balancer.status == 200 && state && state->is_used() &&
+         (state->total_weight == state->weight || state->sessions > 0);
+}
+
 }  // namespace
 
 std::optional<Load_Balancer> Load_Balancers::checked(const Request& check, Check_For purpose,
@@ -56,6 +62,7 @@ std::optional<Load_Balancer> Load_Balancers::checked(const Request& check, Check
   const bool has_had_writes = last_write_report_ > now - write_report_memory;
   if (entry.state && entry.for_writes && (has_had_writes || counts(entry, now)))
     last_write_report_ = now;
+  if (routes_writes(entry) && counts(entry, now)) last_routed_write_ = now;
   if (has_dropped) changed.emplace(entry).dropped = {Time::zero()};
   return has_dropped || counts(entry, now) ? changed : std::nullopt;
 }
@@ -180,6 +187,11 @@ std::vector<Load_Balancer> Load_Balancers::list(Time now) const {
 std::optional<Time> Load_Balancers::last_check() const {
   const Mutex_Lock lock(mutex_);
   return last_check_;
+}
+
+std::optional<Time> Load_Balancers::last_routed_write() const {
+  const Mutex_Lock lock(mutex_);
+  return last_routed_write_;
 }
 
 std::optional<Time> Load_Balancers::time_since_write_report(Time now) const {

@@ -70,6 +70,10 @@ class Load_Balancers {
   // does not count, because no check could arrive then.
   void restore_write_report(Time silence, Time now);
 
+  // When a section for writes last had this node as its only server, or had sessions on it. With
+  // two servers that are up, HAProxy refuses new writers. None: never.
+  std::optional<Time> last_routed_write() const;
+
  private:
   // The address; and the names of the balancer and the server, or the request if there are none.
   using Key = std::pair<std::string, std::string>;
@@ -97,6 +101,7 @@ class Load_Balancers {
   std::map<Key, Entry> entries_ GUARDED_BY(mutex_);
   std::optional<Time> last_check_ GUARDED_BY(mutex_);
   std::optional<Time> last_write_report_ GUARDED_BY(mutex_);
+  std::optional<Time> last_routed_write_ GUARDED_BY(mutex_);
 };
 
 }  // namespace primgr

@@ -248,6 +248,8 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   status.uptime = now - process.started;
   status.unchecked =
       std::max<Time>(now - process.balancers.last_check().value_or(process.started), 0s);
+  status.without_writes =
+      std::max<Time>(now - process.balancers.last_routed_write().value_or(process.started), 0s);
   status.writes_reported = process.balancers.time_since_write_report(now);
   status.http_port = config.listen.port;
   if (const auto expiry = process.tls.expiry())

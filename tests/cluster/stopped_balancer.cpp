@@ -33,6 +33,23 @@ TEST_CASE("a section for writes is remembered for an hour, once it has been list
   CHECK_FALSE(after_boot.time_since_write_report(56min).has_value());
 }
 
+TEST_CASE("a node gets writes while it is the only server of its section, or has sessions") {
+  Load_Balancers table;
+  const Params no_parameters;
+  Time now = 5h;
+  const auto routes = [&](const std::string& state, Check_For purpose = Check_For::writes) {
+    const std::string field = state + "; name=write/n1; node=lb1";
+    for (int i = 0; i < 15; ++i)
+      table.checked({"GET", "/", no_parameters, "10.0.0.9", false, field}, purpose, 200, now += 1s);
+    return table.last_routed_write() == now;
+  };
+  CHECK(routes("UP; weight=1/1; scur=0/0"));
+  CHECK(routes("UP; weight=1/2; scur=3/3"));
+  CHECK_FALSE(routes("UP; weight=1/2; scur=0/3"));
+  CHECK_FALSE(routes("DOWN; weight=1/1; scur=0/0"));
+  CHECK_FALSE(routes("UP; weight=1/1; scur=0/0", Check_For::reads));
+}
+
 TEST_CASE("clients cannot write after all sections for writes have stopped") {
   Nodes nodes;
   const auto is_unrouted = [&] {

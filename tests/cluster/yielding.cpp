@@ -2,6 +2,7 @@
 
 #include <doctest/doctest.h>
 
+#include "cluster/guards/guards.hpp"
 #include "cluster/guards/objections.hpp"
 #include "tests/nodes.hpp"
 
@@ -61,6 +62,46 @@ TEST_CASE("an old primary that yields is stopped, unless the operator prefers it
   CHECK(nodes.alternative() == "root@n1 primgr --forget-timeline");
 }
 
+TEST_CASE("a node that waits for a server which may have commits gets both ways out") {
+  Nodes nodes = east_has_returned();
+  stop_west(nodes, 20);
+  SUBCASE("that server is stopped") {}
+  SUBCASE("it is starting") {
+    nodes.at(2)["database"] = "starting";
+  }
+  SUBCASE("it was stopped first") {
+    nodes.at(1)["history"] = Json::array({change_ago("Primary", "Unknown", 10)});
+  }
+  const std::vector<Node_Status> told = nodes.told();
+  const std::vector<Step> steps = make_steps(diagnose(Cluster_View(told)));
+  REQUIRE(steps.size() == 2);
+  const bool forgets_first = steps[0].command == "primgr --forget-timeline";
+  CHECK(steps[forgets_first ? 0 : 1].command == "primgr --forget-timeline");
+  CHECK(steps[forgets_first ? 1 : 0].why.contains("may have commits that n1 lacks"));
+}
+
+TEST_CASE(
+    "either of two primaries may be stopped, and the one that gets the writes is kept first") {
+  Nodes nodes = promotion_in_west();
+  nodes.writes(2, "Primary", 3);
+  nodes.at(2)["stateSeconds"] = 60;
+  const Commands keep_n1{"root@n2 primgr --repair stop", "root@n1 primgr --repair stop"};
+  const Commands keep_n2{keep_n1[1], keep_n1[0]};
+  const auto steps_after_writes = [&](const Json& to_n1, const Json& to_n2) {
+    nodes.at(1)["writesRoutedSeconds"] = to_n1;
+    nodes.at(2)["writesRoutedSeconds"] = to_n2;
+    return nodes.steps();
+  };
+  CHECK(steps_after_writes(10, 9000) == keep_n1);
+  CHECK(steps_after_writes(10, 10) == keep_n2);
+  CHECK(steps_after_writes(70, 9000) == keep_n2);
+  CHECK(steps_after_writes(10, nullptr) == keep_n2);
+
+  const std::vector<Node_Status> told = nodes.told();
+  for (const Node_Status& node : {told[0], told[1]})
+    CHECK(judge_repair(Cluster_View(told), node, Repair::stop, "").approved);
+}
+
 TEST_CASE("a lost primary of another site is named although it is no voter") {
   Nodes nodes = east_has_returned();
   for (Json& document : nodes.documents) document["nodes"][2]["type"] = "witness";
@@ -107,7 +148,7 @@ TEST_CASE("a newer timeline that has been given up is forgotten first") {
     stop_west(nodes, 90);
     nodes.at(1)["history"] = Json::array({change_ago("Primary", "Unknown", 80)});
   }
-  CHECK(nodes.steps() == Commands{"root@n1 primgr --forget-timeline"});
+  CHECK(nodes.steps().front() == "root@n1 primgr --forget-timeline");
 }
 
 TEST_CASE("a promotion beside the primary of another site is undone, unless it is preferred") {

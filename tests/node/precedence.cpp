@@ -228,6 +228,7 @@ TEST_CASE("an old primary waits while the server of the newer one is down") {
   Site_Cluster nodes;
   lose_east(nodes);
   nodes.databases[2].down = Cause::stopped;
+  nodes.pass(1s);
   for (const int id : {1, 3}) nodes.boot(id);
   nodes.pass(10s);
   SUBCASE("its daemon runs throughout") {}
