@@ -144,6 +144,12 @@ Advices find_repairs_for(const Cluster_View& view, const Node_Status& node) {
   if (find_failed_guess(node) != Guess::none) return repairs;
   add(situations::reattach(view, node));
   for (const Situation situation : by_urgency) add(situation(view));
+  // This repair acts on all nodes, so it may run on any. Its condition keeps it from being offered.
+  const auto is_paused = [](const Node_Status& any) { return any.notes.repmgrd_paused == true; };
+  if (node.is_up() && std::ranges::any_of(view.all, is_paused)) {
+    repairs.emplace_back(Repair::unpause_repmgrd, node, "repmgrd is paused.");
+    repairs.back().when = "If the pause is no longer needed";
+  }
   // Only its operator knows whether it is meant to be a node, so --status does not advise this.
   if (std::ranges::contains(find_unregistered_replicas(*view.primary), node.row.name)) {
     repairs.emplace_back(Repair::register_node, node, *view.primary,

@@ -49,6 +49,14 @@ Nodes after_failover() {
 
 TEST_SUITE_BEGIN("repair");
 
+TEST_CASE("a pause of repmgrd can be ended on any node") {
+  Nodes nodes;
+  CHECK(judged(nodes, "n3", Repair::unpause_repmgrd) != "approved");
+  for (const int id : {2, 3}) nodes.at(id)["repmgr"]["paused"] = true;
+  for (const char* host : {"n1", "n2", "n3"})
+    CHECK(judged(nodes, host, Repair::unpause_repmgrd) == "approved");
+}
+
 TEST_CASE("a repair is refused on the wrong host, towards the wrong node, and a second time") {
   Nodes nodes = after_failover();
   REQUIRE(nodes.next() == "root@n1 primgr --repair rejoin n2");
