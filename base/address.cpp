@@ -1,8 +1,12 @@
 #include "base/address.hpp"
 
+#include <netdb.h>
+#include <sys/socket.h>
+
 #include <algorithm>
 
 #include "base/error.hpp"
+#include "base/file.hpp"
 #include "base/text.hpp"
 
 namespace primgr {
@@ -35,6 +39,22 @@ std::string print_address(const Address& address) {
   const bool brackets = address.host.contains(':');
   return (brackets ? "[" + address.host + "]" : address.host) +
          (address.port ? ":" + std::to_string(address.port) : "");
+}
+
+int count_addresses(const std::string& hosts) {
+  int count = 0;
+  for (const std::string& host : split(hosts, ',')) {
+    addrinfo hints{};
+    hints.ai_socktype = SOCK_DGRAM;
+    addrinfo* found = nullptr;
+    if (host.empty() || getaddrinfo(host.c_str(), "9", &hints, &found) != 0) continue;
+    for (const addrinfo* each = found; each; each = each->ai_next) {
+      const Descriptor socket(::socket(each->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+      if (::connect(socket.get(), each->ai_addr, each->ai_addrlen) == 0) ++count;
+    }
+    freeaddrinfo(found);
+  }
+  return std::max(count, 1);
 }
 
 Url parse_url(const std::string& text) {

@@ -20,6 +20,11 @@ int parse_integer(const std::string& text, int low, int high);
 Address parse_address(const std::string& text, bool port_needed);
 std::string print_address(const Address& address);
 
+// How many addresses libpq tries for these hosts, with commas between them, before it gives up. An
+// address to which this host has no route fails at once, and does not count. At least 1. Sends
+// nothing to them, but blocks for as long as the name service takes.
+int count_addresses(const std::string& hosts);
+
 // A daemon's URL, for --status.
 struct Url {
   bool tls = false;

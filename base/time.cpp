@@ -140,6 +140,11 @@ std::string describe_duration(Time duration) {
   return part(duration, *unit) + " " + part(duration % unit->length, unit[-1]);
 }
 
+std::string describe_interval(Time interval) {
+  if (interval >= 1s) return describe_duration(interval);
+  return std::to_string(std::chrono::round<std::chrono::milliseconds>(interval).count()) + " ms";
+}
+
 std::string print_milliseconds(Time time) {
   return std::to_string(time / 1ms);
 }

@@ -56,6 +56,9 @@ std::string print_duration(Time duration);
 // For people to read, in at most two units: "0.4 s", "3 min 12 s", "2 d 5 h".
 std::string describe_duration(Time duration);
 
+// The same, but in milliseconds below a second: "150 ms".
+std::string describe_interval(Time interval);
+
 // In whole milliseconds, without a unit.
 std::string print_milliseconds(Time time);
 

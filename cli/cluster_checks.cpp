@@ -5,11 +5,11 @@
 
 #include "base/text.hpp"
 #include "cli/clock_check.hpp"
-#include "cli/shared_texts.hpp"
 #include "cluster/advice/diagnosis.hpp"
 #include "cluster/advice/doubts.hpp"
 #include "cluster/advice/routing.hpp"
 #include "cluster/advice/settling.hpp"
+#include "cluster/status/shared_texts.hpp"
 
 namespace primgr::checks {
 

@@ -110,6 +110,7 @@ class Setup_Run : Reporter {
     for (const std::string& note : plan_->notes()) print(note);
     if (has_remarks) std::cout << '\n';
     print(last_line());
+    if (is_failover_manual(*plan_)) print(describe_manual_failover());
   }
 
   // The fields are described in doc/automation.md.
@@ -157,7 +158,8 @@ class Setup_Run : Reporter {
 
   void make_plan(const ops::Follow_Ups& pending) {
     if (options_.remove) {
-      if (!installs_) ops::require_database(inputs_.host);
+      // A node that has left the cluster is stopped, and must not be started for this.
+      if (!installs_ && inputs_.host.postgres.pid != 0) ops::require_database(inputs_.host);
       ops::plan_removal(inputs_.host, plan_.emplace(inputs_.host, pending, options_.keep));
       warn_first(describe_traffic_at_stake(inputs_.host));
       return;
@@ -175,6 +177,7 @@ class Setup_Run : Reporter {
     } else {
       note_downtime(timing_->timing, plan);
       ops::add_server_step(inputs_, plan);
+      if (options_.json && is_failover_manual(plan)) plan.note(describe_manual_failover());
     }
     plan_.emplace(std::move(plan));
   }
@@ -202,9 +205,24 @@ class Setup_Run : Reporter {
     times.vote_lease = timing.vote_lease;
     times.check_delay = timing.check_delay;
     times.restarts_after_crash = ops::will_restart_after_crash(plan);
+    times.addresses = inputs_.host.most_addresses();
     for (const std::string& line : split(describe_failover(times, inputs_.is_witness()), '\n')) {
       if (!line.empty()) plan.note(line);
     }
+  }
+
+  bool is_failover_manual(const ops::Plan& plan) const {
+    return !installs_ && !options_.remove && ops::planned_value(plan, "failover") == "manual";
+  }
+
+  std::string describe_manual_failover() const {
+    const ops::Repmgr& repmgr = inputs_.host.repmgr;
+    const auto file = repmgr.conf.files.find("failover");
+    return "The failover is manual, so repmgrd on " + node() +
+           " neither promotes nor follows a new primary. To make it automatic, set failover = "
+           "automatic in " +
+           (file == repmgr.conf.files.end() ? repmgr.conf_path : file->second) +
+           ", restart repmgrd if it runs, and run --setup again.";
   }
 
   std::string last_line() const {

@@ -93,8 +93,16 @@ class Repmgrd_Watch {
     was_cascading_ = state.is_cascading;
     note_environment(host, state);
     if (std::exchange(notice_, state.notice) != state.notice) notice_seen_ = boottime();
-    const Repmgrd_Times times = read_times(host.repmgr.conf.settings);
-    switch (find_assistance(state, times, boottime() - notice_seen_)) {
+    Repmgrd_Times times = read_times(host.repmgr.conf.settings);
+    const Time notice_age = boottime() - notice_seen_;
+    // A notice in the middle of a failover would delay it. The name service is asked only now.
+    if (find_assistance(state, times, notice_age) == Assistance::rerun_election) {
+      for (const ops::Registered_Node& node : ops::read_other_nodes(host, own)) {
+        if (node.id == state.primary_id)
+          times.addresses = host.addresses(host.postgres.owner, conninfo_host(node.conninfo));
+      }
+    }
+    switch (find_assistance(state, times, notice_age)) {
       case Assistance::withdraw_notice:
         if (ops::withdraw_notice(host, own, std::exchange(notice_, std::nullopt).value_or(0)))
           report("Withdrew a notice that an earlier election had left for repmgrd.");

@@ -65,6 +65,11 @@ Time attempt_timeout(const Repmgrd_Times& times) {
                          times.user_timeout);
 }
 
+// A limit applies to each address of the lost host in turn.
+Time for_all_addresses(const Repmgrd_Times& times, Time limit) {
+  return std::clamp(times.addresses, 1, 100) * limit;
+}
+
 // From the failed probe until the election, if each attempt to connect takes `attempt`.
 Time until_election(const Repmgrd_Times& times, Time attempt) {
   const int attempts = attempts_of(times);
@@ -118,9 +123,10 @@ std::optional<Time> Repmgrd_Times::after_lost_host() const {
   if (user_timeout <= 0s) return std::nullopt;
   // A probe by query begins with a cancel request, to which connect_timeout does not apply.
   const Time cancel = checks_by_query ? connecting_time(0s, user_timeout) : 0s;
-  const Time probe = cancel + connecting_time(connect_timeout, user_timeout);
-  return std::max(write_downtime(*this, probe, attempt_timeout(*this)) + disconnecting(*this),
-                  vote_lease);
+  const Time probe =
+      cancel + for_all_addresses(*this, connecting_time(connect_timeout, user_timeout));
+  const Time attempt = for_all_addresses(*this, attempt_timeout(*this));
+  return std::max(write_downtime(*this, probe, attempt) + disconnecting(*this), vote_lease);
 }
 
 std::vector<std::string> Repmgrd_Times::unknowns() const {
@@ -128,8 +134,9 @@ std::vector<std::string> Repmgrd_Times::unknowns() const {
   // Whether the election is cancelled then depends on when each node probed last.
   if (consensus && !fits_consensus()) names.emplace_back("primary_visibility_consensus");
   // A standby that has given up waiting for the winner finds it later, or terminates.
-  const Time winner_needs =
-      from_setting(promote_delay) + attempt_timeout(*this) + from_setting(promote_sleep);
+  const Time winner_needs = from_setting(promote_delay) +
+                            for_all_addresses(*this, attempt_timeout(*this)) +
+                            from_setting(promote_sleep);
   if (from_setting(notification_timeout) < winner_needs) {
     names.emplace_back("primary_notification_timeout");
   }
@@ -164,7 +171,7 @@ Time Repmgrd_Times::after_failed_restart() const {
 }
 
 Time Repmgrd_Times::longest_failover() const {
-  const Time attempt = attempt_timeout(*this);
+  const Time attempt = for_all_addresses(*this, attempt_timeout(*this));
   constexpr Time reserve = 3s;
   return write_downtime(*this, attempt, attempt) + disconnecting(*this) +
          from_setting(monitor) / 2 + reserve;
@@ -373,6 +380,11 @@ std::string describe_downtime(const Repmgrd_Times& times, bool uses_setup) {
             (lost ? "for at least " + whole_seconds(*lost) : no_limit) +
             " after the loss of the host." + describe_unknowns(unknowns);
   }
+  if (lost && times.addresses > 1) {
+    text += " That includes a timeout for each of the primary's " +
+            std::to_string(times.addresses) + " addresses in every attempt to connect. " +
+            use_one_address;
+  }
   Repmgrd_Times without_replay = times;
   without_replay.replay = 0s;
   if (times.after_crash() >= without_replay.after_crash() + 1s) {
@@ -386,7 +398,7 @@ std::string describe_downtime(const Repmgrd_Times& times, bool uses_setup) {
   const Time outage =
       std::max<Time>(suggested_outage, std::chrono::ceil<std::chrono::seconds>(times.vote_lease));
   constexpr Time small_gain = 5s;
-  if (!uses_setup || (lost && *lost <= outage + small_gain)) return text;
+  if (!uses_setup || times.addresses > 1 || (lost && *lost <= outage + small_gain)) return text;
   return text + " `primgr --setup --outage " + print_duration(outage) +
          "` on each node reduces that to " + whole_seconds(outage) + ".";
 }

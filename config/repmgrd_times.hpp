@@ -62,6 +62,8 @@ struct Repmgrd_Times {
   // vote_lease after the loss of the host. Zero: not known. Only the downtimes depend on them.
   Time vote_lease = 0s, check_delay = 0s;
   bool restarts_after_crash = false;  // systemd restarts the primary's server
+  // As count_addresses() of the primary. libpq applies the limits to each of them in turn.
+  int addresses = 1;
 
   // The mean write downtime if the server crashes and stays down, but its host keeps running, so
   // that each attempt to connect is refused at once. It is a lower bound unless unknowns() is
@@ -76,7 +78,8 @@ struct Repmgrd_Times {
   // The shortest downtime of the primary's server that can cause a failover.
   Time shortest_fault() const;
   // For how long after repmgrd last saw the primary --validate-failover waits for its restart. A
-  // lost host gets the same time, unless the other standbys would stop waiting for the winner.
+  // lost host with one address gets the same time, unless the other standbys would stop waiting for
+  // the winner.
   Time restart_patience() const;
   // For how long it can wait at most, so that the winner's notice still reaches the other standbys.
   Time longest_validation() const;
@@ -118,6 +121,11 @@ Repmgr_Settings settings_for_outage(Time outage, const Repmgr_Settings& present)
 // Sentences that give the write downtime after a crash and after the loss of the host, and how to
 // shorten it if it is long and the nodes use --setup.
 std::string describe_downtime(const Repmgrd_Times& times, bool uses_setup = true);
+
+// The sentence that says how to end the delay by Repmgrd_Times::addresses.
+constexpr const char* use_one_address =
+    "To avoid that, add `hostaddr` with one address to conninfo in each node's repmgr.conf, and "
+    "register the nodes again.";
 
 // The last paragraph of --setup: the write downtime with these settings, what is enough to trigger
 // a failover, and which network they need. One sentence or two on each line. The settings of a

@@ -235,6 +235,13 @@ LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET log_min_
       AND current_setting('primary_conninfo') !~ 'dbname *=|^postgres(ql)?://[^/]*/[^?]'
 $$;
 
+-- The settings that wait for a restart. pg_settings hides some from the role primgr, such as
+-- shared_preload_libraries.
+CREATE OR REPLACE FUNCTION primgr.pending_restart() RETURNS SETOF text
+LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+  SELECT name FROM pg_settings WHERE pending_restart
+$$;
+
 -- ---- What a superuser calls
 
 CREATE OR REPLACE FUNCTION primgr.store_keys(keys json) RETURNS void
@@ -295,7 +302,7 @@ BEGIN
       primgr.get_repmgrd_pid(), primgr.get_upstream_last_seen(), primgr.get_new_primary(),
       primgr.stat_wal_receiver(),
       primgr.stat_replication(), primgr.stat_activity(), primgr.pending_promotion(), primgr.faults(),
-      primgr.store_keys(json), primgr.rotate_key(), primgr.create_key()}'::regprocedure[])
+      primgr.pending_restart(), primgr.store_keys(json), primgr.rotate_key(), primgr.create_key()}'::regprocedure[])
   LOOP
     EXECUTE format('ALTER FUNCTION %s OWNER TO %s', item.signature, item.owner);
   END LOOP;
@@ -323,8 +330,8 @@ GRANT USAGE ON SCHEMA primgr TO primgr;
 GRANT SELECT ON primgr.cluster_keys, primgr.settings TO primgr;
 GRANT EXECUTE ON FUNCTION primgr.nodes, primgr.repmgrd_is_running, primgr.repmgrd_is_paused,
   primgr.get_repmgrd_pid, primgr.get_upstream_last_seen, primgr.get_new_primary, primgr.stat_wal_receiver,
-  primgr.stat_replication, primgr.stat_activity, primgr.pending_promotion, primgr.faults
-  TO primgr;
+  primgr.stat_replication, primgr.stat_activity, primgr.pending_promotion, primgr.faults,
+  primgr.pending_restart TO primgr;
 -- The names of the WAL files show the timeline of a standby that replays from an archive.
 GRANT EXECUTE ON FUNCTION pg_ls_waldir() TO primgr;
 COMMENT ON SCHEMA primgr IS 'primgr schema version 1';

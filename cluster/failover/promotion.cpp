@@ -112,6 +112,7 @@ Repmgrd_Times deciding_times(const std::vector<Node_Status>& nodes,
     const Repmgrd_Times& own = member->conf.times;
     Repmgrd_Times witness = with_limits_of(primary, {own.attempts, own.interval, own.monitor});
     witness.promote_sleep = 0;
+    witness.addresses = own.addresses;
     witness.commands = times.unknowns();
     if (longest(witness) > longest(times)) times = witness;
   }

@@ -141,6 +141,7 @@ void fields(Fields& f, Reported_Change& change) {
   f("at", change.time)("agoSeconds", change.ago)("from", change.from)("to", change.to);
   f("seconds", change.lasted).text("reason", change.reason)("primary", change.primary);
   f("handoverSeconds", change.handover)("lostWal", change.lost);
+  f("lastSign", change.is_last_sign);
 }
 
 void fields(Fields& f, Load_Balancer& balancer) {
@@ -193,6 +194,7 @@ void fields(Fields& f, Conf_Notes& conf) {
   f("notificationTimeout", conf.times.notification_timeout);
   f("disconnectTimeout", conf.times.disconnect_timeout)("commands", conf.times.commands);
   f("childNodes", conf.child_nodes)("asksPrimgr", conf.times.asks_primgr);
+  f("primaryAddresses", conf.times.addresses);
   f("findsRewind", conf.finds_rewind)("lacksPgCtl", conf.lacks_pg_ctl);
   f("hiddenFromCommands", conf.is_hidden_from_commands);
   f("fallbackAroundScript", conf.has_fallback_around_script);
@@ -219,6 +221,7 @@ void fields(Fields& f, Node_Status& status) {
   f("shutDown", notes.end.was_shut_down)("earlierCrashSeconds", notes.end.earlier_crashes);
   f("restartsAfterCrash", status.restarts_after_crash);
   f("configuredSeconds", notes.configured)("rewindable", notes.rewindable);
+  f("pendingRestart", notes.pending_restart);
   f("readOnly", notes.read_only)("synchronousStandbyNames", notes.synchronous);
   f("synchronousCommit", notes.synchronous_commit)("synchronousOptOut", notes.opted_out);
   f("standbyLimits", notes.limits);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <ranges>
 #include <set>
 #include <utility>
 
@@ -13,6 +14,7 @@
 #include "cluster/advice/situations.hpp"
 #include "cluster/failover/failover_loss.hpp"
 #include "cluster/failover/following.hpp"
+#include "cluster/status/remedies.hpp"
 
 namespace primgr {
 
@@ -87,15 +89,9 @@ bool awaits_first_rehearsal(const Node_Status& node) {
 Advice advise_without_situation(const Assessment& assessment) {
   const Cluster_View& view = assessment.view;
   const Node_Status& anywhere = view.last ? *view.last : view.all.front();
-  const auto correct = [&](const std::string& problem) {
-    return Advice(Repair::by_hand, anywhere, "Correct this: {value}.").with_value(problem);
-  };
   if (votes_protect_nothing(view.all)) return {Repair::by_hand, anywhere, separate_locations};
   for (const Node_Status* node : view.up_first) {
-    if (node->problems.empty()) continue;
-    return {
-        Repair::by_hand, *node,
-        "Correct the problem that {node} reports. The manual's page Troubleshooting explains it."};
+    if (!node->problems.empty()) return advise_on_node(view, *node);
   }
   for (const Balancer_Section& section : assessment.balancers) {
     if (!section.problem.empty())
@@ -104,10 +100,9 @@ Advice advise_without_situation(const Assessment& assessment) {
           .with_value(section.name);
   }
   for (const auto& [site, outlook] : assessment.outlooks) {
-    if (!outlook.problems.empty())
-      return {Repair::by_hand, anywhere, "Correct the problem that is reported for the cluster."};
+    if (!outlook.problems.empty()) return advise_on_site(anywhere, outlook.problems.front());
   }
-  if (view.promotion.obstacle) return correct(describe_obstacle(*view.promotion.obstacle));
+  if (view.promotion.obstacle) return advise_on_obstacle(anywhere, *view.promotion.obstacle);
   for (const Node_Status* standby : view.standbys) {
     if (view.promotion.known || (standby->conf.automatic && standby->notes.repmgrd_runs)) continue;
     if (standby->guesses.lacks_repmgr_conf && !standby->conf.automatic)
@@ -167,11 +162,7 @@ void add_loss(const Cluster_View& view, const std::string& site, Site_Failover& 
 }
 
 Site_Status assess_site(const Assessment& assessment, const std::string& name,
-                        std::vector<Cluster_Node> members) {
-  Outage_Finder outages;
-  for (const Node_Status& node : assessment.view.all) {
-    if (reporting_site(assessment.view, node) == name) outages.add(node.row.name, node.history);
-  }
+                        std::vector<Cluster_Node> members, const Outage_Finder& outages) {
   const auto outlook = assessment.outlooks.find(name);
   const Promotion promotion = assessment.promotion_in(name);
   const bool has_estimate = promotion.unknowns.empty();
@@ -280,12 +271,16 @@ Cluster_Status assess_cluster(const std::string& from, std::vector<Cluster_Node>
   cluster.steps = make_steps(assessment.next_steps());
 
   std::map<std::string, std::vector<Cluster_Node>> sites;
-  for (Cluster_Node& node : members) {
+  std::map<std::string, Outage_Finder> outages;
+  for (auto [node, diagnosed] : std::views::zip(members, nodes)) {
+    outages[reporting_site(view, diagnosed)].add(node.row.name,
+                                                 node.past ? node.past->changes : node.history,
+                                                 node.past ? node.past->age : 0s);
     const std::string site = node.row.site;
     sites[site].push_back(std::move(node));
   }
   for (auto& [name, of_site] : sites)
-    cluster.sites.push_back(assess_site(assessment, name, std::move(of_site)));
+    cluster.sites.push_back(assess_site(assessment, name, std::move(of_site), outages[name]));
   return cluster;
 }
 

@@ -40,6 +40,29 @@ void fields(Fields& f, Balancer_Section& balancer) {
 void fields(Fields& f, Outage& outage) {
   f("at", outage.at)("agoSeconds", outage.ago)("seconds", outage.lasted);
   f.shown("over", !outage.next.empty())("next", outage.next);
+  f("lastSign", outage.begins_at_last_sign);
+}
+
+void fields(Fields& f, Display_Note& note) {
+  f.text("text", note.text)("warning", note.is_warning);
+}
+
+void fields(Fields& f, Display_Problem& problem) {
+  f.text("subject", problem.subject).text("text", problem.text)("nodes", problem.nodes);
+}
+
+void fields(Fields& f, Cluster_Display& display) {
+  f("routes", display.routes)("unreportedBalancers", display.unreported_balancers);
+  f("notes", display.notes)("problems", display.problems);
+}
+
+void fields(Fields& f, History_Entry& entry) {
+  f.text("at", entry.at).text("site", entry.site)("node", entry.node)("event", entry.event);
+  f.text("details", entry.details);
+}
+
+void fields(Fields& f, Cluster_History& history) {
+  f("entries", history.entries)("omitted", history.omitted)("missing", history.missing);
 }
 
 void fields(Fields& f, Site_Failover& failover) {
@@ -83,6 +106,7 @@ void cluster_fields(Fields& f, Cluster_Status& cluster) {
   f("loadBalancers", cluster.balancers)("noLoadBalancer", cluster.no_balancer);
   f("otherReplicas", cluster.other_replicas)("steps", cluster.steps);
   f("collectionSeconds", cluster.collection_time);
+  f("display", cluster.display)("history", cluster.history);
 }
 
 // `nextStep` has the same as `steps`: the first one, with the others as its alternatives.
@@ -142,6 +166,8 @@ Cluster_Node make_cluster_node(const Node& row, Json document, const Reason& err
 }
 
 std::string print_cluster_status(Cluster_Status cluster) {
+  cluster.display = compose_display(cluster);
+  cluster.history = compose_history(cluster, most_history_entries);
   std::vector<std::string> sites;
   for (Site_Status& site : cluster.sites) {
     std::vector<std::string> entries;
@@ -162,6 +188,7 @@ Cluster_Status read_cluster_status(const Json& json) {
   Cluster_Status cluster;
   Fields f(json);
   cluster_fields(f, cluster);
+  if (cluster.display) cluster.display->routes.resize(cluster.balancers.size());
   for (const Json& site_json : list_at(json, "sites")) {
     Site_Status& site = cluster.sites.emplace_back();
     Fields of_site(site_json);

@@ -9,11 +9,20 @@
 #include "cluster/advice/steps.hpp"
 #include "cluster/reports/node_status.hpp"
 #include "cluster/status/authentication.hpp"
+#include "cluster/status/display.hpp"
+#include "cluster/status/history.hpp"
 #include "cluster/status/outages.hpp"
 #include "cluster/status/outlook.hpp"
 #include "cluster/status/verdict.hpp"
 
 namespace primgr {
+
+// The history that a node told `age` ago. The ages of its changes count from now.
+struct Past_Report {
+  std::vector<Reported_Change> changes;
+  std::vector<Discarded_Commits> discarded;
+  Time age{};
+};
 
 struct Cluster_Node : Node_Status {
   // Its JSON object. That is passed on as it came, with the fields that only a newer version knows.
@@ -21,6 +30,8 @@ struct Cluster_Node : Node_Status {
 
   bool is_reachable = false;
   bool may_be_stale = false;  // a standby that has no recent proof of being up to date
+  // Of a node that does not answer, if the daemon remembers it. It is no field of /cluster.
+  std::optional<Past_Report> past = {};
 };
 
 struct Site_Failover : Outlook {
@@ -55,6 +66,9 @@ struct Cluster_Status {
   std::vector<Site_Status> sites;
   std::optional<Time> collection_time;  // within which all nodes have made their reports
   Time fetched_at{};                    // by boottime() of the command that has asked for it
+  // As the daemon has composed them from the rest. None: the answer lacks them.
+  std::optional<Cluster_Display> display;
+  std::optional<Cluster_History> history;
 
   // Those of all sites.
   std::vector<const Cluster_Node*> nodes() const;
@@ -65,6 +79,7 @@ struct Cluster_Status {
 // `document`: the node's answer to /node. `error`: why it gave none that is usable.
 Cluster_Node make_cluster_node(const Node& row, Json document, const Reason& error);
 
+// Composes `display` and `history` anew.
 std::string print_cluster_status(Cluster_Status cluster);
 
 // The answer is not trusted: parts that do not match the manual are ignored, and all texts are

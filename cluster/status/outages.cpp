@@ -5,8 +5,11 @@
 
 namespace primgr {
 
-void Outage_Finder::add(const std::string& name, const std::vector<Reported_Change>& history) {
+void Outage_Finder::add(const std::string& name, const std::vector<Reported_Change>& history,
+                        Time unknown_for) {
+  const double last_known = in_seconds(unknown_for);
   double known_for = 0;
+  bool was_primary = false;  // and has not been a standby since
   for (std::size_t i = 0; i < history.size(); ++i) {
     const Reported_Change& change = history[i];
     if (change.ago < 0s) continue;
@@ -14,15 +17,18 @@ void Outage_Finder::add(const std::string& name, const std::vector<Reported_Chan
     // The first change also shows the state before it, which has no change of its own in the list.
     if (i == 0) known_for = ago + before;
     if (i == 0 && change.from == State::primary) {
-      reigns_.push_back({ago + before, ago, name, std::nullopt});
+      reigns_.push_back({ago + before, ago, name, std::nullopt, change.is_last_sign});
     }
+    was_primary = (was_primary || change.from == State::primary) && change.to != State::standby;
     if (change.to != State::primary) continue;
-    const double ended = i + 1 < history.size() ? in_seconds(history[i + 1].ago) : 0;
-    const auto& handover = change.handover;
+    const Reported_Change* next = i + 1 < history.size() ? &history[i + 1] : nullptr;
+    const double ended = next ? in_seconds(next->ago) : last_known;
     reigns_.push_back({ago, std::clamp(ended, 0.0, ago), name,
-                       handover ? std::optional(in_seconds(*handover)) : std::nullopt});
+                       change.handover.transform(in_seconds), next && next->is_last_sign,
+                       was_primary});
   }
   known_for_ = std::min(known_for_, known_for);
+  unknown_for_ = std::max(unknown_for_, last_known);
 }
 
 std::vector<Outage> Outage_Finder::find() const {
@@ -30,21 +36,28 @@ std::vector<Outage> Outage_Finder::find() const {
   std::vector<Reign> reigns = reigns_;
   std::ranges::stable_sort(reigns, std::greater(), &Reign::began);
   std::vector<Outage> found;
-  const auto add = [&](double began, double ended, const std::string& next) {
-    found.push_back(
-        {print_time(from_seconds(began)), from_seconds(began), from_seconds(began - ended), next});
+  const auto add = [&](double began, double ended, const std::string& next, bool is_last_sign) {
+    if (began <= ended) return;
+    found.push_back({print_time(from_seconds(began)), from_seconds(began),
+                     from_seconds(began - ended), next, is_last_sign});
     if (found.size() > most) found.erase(found.begin());
   };
-  std::optional<double> last_ended;  // the last end of the reigns so far
-  const auto told_by_all = [&] { return last_ended && known_for_ >= *last_ended; };
+  const Reign* last = nullptr;  // of the reigns so far, the one that ended last
+  const auto add_if_told_by_all = [&](double ended, const std::string& next) {
+    if (last && known_for_ >= last->ended && unknown_for_ <= ended)
+      add(last->ended, ended, next, last->ends_at_last_sign);
+  };
   for (const Reign& next : reigns) {
-    std::optional<double> began = next.handover   ? std::optional(next.began + *next.handover)
-                                  : told_by_all() ? last_ended
-                                                  : std::nullopt;
-    if (began && *began > next.began) add(*began, next.began, next.node);
-    last_ended = std::min(last_ended.value_or(next.ended), next.ended);
+    if (next.handover) {
+      add(next.began + *next.handover, next.began, next.node, false);
+    } else if (next.resumes && last && last->node == next.node) {
+      add(last->ended, next.began, next.node, last->ends_at_last_sign);
+    } else {
+      add_if_told_by_all(next.began, next.node);
+    }
+    if (!last || next.ended < last->ended) last = &next;
   }
-  if (told_by_all() && *last_ended > 0) add(*last_ended, 0, "");
+  add_if_told_by_all(0, "");
   return found;
 }
 

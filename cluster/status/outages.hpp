@@ -13,7 +13,8 @@ namespace primgr {
 struct Outage {
   std::string at;  // when it began
   Time ago{}, lasted{};
-  std::string next;  // the node that became Primary then; empty: none yet
+  std::string next;                  // the node that became Primary then; empty: none yet
+  bool begins_at_last_sign = false;  // of a Primary that ended unexpectedly, at some later time
 };
 
 // Finds when a site had no Primary, from the changes of state that its nodes report. They report
@@ -21,12 +22,13 @@ struct Outage {
 // std::bad_alloc only.
 class Outage_Finder {
  public:
-  // Adds a node with its changes of state.
-  void add(const std::string& name, const std::vector<Reported_Change>& history);
+  // Adds a node with its changes of state. Those of the last `unknown_for` are not known.
+  void add(const std::string& name, const std::vector<Reported_Change>& history,
+           Time unknown_for = {});
 
   // `withoutPrimary` of /cluster, oldest first: the 64 newest times at most. One is left out if its
-  // beginning is not known. That is so if the new Primary does not report how long the handover
-  // took, and not all nodes report their changes back to the end of the previous Primary.
+  // beginning is not known. That is so if another node becomes Primary and does not report how long
+  // the handover took, and not all nodes report their changes for the whole period.
   std::vector<Outage> find() const;
 
  private:
@@ -35,9 +37,13 @@ class Outage_Finder {
     double began, ended;
     std::string node;
     std::optional<double> handover;
+    bool ends_at_last_sign = false;
+    // The node has not been a standby since its last reign, so it has had no successor.
+    bool resumes = false;
   };
   std::vector<Reign> reigns_;
   double known_for_ = 1e15;  // seconds of history that every node reports; 0: one reports none
+  double unknown_for_ = 0;   // the last seconds, for which some node reports nothing
 };
 
 }  // namespace primgr

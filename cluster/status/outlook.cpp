@@ -28,6 +28,15 @@ std::string describe_lack_of_votes(const std::string& standby, const Failover_Vo
          (missing.empty() ? "" : missing + ")");
 }
 
+std::string describe_remedy_for_votes(const std::string& standby, const Failover_Votes& votes) {
+  std::vector<std::string> voters;
+  for (const Missing_Vote& vote : votes.missing) voters.push_back(vote.name);
+  if (voters.empty()) return "Add a standby or a witness in the location of " + standby + ".";
+  return "Make sure that " + standby + " reaches primgr on " + listed(voters) +
+         ", and that PostgreSQL and repmgrd there follow the primary without delay. Otherwise add "
+         "a witness in its location.";
+}
+
 // Settings with which commits hang when one node is lost.
 void describe_waits(const Promotion& promotion, const std::string& primary, Problems& problems) {
   const std::string cure =
@@ -114,7 +123,7 @@ std::string find_election_doubt(const std::vector<Node_Status>& nodes) {
 
 // Reports nodes with different values.
 void compare(const std::vector<Node_Status>& nodes, Problems& problems,
-             std::string Node_Status::*value, const std::string& what) {
+             std::string Node_Status::*value, const std::string& what, const char* remedy) {
   std::map<std::string, std::vector<std::string>> by_value;
   for (const Node_Status& member : nodes) {
     if (!(member.*value).empty()) by_value[member.*value].push_back(member.row.name);
@@ -123,12 +132,16 @@ void compare(const std::vector<Node_Status>& nodes, Problems& problems,
   std::vector<std::string> values;
   for (const auto& [text, names] : by_value) values.push_back(text + " on " + listed(names));
   problems.push_back(what + " differs: " + joined(values));
+  problems.back().remedy = remedy;
 }
 
 // Mistakes of the set-up that no node sees alone.
 void find_mistakes(const std::vector<Node_Status>& nodes, Problems& problems) {
-  compare(nodes, problems, &Node_Status::consensus, "consensus");
-  compare(nodes, problems, &Node_Status::version, "the version of primgr");
+  compare(nodes, problems, &Node_Status::consensus, "consensus",
+          "Give consensus the same value in primgr.conf on every node, and restart primgr where "
+          "you change it.");
+  compare(nodes, problems, &Node_Status::version, "the version of primgr",
+          "Finish the upgrade: install the same version of primgr on every node, one at a time.");
   for (const Left_Out_Node& left_out : find_left_out(nodes)) {
     if (left_out.is_certain) problems.push_back(left_out.describe());
   }
@@ -136,6 +149,8 @@ void find_mistakes(const std::vector<Node_Status>& nodes, Problems& problems) {
     if (member.is_primary() && commits_wait(member)) {
       problems.push_back("commits on " + member.row.name + " wait for a standby that is not " +
                          "streaming: synchronous_standby_names is " + member.notes.synchronous);
+      problems.back().remedy = "Start a standby that synchronous_standby_names on " +
+                               member.row.name + " lists, or list one that streams.";
     }
   }
 
@@ -158,6 +173,8 @@ void find_mistakes(const std::vector<Node_Status>& nodes, Problems& problems) {
     if (names.size() < 2 || others >= votes_needed(nodes.size())) continue;
     problems.push_back(listed(names) + " have the same address, " + address +
                        ": if that host fails, no node has a quorum");
+    problems.back().remedy =
+        "Move " + names.back() + " to a host of its own, or add voters on other hosts.";
   }
 }
 
@@ -232,6 +249,7 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
     if (!is_electable(member) && member.failover->enough()) continue;
     outlook.problems.emplace_back(describe_lack_of_votes(member.row.name, *promoted),
                                   Problem::Kind::too_few_votes, member.row.name);
+    outlook.problems.back().remedy = describe_remedy_for_votes(member.row.name, *promoted);
   }
   const std::string name = primary ? primary->row.name : "";
   const auto& candidates = outlook.candidates;
@@ -253,7 +271,7 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
     outlook.summary += listed(able) + " can take over.";
   } else if (silent.size() >= votes_needed(nodes.size())) {
     outlook.summary += "the outcome is unknown, because " + listed(silent) +
-                       " do not answer this node. Ask one of them (--url).";
+                       " do not answer this node. Ask one of them.";
   } else {
     outlook.summary += describe_lack_of_successor(nodes, primary);
   }

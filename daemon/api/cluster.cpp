@@ -163,6 +163,10 @@ Cluster::Collected Cluster::assess() {
                                         make_node_document(node_, process_), {}));
   }
   const Time collection_time = boottime() - began;
+  {
+    const Mutex_Lock lock(mutex_);
+    histories_.exchange(members, began + collection_time);
+  }
   Cluster_Status cluster = assess_cluster(node_.name(), std::move(members), node_.get_all_nodes());
   cluster.collection_time = collection_time;
   const Mutex_Lock lock(mutex_);

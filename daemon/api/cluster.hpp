@@ -12,6 +12,7 @@
 #include "base/mutex.hpp"
 #include "base/threads.hpp"
 #include "cluster/status/cluster_status.hpp"
+#include "cluster/status/history_memory.hpp"
 #include "daemon/api/node_document.hpp"
 #include "daemon/http/http.hpp"
 
@@ -76,6 +77,7 @@ class Cluster {
   std::optional<Cluster_Verdict> verdict_ GUARDED_BY(mutex_);
   Time verdict_asked_at_ GUARDED_BY(mutex_){};  // by boottime(), as is the next one
   Time refresh_due_ GUARDED_BY(mutex_){};
+  History_Memory histories_ GUARDED_BY(mutex_);
   // The last member, because its thread uses the members above. It has none between two scrapes.
   Thread_Pool refresher_{{.min = 0, .max = 1, .stack_size = 256 << 10, .spare_address_space = 0}};
 };

@@ -8,6 +8,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/address.hpp"
 #include "base/error.hpp"
 #include "base/file.hpp"
 #include "base/text.hpp"
@@ -181,6 +182,21 @@ void shorten_rows(std::vector<Node>& rows) {
   }
 }
 
+int count_primary_addresses(const Report& report, const Process& process, Time now) {
+  const Node* primary = named_primary(report.nodes);
+  if (!primary) return 1;
+  const auto count = [](const std::string& hosts) -> std::optional<int> {
+    try {
+      return count_addresses(hosts);
+    } catch (const std::bad_alloc&) {
+      return std::nullopt;
+    }
+  };
+  return std::max(process.address_counts.get(targets_of(*primary), count, now,
+                                             {.fresh = 10s, .patience = 100ms, .takes_old = true}),
+                  1);
+}
+
 std::optional<Repair_Record> read_repair_record(const std::string& path) try {
   return parse_repair_record(read_file(path), std::chrono::system_clock::now().time_since_epoch());
 } catch (const Input_Error&) {
@@ -213,6 +229,7 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   status.decision.reason = {describe_decision(status), status.decision.reason.cause()};
   status.conf_path = conf_path(status, process);
   status.conf = find_conf_notes(status, process, now);
+  status.conf.times.addresses = count_primary_addresses(status, process, now);
   shorten_rows(status.nodes);
   // The lists of voters that count in addition to the list of repmgr.nodes.
   for (const auto& voters : listed_lists(status.lists)) {

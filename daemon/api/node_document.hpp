@@ -52,6 +52,7 @@ struct Process {
   Reloaded_Value<Peer_Addresses> peers{config.peers};
   Reloaded_Value<std::optional<Timing>> reloaded_timing{std::nullopt};  // not in force
   mutable Look_Ups<Guess_Evidence> guess_evidence = {};
+  mutable Look_Ups<int> address_counts = {};
 
   Port_Guess port_guess() const { return {peers.get(), config.listen.port}; }
 };

@@ -128,6 +128,7 @@ State_Change read_change(const Json& entry) {
   if (!at(entry, "handover").is_null()) change.handover = read_milliseconds(entry, "handover");
   if (const auto bytes = whole_number<Lsn>(text_at(entry, "lostBytes")))
     change.lost = {text_at(entry, "lostFrom"), *bytes};
+  change.is_last_sign = at(entry, "lastSign") == true;
   return change;
 }
 
@@ -145,6 +146,7 @@ std::string print_history(const History& history, const std::string& node,
                   {"primary", change.primary},
                   {"lasted", number(change.lasted)}};
     if (change.handover) entry["handover"] = number(*change.handover);
+    if (change.is_last_sign) entry["lastSign"] = true;
     if (change.lost) {
       entry["lostFrom"] = change.lost->primary;
       entry["lostBytes"] = std::to_string(change.lost->bytes);

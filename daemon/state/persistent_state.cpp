@@ -61,8 +61,7 @@ int Persistent_State::open_state_directory(const Config& config) {
   load_keys();
   write_silence_ = directory_->read(routed_file, 2s).contents.and_then(parse_write_silence);
   directory_->read(drain_file, 2s);
-  end_run(saved_.history, lock.last_alive,
-          "primgr stopped unexpectedly: it was killed, or the host stopped");
+  end_run(saved_.history, lock.last_alive, Daemon_End::unexpected);
   saved_.store_voters = [this](const Voter_Lists& lists, Deadline until) {
     return directory_->save(voters_file, print_held(lists), until);
   };
@@ -141,7 +140,7 @@ void Persistent_State::save_write_silence(std::optional<Time> silence) {
 }
 
 void Persistent_State::end(History history) {
-  end_run(history, std::chrono::system_clock::now(), "primgr was stopped");
+  end_run(history, std::chrono::system_clock::now(), Daemon_End::stopped);
   if (saved_.on_change) saved_.on_change(history);
 }
 

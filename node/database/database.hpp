@@ -293,9 +293,10 @@ class Database {
   const Logger log_;
   const std::function<void(std::vector<std::string>)> use_keys_;
   // A schema keeps the functions of its release until primgr.sql is run again on the primary.
-  bool has_schema_ = false;           // the role may use the schema primgr (deploy/primgr.sql)
-  bool has_current_schema_ = false;   // it has faults() and pending_promotion()
-  bool has_notice_function_ = false;  // it has get_new_primary()
+  bool has_schema_ = false;            // the role may use the schema primgr (deploy/primgr.sql)
+  bool has_current_schema_ = false;    // it has faults() and pending_promotion()
+  bool has_notice_function_ = false;   // it has get_new_primary()
+  bool has_restart_function_ = false;  // it has pending_restart()
   std::optional<Commit_Wait> commit_wait_;    // as last read, also before a restart of the server
   std::size_t user_ = 0;                      // 0: that of conninfo; n: the nth of other_users
   std::string let_in_;                        // whom the server let in last, as logged

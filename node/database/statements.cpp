@@ -89,7 +89,7 @@ std::vector<Replication_Slot> read_slot_details(const std::string& text) {
 
 // Server_Notes, and the columns from which some of its members are derived.
 struct Notes_Row : Server_Notes {
-  std::string slot_names, slot_list;
+  std::string slot_names, slot_list, pending_names;
   std::optional<Lsn> flushed;
 };
 
@@ -175,6 +175,8 @@ constexpr Notes_Column notes_columns[] = {
     {into<&Notes_Row::received_at_promotion>,
      "CASE WHEN NOT pg_is_in_recovery() AND target IS NULL THEN pg_last_wal_receive_lsn() END"},
     {into<&Notes_Row::repmgrd_pid>, "repmgr.get_repmgrd_pid()"},
+    {into<&Notes_Row::pending_names>,
+     "(SELECT string_agg(name, ' ' ORDER BY name) FROM {pending restart} AS pending (name))"},
 };
 
 std::string notes_sql() {
@@ -276,16 +278,17 @@ const Database::Statement Database::statements[] = {
     // what the nodes are anyway.
     {"primgr_schema",
      "SELECT bool_or(p.proname = 'nodes'), bool_or(p.proname = 'faults'),"
-     " bool_or(p.proname = 'get_new_primary')"
+     " bool_or(p.proname = 'get_new_primary'), bool_or(p.proname = 'pending_restart')"
      " FROM pg_namespace AS n JOIN pg_roles AS r ON r.oid = n.nspowner"
      " JOIN pg_proc AS p ON p.pronamespace = n.oid"
-     " WHERE n.nspname = 'primgr' AND p.proname IN ('nodes', 'faults', 'get_new_primary')"
+     " WHERE n.nspname = 'primgr'"
+     " AND p.proname IN ('nodes', 'faults', 'get_new_primary', 'pending_restart')"
      " AND (r.rolsuper OR r.oid IN (SELECT extowner FROM pg_extension WHERE extname = 'repmgr'))"
      " AND has_schema_privilege(n.oid, 'USAGE') AND has_function_privilege(p.oid, 'EXECUTE')",
      [](Database& database, Result& result) {
        if (result.problem.empty()) {
          result.read_row(0, database.has_schema_, database.has_current_schema_,
-                         database.has_notice_function_);
+                         database.has_notice_function_, database.has_restart_function_);
        }
      }},
     {"primgr_keys",
@@ -410,6 +413,7 @@ const Database::Statement Database::statements[] = {
        read.read_at = result.asked_at;
        if (PQntuples(result.rows) > 0) database.note_commit_wait(read, row.flushed);
        read.slot_details = read_slot_details(row.slot_list);
+       if (!row.pending_names.empty()) read.pending_restart = split(row.pending_names, ' ');
        if (PQntuples(result.rows) > 0) {
          read.slots =
              row.slot_names.empty() ? std::vector<std::string>() : split(row.slot_names, ' ');
@@ -508,6 +512,11 @@ std::string Database::sql_of(int statement) const {
     const bool can_read = !has_schema_ || has_notice_function_;
     sql.replace(sql.find(place), place.size(),
                 can_read ? "repmgr.get_new_primary() <> -1" : "NULL");
+  }
+  if (constexpr std::string_view place = "{pending restart}"; statement == notes) {
+    sql.replace(sql.find(place), place.size(),
+                has_restart_function_ ? "primgr.pending_restart()"
+                                      : "(SELECT name FROM pg_settings WHERE pending_restart)");
   }
   if (!has_schema_) return sql;
   for (const auto& [direct, function] : schema_functions) {

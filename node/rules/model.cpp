@@ -36,6 +36,12 @@ std::optional<State> parse_state(std::string_view word) {
   return std::nullopt;
 }
 
+std::string targets_of(const Node& node) {
+  std::vector<std::string> targets;
+  for (const Node_Host& host : hosts_of(node)) targets.push_back(host.at);
+  return joined(targets, ",");
+}
+
 bool names_equal(std::string_view a, std::string_view b) {
   return std::ranges::equal(a, b, {}, folded, folded);
 }
@@ -103,13 +109,19 @@ void add_change(History& history, State_Change change) {
   while (history.size() > max_changes) history.pop_front();
 }
 
-void end_run(History& history, Wall_Time last_running, const std::string& reason) {
+void end_run(History& history, Wall_Time last_running, Daemon_End how) {
   if (history.empty() || !history.back().to) return;
   const State_Change& last = history.back();
   const Wall_Time end = std::max(last_running, last.at);
-  add_change(
-      history,
-      {.at = end, .from = last.to, .reason = bounded_reason(reason), .lasted = end - last.at});
+  const bool is_unexpected = how == Daemon_End::unexpected;
+  add_change(history,
+             {.at = end,
+              .from = last.to,
+              .reason = is_unexpected ? "primgr stopped unexpectedly, some time after this last "
+                                        "sign of life: it was killed, or the host stopped"
+                                      : "primgr was stopped",
+              .lasted = end - last.at,
+              .is_last_sign = is_unexpected});
 }
 
 std::string bounded_reason(std::string text) {

@@ -64,6 +64,8 @@ struct Node_Host {
 
 // The hosts of a node, in the order of its conninfo.
 std::vector<Node_Host> hosts_of(const Node& node);
+// Where to connect to each of them, with commas between.
+std::string targets_of(const Node& node);
 
 // Returns the IP addresses of a host name, best first; empty if there is none or `timeout` is over.
 // For an IP address, returns that. Must be thread-safe.
@@ -248,6 +250,7 @@ struct Server_Notes {
   bool replay_awaits_wal = false;  // a standby has replayed every complete record that it has
   int repmgrd_pid = 0;             // not positive: none is registered
   Server_End end = {};             // the only note of a server that is down
+  std::vector<std::string> pending_restart = {};  // the changed settings that wait for a restart
 };
 
 constexpr const char* standby_limits[] = {"max_connections", "max_worker_processes",
@@ -467,6 +470,7 @@ struct State_Change {
   Time lasted{};                      // how long it had been `from`, zero without one
   std::optional<Time> handover = {};  // from the last 200 of the Primary before to its own first
   std::optional<Lost_Wal> lost = {};  // when it first became the primary after a promotion
+  bool is_last_sign = false;          // primgr ended unexpectedly, at some time after `at`
 
   bool operator==(const State_Change&) const = default;
 };
@@ -480,9 +484,11 @@ inline constexpr std::size_t max_reason = 240;
 // Adds a change at the end, and forgets the oldest ones.
 void add_change(History& history, State_Change change);
 
+enum class Daemon_End { stopped, unexpected };
+
 // Ends the run in a history: adds that primgr ended, unless the history has that already.
 // `last_running`: the last time at which it is known to have been running.
-void end_run(History& history, Wall_Time last_running, const std::string& reason);
+void end_run(History& history, Wall_Time last_running, Daemon_End how);
 
 // The text, cut to max_reason bytes, not within a character.
 std::string bounded_reason(std::string text);

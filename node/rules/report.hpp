@@ -37,6 +37,8 @@ struct Problem : std::string {
 
   Kind cause = Kind::other;
   std::string subject;
+  // For a problem of a site: what to do, as sentences. Empty: its text says that.
+  std::string remedy;
 };
 using Problems = std::vector<Problem>;
 

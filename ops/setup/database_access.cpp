@@ -37,15 +37,34 @@ SELECT r.rolcanlogin AND obj_description(n.oid, 'pg_namespace') = 'primgr schema
 FROM pg_roles AS r, pg_namespace AS n
 WHERE r.rolname = 'primgr' AND n.nspname = 'primgr' AND n.nspowner = 10)";
 
-// Whether the role has none of the privileges that deploy/primgr.sql revokes, and the schema no
-// function that grants them.
-constexpr const char* role_is_restricted_sql = R"(
+// Whether deploy/primgr.sql would change nothing more: the role has none of the privileges that it
+// revokes, and the schema has the functions of this version. A superuser's REVOKE acts in the name
+// of the owner, and from PostgreSQL 16 on, for a membership, in that of the bootstrap superuser.
+constexpr const char* role_is_current_sql = R"(
 SELECT NOT EXISTS (SELECT FROM pg_namespace, aclexplode(nspacl)
-                   WHERE nspname = 'repmgr' AND grantee = r.oid)
+                   WHERE nspname = 'repmgr' AND grantee = r.oid AND grantor = nspowner)
   AND NOT EXISTS (SELECT FROM pg_auth_members
-                  WHERE roleid = 'pg_read_all_stats'::regrole AND member = r.oid)
+                  WHERE roleid = 'pg_read_all_stats'::regrole AND member = r.oid
+                    AND (grantor = 10 OR current_setting('server_version_num')::int < 160000))
   AND to_regprocedure('primgr.allow_older_nodes()') IS NULL
+  AND to_regprocedure('primgr.pending_restart()') IS NOT NULL
 FROM pg_roles AS r WHERE rolname = 'primgr')";
+
+// The same privileges from any other role: that role, the objects, and what revokes them. The table
+// comes before the schema, to which the grantor still needs access.
+constexpr const char* foreign_grants_sql = R"(
+SELECT pg_get_userbyid(grantor) AS grantor_name, string_agg(object, ' and ' ORDER BY place),
+  format('SET ROLE %I; ', pg_get_userbyid(grantor)) ||
+    string_agg('REVOKE ' || privilege || ' FROM primgr', '; ' ORDER BY place)
+FROM (SELECT grantor, grantee, 1, 'repmgr.nodes', 'ALL ON repmgr.nodes'
+      FROM pg_class, aclexplode(relacl) WHERE oid = 'repmgr.nodes'::regclass AND grantor <> relowner
+      UNION SELECT grantor, grantee, 2, 'the schema repmgr', 'ALL ON SCHEMA repmgr'
+      FROM pg_namespace, aclexplode(nspacl) WHERE nspname = 'repmgr' AND grantor <> nspowner
+      UNION SELECT grantor, member, 3, 'pg_read_all_stats', 'pg_read_all_stats'
+      FROM pg_auth_members WHERE roleid = 'pg_read_all_stats'::regrole AND grantor <> 10
+        AND current_setting('server_version_num')::int >= 160000)
+  AS grants (grantor, grantee, place, object, privilege)
+WHERE grantee = to_regrole('primgr') GROUP BY grantor ORDER BY 1)";
 
 constexpr const char* can_create_key_sql =
     "SELECT NOT pg_is_in_recovery() AND current_setting('is_superuser')::boolean";
@@ -129,7 +148,13 @@ void compare_database_role(const Inputs& inputs, Plan& plan) {
       plan.add(task_for_primary(inputs, "The database role primgr, or one of its privileges,"));
     return;
   }
-  if (has_role && holds(host, database.superuser, role_is_restricted_sql)) return;
+  for (const Strings& row : host.query({database.superuser, foreign_grants_sql})) {
+    plan.add(Task{.description = "The role " + row.at(0) + " has given the role primgr access to " +
+                                 row.at(1) +
+                                 ", which primgr does not need. Only the grantor can revoke that.",
+                  .commands = {psql_command(host, row.at(2))}});
+  }
+  if (has_role && holds(host, database.superuser, role_is_current_sql)) return;
   plan.add(Action{has_role ? "Update the schema primgr, and revoke what the role does not need"
                            : "Create the database role primgr, and grant its privileges",
                   host.postgres.owner,

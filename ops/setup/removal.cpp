@@ -6,6 +6,7 @@
 #include "config/repmgr_commands.hpp"
 #include "config/repmgrd_times.hpp"
 #include "ops/host/inspection/saved_nodes.hpp"
+#include "ops/host/inspection/server_settings.hpp"
 #include "ops/host/system/shell_words.hpp"
 #include "ops/setup/automatic_updates.hpp"
 #include "ops/setup/crash_restart.hpp"
@@ -142,7 +143,8 @@ void note_what_is_left(const Host& host, Plan& plan) {
 }
 
 void note_what_stays(const Host& host, Plan& plan) {
-  if (!host.postgres.database->in_recovery) {
+  const std::optional<Database_Facts>& database = host.postgres.database;
+  if (database && !database->in_recovery) {
     plan.add(
         Task{.description =
                  "After you have removed primgr from all nodes, drop its role and its schema.",
@@ -179,6 +181,38 @@ void remove_health_check(const Host& host, Plan& plan) {
   remove_service(host, plan);
 }
 
+// repmgrd would still fail over, and run the program that is about to be removed.
+void apply_to_repmgrd(const Host& host, Plan& plan) {
+  const Repmgrd& repmgrd = host.repmgrd;
+  if (!repmgrd.unit.exists || repmgrd.is_stray) plan.reload_repmgrd();
+  if (!plan.is_due(Follow_Up::restart_repmgrd)) return;
+  if (repmgrd.pid) plan.restart_repmgrd(true);
+  if (host.postgres.database) return;
+  // Only the server knows repmgrd's process.
+  if (repmgrd.unit.active) {
+    plan.add(Action{"Stop repmgrd, which cannot restart while PostgreSQL is stopped",
+                    {},
+                    Control_Unit{{"stop"}, repmgrd.unit.name},
+                    {},
+                    Follow_Up::restart_repmgrd});
+  } else if (!repmgrd.unit.exists) {
+    plan.add(Task{"If repmgrd is running, stop it, because it still has the old settings."});
+  }
+}
+
+void remove_peer_rule(const Host& host, Plan& plan) {
+  const Postgres& postgres = host.postgres;
+  const std::string file = postgres.database ? postgres.database->setting("hba_file")
+                                             : read_server_setting(host, "hba_file");
+  if (file.empty()) {
+    return plan.add(Task{"If you keep this server, remove primgr's line from its pg_hba.conf."});
+  }
+  plan.add(Action{"Remove primgr's rule from pg_hba.conf", postgres.hba_editor,
+                  Remove_Peer_Rule{file, host.repmgr.database, primgr_name},
+                  postgres.database ? Follow_Ups{Follow_Up::reload_postgres} : Follow_Ups()});
+  plan.reload_postgres();
+}
+
 void remove_managed_node(const Host& host, Plan& plan) {
   plan.begin("auto-rejoin");
   plan_rejoin_timer_removal(host, plan);
@@ -196,18 +230,11 @@ void remove_managed_node(const Host& host, Plan& plan) {
   remove_from_failover(host, plan);
   plan.begin("event-command");
   remove_event_command(host, plan);
-  // repmgrd would still fail over, and run the program that is about to be removed.
-  if (!host.repmgrd.unit.exists || host.repmgrd.is_stray) plan.reload_repmgrd();
-  if (plan.is_due(Follow_Up::restart_repmgrd) && host.repmgrd.pid) plan.restart_repmgrd(true);
+  apply_to_repmgrd(host, plan);
   plan.begin("service");
   remove_service(host, plan);
   plan.begin("peer-rule");
-  plan.add(Action{"Remove primgr's rule from pg_hba.conf",
-                  host.postgres.hba_editor,
-                  Remove_Peer_Rule{host.postgres.database->setting("hba_file"),
-                                   host.repmgr.database, primgr_name},
-                  {Follow_Up::reload_postgres}});
-  plan.reload_postgres();
+  remove_peer_rule(host, plan);
 }
 
 }  // namespace

@@ -265,6 +265,17 @@ void compare_outage(const Inputs& inputs, Plan& plan) {
         "expired. Choose an --outage of at least that length, or see \"Change the timing\" in "
         "the manual's loadbalancer.md.");
   }
+  Repmgrd_Times times = *times_for(*inputs.outage);
+  times.addresses = inputs.host.most_addresses();
+  if (times.addresses > 1 && times.after_lost_host() > inputs.outage) {
+    plan.note(
+        "Warning: --outage " + print_duration(*inputs.outage) +
+        " is not met, because the host of another node has " + std::to_string(times.addresses) +
+        " addresses, and repmgrd waits for each of them. The loss of that host would stop "
+        "writes for about " +
+        describe_duration(std::chrono::round<std::chrono::seconds>(*times.after_lost_host())) +
+        ". " + use_one_address);
+  }
   if (inputs.host.repmgr.version == "5.2.0") {
     plan.note(
         "repmgr 5.2.0 ignores reconnect_interval and always waits for 1 s, so it promotes earlier "

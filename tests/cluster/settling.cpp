@@ -48,7 +48,7 @@ TEST_CASE("a restart explains a missing vote for some seconds") {
     nodes.at(1)["problems"] = {"n3 is not voting"};
     CHECK(nodes.step().why.starts_with("Wait: "));
     nodes.at(3)[age] = in_seconds(time_to_settle);
-    CHECK(nodes.step().why.starts_with("Correct "));
+    CHECK(nodes.step().why.starts_with("On n1, n3 is not voting."));
   }
 }
 

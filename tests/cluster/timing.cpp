@@ -138,7 +138,7 @@ TEST_CASE("the missing vote of a node that has booted gets a wait that covers th
   nodes.at(3)["uptimeSeconds"] = 15;
   CHECK(nodes.step().why.starts_with("Wait: primgr on n3 has just started."));
   nodes.at(3)["uptimeSeconds"] = 20;
-  CHECK(nodes.step().why.starts_with("Correct "));
+  CHECK(nodes.step().why.starts_with("On n1, n3 is not voting."));
 }
 
 TEST_CASE("the forecast is at least check_delay for a crash, and vote_lease for a lost host") {

@@ -70,6 +70,7 @@ TEST_CASE("what was saved is known at the next start") {
   CHECK(again.known.voters.unreadable == "");
   REQUIRE(again.known.history.size() == 2);  // with the end of that run
   CHECK_FALSE(again.known.history.back().to);
+  CHECK(parse_history(print_history(again.known.history, "n1"), "n1").back().is_last_sign);
   CHECK(again.drain == Drain{"why", "then"});
 }
 

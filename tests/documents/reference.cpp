@@ -195,7 +195,7 @@ struct Situations {
     start.at = std::chrono::system_clock::now() - 2h;
     start.to = State::standby;
     add_change(history, start);
-    end_run(history, start.at + 1min, "primgr was stopped");
+    end_run(history, start.at + 1min, Daemon_End::stopped);
     return history;
   }
   // n1 alone unregisters the others, which do not answer it.
@@ -281,6 +281,7 @@ struct Situations {
     of_a_cluster.notes.read_only_database = "old";
     of_a_cluster.notes.faults = {true, "archive_command", true};
     of_a_cluster.notes.free_connections = 0;
+    of_a_cluster.notes.pending_restart = {"shared_buffers"};
     of_a_cluster.notes.opted_out = "the database old";
     of_a_cluster.notes.commit_wait = {"n2, n3", 0x800};
     of_a_cluster.replication.standbys[0].flushed = 0x900;
@@ -407,6 +408,8 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
   Advice add_timeouts(Repair::register_node, told, "Add the timeouts.");
   add_timeouts.timeouts_in = "/etc/repmgr.conf";
   with_alternative.steps = make_steps(or_else({add_timeouts}, "Then", {add_timeouts}));
+  reference.check("/cluster", Json::parse(print_cluster_status(with_alternative)));
+  with_alternative.balancers.clear();
   reference.check("/cluster", Json::parse(print_cluster_status(with_alternative)));
   Voter_Lists lost = held_lists();
   lost.voted = {0, 4, 0, 1};

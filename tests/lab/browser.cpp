@@ -107,6 +107,10 @@ void Browser::type(const std::string& selector, const std::string& keys) {
   with_elements([&] { command("POST", find(selector).at(0) + "/value", {{"text", keys}}); });
 }
 
+void Browser::click(const std::string& selector) {
+  with_elements([&] { command("POST", find(selector).at(0) + "/click"); });
+}
+
 Json Browser::run(const std::string& script) {
   return command("POST", "/execute/sync", {{"script", script}, {"args", Json::array()}});
 }
@@ -129,8 +133,8 @@ bool Browser::has_dialog() {
 }
 
 void Browser::screenshot(const std::string& name) {
+  take(name + "-phone", 320, 740, "light");
   take(name, 1280, 800, "dark");
-  take(name + "-phone", 360, 740, "light");
 }
 
 std::optional<In_Namespace> Browser::enter() const {
@@ -166,14 +170,19 @@ Json Browser::devtools(const std::string& name, const Json& parameters) {
   return command("POST", "/goog/cdp/execute", {{"cmd", name}, {"params", parameters}});
 }
 
-void Browser::take(const std::string& name, int width, int height, const std::string& scheme,
-                   const std::string& medium) {
+void Browser::emulate(int width, int height, const std::string& scheme, const std::string& medium) {
   devtools(
       "Emulation.setDeviceMetricsOverride",
       {{"width", width}, {"height", height}, {"deviceScaleFactor", 1}, {"mobile", width < 500}});
   const Json feature = {{"name", "prefers-color-scheme"}, {"value", scheme}};
   devtools("Emulation.setEmulatedMedia", {{"media", medium}, {"features", Json::array({feature})}});
-  CHECK(run("return document.documentElement.scrollWidth <= innerWidth") == true);
+  // A phone widens its viewport to fit the page, so innerWidth would prove nothing.
+  CHECK(run("return document.documentElement.scrollWidth") <= width);
+}
+
+void Browser::take(const std::string& name, int width, int height, const std::string& scheme,
+                   const std::string& medium) {
+  emulate(width, height, scheme, medium);
   const std::string base64 =
       devtools("Page.captureScreenshot", {{"captureBeyondViewport", true}})["data"];
   std::string png(base64.size(), '\0');

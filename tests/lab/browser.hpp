@@ -39,13 +39,17 @@ class Browser {
   void shows_new_answer();
   // Types into an element. `keys` may contain the key codes of WebDriver.
   void type(const std::string& selector, const std::string& keys);
+  void click(const std::string& selector);
+  // Shows the page on a screen of that size, `light` or `dark`. Below 500 px, that is a phone.
+  void emulate(int width, int height, const std::string& scheme,
+               const std::string& medium = "screen");
   Json run(const std::string& script);
   // The new messages on the browser's console: errors and warnings.
   std::string console_messages();
   bool has_dialog();
 
-  // Writes the whole page to build/screenshots/, once as on a desktop in dark mode, and once as on
-  // a phone in light mode.
+  // Writes the whole page to build/screenshots/, first as on a phone in light mode, and then as on
+  // a desktop in dark mode.
   void screenshot(const std::string& name);
   // Writes the page to build/screenshots/ as it is printed from a desktop in dark mode.
   void print(const std::string& name) { take(name + "-print", 794, 1123, "dark", "print"); }

@@ -36,7 +36,7 @@ void check_healthy_cluster(const Lab& lab, Browser& page) {
   page.shows(n2, "Upstream\n" + lab.address("n1"));
   page.shows(n2, "Replay lag\n0 B");
   page.shows(n2, "timeline 1");
-  page.shows(".outlook", "If n1 fails: n2 and n3 can take over.");
+  page.shows("#remarks", "If n1 fails: n2 and n3 can take over.");
   page.shows("#balancers summary", "Load balancers: 1");
   page.type("#balancers summary", "\ue007");
   page.shows("#balancers tbody", "postgres_write n1 OPTIONS /state");
@@ -57,7 +57,6 @@ void check_failover(const Lab& lab, Browser& page) {
   page.shows("h1", "No primary");
   page.shows(n1 + " h3", "Down");
   page.shows(n1 + " .problem", "is not running");
-  page.shows(n2 + " .problem", "it has no WAL receiver");
   page.shows(n2, " stale");
   page.shows("#summary", "No node accepts writes.");
   page.shows("#told", "No primary");
@@ -75,7 +74,7 @@ void check_failover(const Lab& lab, Browser& page) {
   page.shows(n2 + " h3", "Primary");
   page.shows(n2, "timeline 2");
   page.shows(n2, "Votes: 2 of 3, 2 needed");
-  page.shows(n2 + " .problem", "n1 is not voting (connection refused at ");
+  CHECK(page.text(n2 + " .problem").empty());  // n1's own problem explains the missing vote
   page.shows(n3, "Replay lag\n0 B");
   page.shows("#summary", "n2 accepts writes, but one more failure could stop them.");
   CHECK(page.title() == "Degraded, primary n2 - primgr");
@@ -104,8 +103,8 @@ void check_history(const Lab& lab, Browser& page) {
   ends_with(n1, "Primary Down");  // as it told before it ended
   ends_with(n2, " Primary handover");
   ends_with(n3, "Standby");
-  page.shows(".outages", "This site had no primary for ");
-  page.shows(".outages", ", until n2 became the primary");
+  page.shows("#history .outage", ", until n2 became the primary");
+  page.shows("#missing", "The history of n1 after ");
   CHECK(page.text(n2 + " .strip text") != "");
 
   page.run("document.querySelector('" + n2 + " .strip').focus()");
@@ -126,19 +125,24 @@ void check_history(const Lab& lab, Browser& page) {
         page.text(n2 + " dl + p"));
   page.run("document.activeElement.blur()");
   CHECK(page.text(n2 + " dl + p").empty());
-  page.run("document.querySelector('" + n2 + " details:last-of-type').open = true");
-  page.shows(n2 + " details:last-of-type", "State changes: ");
-  const auto rows = page.texts(n2 + " details:last-of-type tbody tr");
-  REQUIRE(rows.size() >= 2);
-  CHECK(rows[0].starts_with("Primary it has a quorum"));
-  CHECK(rows[0].find("took over in ") != std::string::npos);
+  page.shows("#history .Primary", "took over in ");
 
   // The same in a terminal.
   const std::string text = lab.run_primgr("n3", "--history").output;
   CAPTURE(text);
   CHECK(text.find("| no primary |") < text.find("until n2 became the primary"));
   CHECK(text.find("; took over in ") != text.npos);
-  CHECK(text.find("The history of n1 is missing") != text.npos);
+  CHECK(text.contains("is missing, because it is unreachable"));
+}
+
+// A page that comes by plain HTTP from another host has no navigator.clipboard.
+void check_copy(Browser& page) {
+  REQUIRE(page.run("return isSecureContext") == false);
+  page.shows("#steps .command code", "primgr");
+  page.run("addEventListener('copy', () => window.copied = String(getSelection()))");
+  page.click("#steps button");
+  page.shows("#told", "Copied");
+  CHECK(page.run("return window.copied") == page.text("#steps .command code"));
 }
 
 // The primgr that serves the page ends, starts, and hangs.
@@ -173,6 +177,7 @@ TEST_CASE("the page in a browser, before, during and after a failover") {
   check_healthy_cluster(lab, page);
   check_failover(lab, page);
   check_history(lab, page);
+  check_copy(page);
   check_own_node(lab, page);
 
   // A name with markup is text.
@@ -256,6 +261,11 @@ Json busy_day() {
   return history;
 }
 
+void show_answer(Browser& page, const Cluster_Status& cluster) {
+  page.run("window.real ||= show; show = () => real(" + print_cluster_status(cluster) +
+           "); show()");
+}
+
 // The verdict and the nodes come first. A warning stands above its command, and is no less legible.
 void check_order_and_warning(Browser& page) {
   page.shows("#steps .risk", "Warning: ");
@@ -290,10 +300,112 @@ TEST_CASE("the page says that no load balancer checks, and has the commands for 
   const Served served(world);
   Browser page;
   page.open("http://127.0.0.1:" + std::to_string(served.port) + "/");
-  page.run("const real = show; show = () => real(" + print_cluster_status(status) + "); return 0");
+  show_answer(page, status);
   page.shows("#no-balancer", "no load balancer");
   page.shows("#steps .command code", status.steps.at(0).command);
   CHECK(status.steps.at(0).command.starts_with("sed "));
+}
+
+namespace {
+
+// Two sites with long names. The first standby lags, and its predecessor has lost commits.
+Cluster_Status eventful_cluster() {
+  const std::string old_primary = "postgres-production-frankfurt-01";
+  const std::string standby = "postgres_production_amsterdam_03";
+  const Json sections = {{{"up", true},
+                          {"name", "haproxy-production.frankfurt.example.com"},
+                          {"server", "postgres_write/n2"},
+                          {"request", "OPTIONS /state"},
+                          {"ageSeconds", 0},
+                          {"intervalSeconds", 0.5},
+                          {"droppedAgoSeconds", {50}}}};
+  Json primary = {{"state", "Primary"},
+                  {"history", busy_day()},
+                  {"loadBalancers", sections},
+                  {"votes", {{"counted", 2}, {"needed", 2}, {"of", 3}}},
+                  {"standbys", {{{"name", standby}, {"state", "streaming"}, {"lagBytes", 5e8}}}}};
+  primary["history"][0]["lostWal"] = {{"primary", old_primary}, {"bytes", 49152}};
+  primary["votes"]["voters"] = {{{"name", old_primary}, {"error", "timed out"}},
+                                {{"name", "n2"}, {"counts", true}, {"leaseSeconds", 13.2}}};
+  const Json lagging = {
+      {"state", "Standby"},
+      {"problems", {"drained since 2026-01-31T12:00:00.000Z"}},
+      {"pendingRestart", {"shared_buffers"}},
+      {"replication", {{"streaming", true}, {"replayLagBytes", 5e8}, {"replayLagSeconds", 75}}},
+      {"discarded",
+       {{{"at", "2026-01-31T12:10:00.000Z"},
+         {"commits", 1},
+         {"lastCommit", "2026-01-31 12:00:01"},
+         {"keptIn", "/var/lib/postgresql/15/main.primgr-diverged-20260131T121000"}}}}};
+  const auto member = [](const Node& row, Json document) {
+    document.update({{"role", row.type}, {"version", PRIMGR_VERSION}});
+    return make_cluster_node(row, document, {});
+  };
+  Cluster_Status cluster =
+      assess_cluster("n2",
+                     {make_cluster_node(make_node(1, old_primary, "primary", "frankfurt-am-main"),
+                                        {}, "timed out"),
+                      member(make_node(2, "n2", "primary", "frankfurt-am-main"), primary),
+                      member(make_node(3, standby, "standby", "amsterdam-schiphol-rijk"), lagging)},
+                     {});
+  Site_Failover& failover = cluster.sites.back().failover;
+  failover.works = true;
+  failover.candidates = {standby};
+  failover.caveat = "follow_command lacks the fallback.";
+  return cluster;
+}
+
+// No word of these elements is broken, and none is outside the screen.
+bool is_legible(Browser& page, const std::string& selector) {
+  return page.run("return [...document.querySelectorAll('" + selector +
+                  "')].filter(cell => cell.offsetWidth && cell.textContent).every(cell => {"
+                  "  const range = new Range(); range.selectNodeContents(cell);"
+                  "  const lines = [...range.getClientRects()];"
+                  "  return lines.length === 1 && lines[0].right <= innerWidth; })") == true;
+}
+
+}  // namespace
+
+TEST_CASE("the page tells what the terminal tells, also on a phone") {
+  if (!browser_possible("the page on a phone")) return;
+  Cluster_Status cluster = eventful_cluster();
+  World world;
+  const Served served(world);
+  Browser page;
+  page.open("http://127.0.0.1:" + std::to_string(served.port) + "/");
+  show_answer(page, cluster);
+  page.shows("#remarks .caveat", "Warning: follow_command lacks the fallback.");
+  page.shows("#remarks", "(shared_buffers)");
+  page.shows("#missing", "The history of postgres-production-frankfurt-01 is missing");
+  page.shows("#history", "marked this node as down while it was Primary");
+  // The losses are the oldest entries, and are shown although the history is folded.
+  const std::vector<std::string> losses = page.texts("#history .loss");
+  REQUIRE(losses.size() == 2);
+  CHECK(losses[0].contains("the failover lost at least 48 kB"));
+  CHECK(losses[1].starts_with("2026-01-31 12:10:00"));
+  page.screenshot("page-eventful");
+
+  page.click("#unfold");
+  page.run("for (const part of document.querySelectorAll('details')) part.open = true");
+  const std::vector<std::string> details = page.texts("#history .details");
+  CHECK(details.size() == compose_history(cluster, most_history_entries).entries.size());
+  CHECK_FALSE(std::ranges::contains(details, ""));
+  const std::string all = page.text("body");
+  CHECK(count(all, "UTC") == 1);
+  CHECK_FALSE(all.contains(".000Z"));
+  for (const int width : {1280, 720, 320}) {
+    CAPTURE(width);
+    page.emulate(width, 740, "dark");
+    CHECK(is_legible(page, "#history td:first-child, #history .event, #overview .state span"));
+    page.shows("#overview tbody .lag", "477 MB, 1 min 15 s");
+  }
+  page.screenshot("page-unfolded");
+
+  page.shows("#remarks", "Site frankfurt-am-main: If n2 fails");
+  cluster.sites.back().failover.veto = "primgr vetoes the promotion.";
+  show_answer(page, cluster);
+  CHECK_FALSE(page.text("body").contains("Site frankfurt-am-main: If n2 fails"));
+  CHECK(page.console_messages() == "");
 }
 
 TEST_CASE("the page with two primaries, and with hostile answers of peers") {

@@ -133,6 +133,21 @@ void disturb(Surveyed_Server& server) {
 
 }  // namespace
 
+TEST_CASE("the settings that wait for a restart include those that the role may not read") {
+  if (!lab_possible("settings that wait for a restart")) return;
+  Surveyed_Server server;
+  CHECK(server.notes().pending_restart.empty());
+  server.run("ALTER SYSTEM SET max_connections = 77");
+  server.run("ALTER SYSTEM SET shared_preload_libraries = repmgr, pg_stat_statements");
+  server.run("SELECT pg_reload_conf()");
+  const auto has_pending = [&](const std::string& names) {
+    return eventually(20, [&] { return primgr::joined(server.notes().pending_restart) == names; });
+  };
+  CHECK(has_pending("max_connections, shared_preload_libraries"));
+  server.run("DROP FUNCTION primgr.pending_restart");
+  CHECK(has_pending("max_connections"));
+}
+
 TEST_CASE("a setting of the daemon's role is not reported as that of the server") {
   if (!lab_possible("settings of the daemon's role")) return;
   Surveyed_Server server;

@@ -1,6 +1,6 @@
 #!/bin/bash
 # removal.sh: removes managed nodes with short timeouts. After a stop of the primary, repmgrd must wait as it does with repmgr's defaults,
-# and then promote no standby.
+# and then promote no standby. Then removes a stopped node.
 # play:
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"
@@ -20,3 +20,11 @@ await 'repmgrd waits' has_logged n2 '4 of 6 attempts'
 has_logged n2 '10 seconds until next reconnection attempt' || fail 'repmgrd has the default interval'
 for node in n2 n3; do await "repmgrd on $node holds no election" has_logged $node 'not configured for automatic failover'; done
 [[ $(sql n2 'SELECT pg_is_in_recovery()')$(sql n3 'SELECT pg_is_in_recovery()') == tt ]] || fail 'no standby is promoted'
+
+# A new installation keeps the manual failover, and says so. A node that has left the cluster is stopped, and can lose primgr all the same.
+must n1 root "systemctl start $unit"
+says n3 '/run/lab/primgr --setup' 'The failover is manual' || fail "--setup says that the failover is manual: $said"
+must n3 postgres 'repmgr -f /etc/repmgr.conf standby unregister'
+must n3 root "systemctl disable repmgrd primgr && systemctl stop repmgrd primgr $unit"
+must n3 root 'primgr --setup --remove'
+must n3 root '! grep primgr /etc/postgresql/*/main/pg_hba.conf && test ! -e /usr/local/bin/primgr'

@@ -34,20 +34,22 @@ TEST_CASE("the oldest changes are forgotten") {
 
 TEST_CASE("a run has one end") {
   History history;
-  end_run(history, Wall_Time(1s), "nothing was");
+  end_run(history, Wall_Time(1s), Daemon_End::stopped);
   CHECK(history.empty());
   add_change(history, to_state(State::primary));
-  end_run(history, Wall_Time(1060s), "primgr ended");
-  end_run(history, Wall_Time(2000s), "and again");
+  end_run(history, Wall_Time(1060s), Daemon_End::stopped);
+  end_run(history, Wall_Time(2000s), Daemon_End::unexpected);
   REQUIRE(history.size() == 2);
   CHECK(history.back().from == State::primary);
   CHECK_FALSE(history.back().to);
   CHECK(history.back().lasted == 60s);
-  CHECK(history.back().reason == "primgr ended");
+  CHECK(history.back().reason == "primgr was stopped");
+  CHECK_FALSE(history.back().is_last_sign);
 
   SUBCASE("which is not before its last change, though a clock was set back") {
     add_change(history, to_state(State::primary));
-    end_run(history, Wall_Time(10s), "primgr ended");
+    end_run(history, Wall_Time(10s), Daemon_End::unexpected);
+    CHECK(history.back().is_last_sign);
     CHECK(history.back().at == Wall_Time(1000s));
     CHECK(history.back().lasted == 0s);
   }

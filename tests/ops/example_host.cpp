@@ -62,6 +62,7 @@ Example_Host::Example_Host(int node_id) {
   host.file = [this](const ops::User& /*user*/, const std::string& path) {
     return files.contains(path) ? files.at(path) : ops::File_State();
   };
+  host.addresses = [](const auto& /*user*/, const auto& /*node*/) { return 1; };
   host.kept = [this](const auto& /*user*/, const auto& /*areas*/) { return kept_directories; };
   host.queries = [this](const std::vector<ops::Query>& queries, Time /*limit*/) {
     std::vector<ops::Query_Result> results;
@@ -214,6 +215,7 @@ ops::Rows Example_Host::answer(const ops::Query& query) const {
   if (has("pg_publication")) return asked.publications;
   if (has("pg_stat_replication")) return asked.streaming;
   if (has("rolcanlogin")) return boolean(asked.has_role);
+  if (has("grantor_name")) return asked.foreign_grants;
   if (has("aclexplode")) return boolean(!asked.has_wider_privileges);
   if (has("is_superuser")) return boolean(true);
   if (!asked.has_role) throw std::runtime_error("schema primgr does not exist");

@@ -19,6 +19,7 @@ struct Example_Database {
   primgr::ops::Rows unencrypted = {}, publications = {};
   primgr::ops::Rows denied_functions = {};  // to repmgr's role
   bool denies_checkpoint = false;
+  primgr::ops::Rows foreign_grants = {};  // to the role primgr
 };
 
 // A plan as it is printed.

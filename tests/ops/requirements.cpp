@@ -205,6 +205,31 @@ TEST_CASE("--remove stops the timer first, and removes the program last of its f
   CHECK(count(plan.remarks, "stay in place") == 1);
 }
 
+TEST_CASE("--remove needs no running server, and leaves no repmgrd with the old settings") {
+  Example_Host example(2);
+  example.complete_setup();
+  example.host.postgres.database.reset();
+  example.host.postgres.programs["postgres"] = "/bin/postgres";
+  example.host.repmgrd.pid = 0;
+  example.host.run = [](const auto&...) { return ops::Program_Result{"", "/hba/pg_hba.conf\n"}; };
+  example.files["/hba/pg_hba.conf"] = {.exists = true, .text = "local repmgr primgr peer\n"};
+  const std::string actions = example.print_removal().actions;
+  INFO(actions);
+  CHECK(actions.contains("Stop repmgrd"));
+  CHECK(actions.contains("Remove primgr's rule from pg_hba.conf"));
+  CHECK(actions.contains("Remove the program"));
+}
+
+TEST_CASE("a privilege that another role has granted is a task that names the grantor") {
+  Example_Host example;
+  example.complete_setup();
+  example.own_database.foreign_grants = {{"dba", "repmgr.nodes", "SET ROLE dba; REVOKE"}};
+  const Printed_Plan plan = example.print_row("database-role");
+  CHECK(plan.actions.empty());
+  CHECK(plan.tasks.contains("The role dba has given"));
+  CHECK(plan.tasks.contains("SET ROLE dba; REVOKE"));
+}
+
 TEST_CASE("--remove warns that a hook may leave the primary fenced") {
   Example_Host example;
   example.complete_setup();

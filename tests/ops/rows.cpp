@@ -547,6 +547,15 @@ Row_Cases repmgr_cases() {
        },
        {"reconnect_attempts = "}},
       {"outage",
+       "two addresses",
+       on_primary,
+       [](auto& e) {
+         e.inputs.outage = 15s;
+         e.host.addresses = [](const auto& /*user*/, const auto& /*node*/) { return 2; };
+       },
+       {.action = "reconnect_attempts = ",
+        .remark = "for about 24.0 s. To avoid that, add `hostaddr`"}},
+      {"outage",
        "shorter than the lease",
        on_primary,
        [](auto& e) {

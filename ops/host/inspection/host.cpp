@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "base/address.hpp"
 #include "base/text.hpp"
 #include "ops/host/system/plan_error.hpp"
 #include "ops/host/system/shell_words.hpp"
@@ -55,6 +56,22 @@ std::string Host::describe_other_conf() const {
   return "repmgrd reads " + quote_word(repmgrd.other_conf) + ", but primgr uses " +
          repmgr.conf_path + ". Set repmgr_conf in " + agent.config_path +
          " to the file of repmgrd and restart primgr, or restart repmgrd with " + repmgr.conf_path;
+}
+
+int count_addresses_as(const User& user, const Node& node) {
+  const auto count = [&] { return Strings{std::to_string(count_addresses(targets_of(node)))}; };
+  const Strings result = call_all({{user, count}}, 2s).front().values;
+  return result.empty() ? 1 : whole_number(result.front()).value_or(1);
+}
+
+int Host::most_addresses() const {
+  int most = 1;
+  if (!postgres.database) return most;
+  for (const Registered_Node& node : postgres.database->nodes) {
+    if (node.active && node.type != "witness" && &node != row())
+      most = std::max(most, addresses(postgres.owner, node));
+  }
+  return most;
 }
 
 Loss_Limit Host::loss_limit() const {

@@ -42,6 +42,9 @@ struct Registered_Node : Node {
 // The row with the host and the port of that conninfo.
 Node with_address(Node row, const std::string& conninfo);
 
+// count_addresses() of that node's hosts, as that user. 1 if the name service takes too long.
+int count_addresses_as(const User& user, const Node& node);
+
 // A row of pg_settings.
 struct Server_Setting {
   std::string value = {};
@@ -197,6 +200,7 @@ struct Host {
       list_wal_segments;
   std::function<Segment_Digest(const User&, const std::string& path, Lsn length)> digest =
       read_segment_digest;
+  std::function<int(const User&, const Node&)> addresses = count_addresses_as;
 
   Query_Result try_query(const Query& asked, Time limit = inspection_limit) const;
   // Throws std::runtime_error with the server's message.
@@ -211,6 +215,8 @@ struct Host {
   bool is_hidden_from_service(const std::string& path) const;
   // Says that repmgrd reads another repmgr.conf, and what to do. Empty: it is not known to.
   std::string describe_other_conf() const;
+  // The most addresses that the conninfo of another database node has, as count_addresses().
+  int most_addresses() const;
   // The value of --max-loss.
   Loss_Limit loss_limit() const;
   // The path of one of PostgreSQL's programs. Throws Plan_Error if it is not installed.

@@ -22,6 +22,10 @@ class Shared_Texts {
     for (const std::string& text : order_) texts.push_back(joined(nodes_.at(text)) + ": " + text);
     return texts;
   }
+  const std::vector<std::string>& texts() const { return order_; }
+  const std::vector<std::string>& nodes_of(const std::string& text) const {
+    return nodes_.at(text);
+  }
 
  private:
   std::vector<std::string> order_;

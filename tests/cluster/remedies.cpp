@@ -1,0 +1,77 @@
+// The steps for problems that no situation covers.
+
+#include "cluster/status/remedies.hpp"
+
+#include <doctest/doctest.h>
+
+#include <nlohmann/json.hpp>
+
+#include "tests/settled_nodes.hpp"
+
+using namespace primgr;
+
+TEST_SUITE_BEGIN("status");
+
+TEST_CASE("a delayed standby that still names the old primary gets a wait, with a deadline") {
+  Settled_Nodes nodes;
+  for (Json& document : nodes.documents) document["nodes"][2]["site"] = "delayed";
+  Json& standby = nodes.at(3);
+  standby["primary"] = "n2";
+  standby["replication"]["applyDelaySeconds"] = 600;
+  standby["problems"] = {"its database names n2 as primary, but n1 has the quorum"};
+  CHECK(nodes.step().why ==
+        "Wait: n3 is a delayed standby, and follows n1 once it has replayed the earlier WAL. That "
+        "should take at most 9 min 20 s more.");
+  nodes.at(1)["stateSeconds"] = 660;
+  CHECK(nodes.step().is_overdue);
+  standby["replication"]["replayPaused"] = true;
+  CHECK(nodes.step().why.contains("pg_wal_replay_resume()"));
+}
+
+TEST_CASE("the step for a problem of a node or of the cluster says what to do") {
+  Settled_Nodes nodes;
+  SUBCASE("of a node") {
+    nodes.at(1)["problems"] = {"n3 is not voting"};
+    nodes.at(1)["problemDetails"] = {{{"cause", "missingVotes"}}};
+    CHECK(nodes.step().why.starts_with("On n1, n3 is not voting. Run `journalctl -u primgr` on"));
+  }
+  SUBCASE("of the cluster") {
+    nodes.at(2)["version"] = "99.0.0";
+    CHECK(nodes.step().why.starts_with("Finish the upgrade"));
+  }
+  SUBCASE("whose text has the action") {
+    nodes.at(2)["rewindable"] = false;
+    CHECK(nodes.step().why.contains("wal_log_hints is off on n2. Turn it on"));
+  }
+  SUBCASE("of a veto") {
+    const Promotion_Obstacle veto{Promotion_Obstacle::Kind::would_be_vetoed, "n2 lacks WAL"};
+    const std::vector<Node_Status> told = nodes.told();
+    CHECK(make_step(advise_on_obstacle(told.front(), veto))
+              .why.contains("n2 lacks WAL. Let the standbys catch up: pause bulk writes on n1"));
+  }
+}
+
+TEST_CASE("a standby whose replay waits for a query is not told to follow") {
+  Settled_Nodes nodes;
+  nodes.at(1)["standbys"].erase(1);
+  nodes.at(3)["replication"].update({{"streaming", false}, {"replayBlocked", true}});
+  CHECK(nodes.next() == "root@n3 primgr --repair cancel-queries");
+}
+
+TEST_CASE("the estimate for a lost host counts the addresses of its name") {
+  Settled_Nodes nodes;
+  for (Json& document : nodes.documents) {
+    for (Json& row : document["nodes"])
+      row.update({{"connectTimeout", 2}, {"tcpUserTimeout", 3}, {"keepalivesIdle", 1}});
+  }
+  const Site_Failover one = nodes.status().sites.at(0).failover;
+  for (Json& document : nodes.documents) document["repmgr"]["primaryAddresses"] = 2;
+  const Site_Failover two = nodes.status().sites.at(0).failover;
+  // The probe, two attempts and the promotion each wait for connect_timeout once more.
+  CHECK(two.lost_host_seconds == one.lost_host_seconds.value() + 4 * 2);
+  CHECK(two.promotion_seconds == one.promotion_seconds);
+  CHECK(two.summary.contains("`hostaddr`"));
+  CHECK_FALSE(two.summary.contains("--outage"));
+}
+
+TEST_SUITE_END();
