@@ -51,7 +51,7 @@ std::string print_write_silence(std::optional<std::chrono::minutes> silence) {
 std::optional<std::chrono::minutes> parse_write_silence(const std::string& text) {
   const Json json = parse_json(text, 1);
   const Json& minutes = at(json, "silentMinutes");
-  if (!minutes.is_number_unsigned() || minutes.get<std::uint64_t>() > 24h / 1min)
+  if (!minutes.is_number_unsigned() || std::cmp_greater(minutes.get<std::uint64_t>(), 24h / 1min))
     return std::nullopt;
   return std::chrono::minutes(minutes.get<int>());
 }

@@ -470,7 +470,7 @@ void Host::declare_lost(int other) {
 }
 
 void Host::forget_timeline() {
-  run(Told{.forget_timeline = true});
+  run(Told{.lost = {}, .forget_timeline = true});
   in_turn(Turn{Phase::lists}, Store::works);
   if (settings->left_out == Left_Out::preferred)
     core.voted.last.standing.is_preferred = lists.voted.standing.is_preferred = false;

@@ -50,11 +50,11 @@ class Core_Search {
   };
   // What the rules of precedence must conclude about n1 or n2, see claims.cpp.
   struct Expected_Claim {
-    bool claims;        // it has been Primary, and has seen no successor
-    bool was_down;      // its server or its daemon, since it was Primary
-    bool had_quorum;    // at its last decision
-    bool continues;     // its daemon has just restarted within that quorum
-    bool is_preferred;  // by the operator
+    bool claims = false;        // it has been Primary, and has seen no successor
+    bool was_down = false;      // its server or its daemon, since it was Primary
+    bool had_quorum = false;    // at its last decision
+    bool continues = false;     // its daemon has just restarted within that quorum
+    bool is_preferred = false;  // by the operator
   };
   // What n2 has last reported to n1. `outdated`: a running server, before --forget-timeline.
   enum class Reported_Claim : std::uint8_t { no_answer, none, down, running, outdated };
