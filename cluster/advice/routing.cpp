@@ -23,8 +23,9 @@ Lack_Of_Checks find_lack_of_checks(const std::vector<Node_Status>& nodes) {
 }
 
 std::string print_runtime_command(const Url& daemon, const std::string& query) {
-  return std::format("curl --noproxy '*' -fsS '{}/haproxy.cfg?{}' | socat - /run/haproxy.sock",
-                     print_url(daemon), query);
+  return std::format(
+      "curl --noproxy '*' -fsS '{}/haproxy.cfg?{}' | socat - UNIX-CONNECT:/run/haproxy.sock",
+      print_url(daemon), query);
 }
 
 }  // namespace primgr
@@ -129,7 +130,8 @@ Advices remove_second_server(const Cluster_View& view, const Write_Routes& route
   advice.value = listed({routes.shared.begin(), routes.shared.end()});
   advice.remark = "HAProxy's `show stat` has its NAME. On HAProxy's host, run `" +
                   print_runtime_command(daemon_of(*view.primary), "remove=NAME") +
-                  "`, and delete its lines in haproxy.cfg.";
+                  "`, and delete its lines in haproxy.cfg: see "
+                  "doc/loadbalancer.md#remove-a-server.";
   return {advice};
 }
 
@@ -190,8 +192,7 @@ Advices second_server_is_up(const Cluster_View& view) {
                                    : Advices();
 }
 
-// The command is harmless if HAProxy has the server. It asks the standby's own daemon, so that it
-// fails if the network is the cause.
+// The command asks the standby's own daemon, so that it fails if the network is the cause.
 Advices standby_is_left_out(const Cluster_View& view) {
   if (!view.primary) return {};
   std::vector<Node_Status> near = view.all;
@@ -208,7 +209,8 @@ Advices standby_is_left_out(const Cluster_View& view) {
     advice.remark =
         "On HAProxy's host, run `" +
         print_runtime_command(daemon_of(standby), "add=" + url_encoded(standby.row.name)) +
-        "`, which closes no session. Then put the node's `server` lines into both sections of "
+        "`, which closes no session. If your servers have another port, such as a pooler's, change "
+        "it in those commands. Then put the node's `server` lines into both sections of "
         "haproxy.cfg: see doc/loadbalancer.md#add-a-server. If curl cannot connect, check the "
         "network.";
     return {advice};
