@@ -28,7 +28,7 @@ void compare_crash_restart(const Inputs& inputs, Plan& plan) {
   if (const std::string lines = list_missing_settings(policy); lines.empty()) {
     plan_crash_restart_removal(host, plan);
   } else {
-    plan.add(Action{"Let systemd restart PostgreSQL after a crash",
+    plan.add(Action{"Tell systemd how to handle a crash of PostgreSQL",
                     {},
                     Write_File{crash_drop_in_path(unit), "[Service]\n" + lines},
                     {Follow_Up::reload_systemd}});

@@ -376,8 +376,9 @@ Requirements postgres_requirements() {
       {"disk", "the disk takes new WAL", "the server would crash in its promotion",
        Severity::problem, compare_disk},
       {"crash-restart", "systemd restarts PostgreSQL after a crash",
-       "the unit of PostgreSQL lacks the drop-in for crashes, so a crash, or a backend that is "
-       "killed for lack of memory, may leave the server down, and a failover can lose commits",
+       "the drop-in for crashes of PostgreSQL is missing or outdated, so a crash, or a backend "
+       "that "
+       "is killed for lack of memory, may leave the server down, and a failover can lose commits",
        Severity::warning, compare_crash_restart},
       {"automatic-updates", "no automatic update restarts PostgreSQL",
        "needrestart may restart PostgreSQL after an update, which can start a failover",

@@ -94,8 +94,7 @@ void perform(const Host& host, const Stop_Server& stop) {
   for (const auto& [signal, limit] :
        {std::pair<int, Time>(SIGINT, stop.patience), std::pair<int, Time>(SIGQUIT, 7s),
         std::pair<int, Time>(SIGKILL, 30s)}) {
-    if (signal == SIGKILL && !host.is_root && restarts_after_crash(host))
-      begin_stop_with_sudo(host);
+    if (signal == SIGKILL && !host.is_root && unit_undoes_kill(host)) begin_stop_with_sudo(host);
     if (inspect_process(pid)) signal_server(host, pid, signal);
     if (holds_within(limit, [&] { return !inspect_process(pid); })) return;
   }

@@ -49,8 +49,11 @@ Crash_Policy read_operators_crash_policy(const Host& host) {
 }
 
 bool restarts_after_crash(const Host& host) {
+  return host.postgres.unit.active && unit_undoes_kill(host);
+}
+
+bool unit_undoes_kill(const Host& host) {
   const Unit& unit = host.postgres.unit;
-  if (!unit.active) return false;
   // A user who cannot ask systemd for the drop-ins still finds this one.
   Strings paths = list_operators_files(unit);
   paths.insert(paths.begin(), crash_drop_in_path(unit));

@@ -25,5 +25,7 @@ Crash_Policy read_operators_crash_policy(const Host& host);
 
 // Whether systemd is known to restart the running server after a crash.
 bool restarts_after_crash(const Host& host);
+// The same by the settings alone, because the unit may have become active since the inspection.
+bool unit_undoes_kill(const Host& host);
 
 }  // namespace primgr::ops
