@@ -4,6 +4,7 @@
 #include <array>
 #include <compare>
 #include <deque>
+#include <ranges>
 #include <set>
 #include <vector>
 
@@ -305,14 +306,19 @@ class Span_Model {
         !std::ranges::all_of(cluster.followers, is_current))
       return;
     const std::vector<Node_Status> nodes = reports_of(cluster);
+    const auto standbys = std::views::iota(std::size_t{0}, scope_.standbys);
     // A standby that lacks little is not accused before its daemon has measured anything.
-    if (!nodes[1].lag.received_age) return;
+    if (std::ranges::any_of(standbys, [&](std::size_t i) { return !nodes[i + 1].lag.stale; }))
+      return;
     const Primary_Host host = lacks(Span_Rule::forecast_ignores_transactions)
                                   ? Primary_Host::as_reported
                                   : Primary_Host::may_be_lost;
-    const bool is_foreseen = !find_loss_veto(nodes, nodes[1], host).empty();
+    const bool is_foreseen = std::ranges::none_of(
+        standbys, [&](std::size_t i) { return find_loss_veto(nodes, nodes[i + 1], host).empty(); });
     const auto follows = [&](Failure failure) {
-      return is_vetoed(account_of(after(failure, cluster), 0, true), 0);
+      return std::ranges::all_of(standbys, [&](std::size_t i) {
+        return is_vetoed(account_of(after(failure, cluster), i, true), i);
+      });
     };
     if (follows(Failure::lost_host) != is_foreseen || (follows(Failure::crash) && !is_foreseen))
       result_.violation = "the forecast does not say what the veto does";

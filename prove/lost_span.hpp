@@ -54,8 +54,8 @@ struct Span_Search {
 //   of a veto that rests on it.
 // - No veto is needless: a standby is approved if the daemons have heard enough to tell that,
 //   however late the election is.
-// - The forecast has a veto exactly if the loss of the primary's host would now lead to one, and
-//   always if a crash would.
+// - The forecast vetoes every standby exactly if the loss of the primary's host would now lead to
+//   that, and always if a crash would.
 Span_Search search_lost_span(const Span_Scope& scope);
 
 }  // namespace primgr::prove

@@ -179,9 +179,9 @@ void write_database(Metrics& m, const Report& report, const Process& process) {
   if (report.in_recovery) {
     m.gauge("streaming", "1 if the WAL receiver of this standby is streaming.",
             report.lag.streaming);
-    m.gauge("receive_lag_bytes", "WAL on the upstream server that this standby has not flushed.",
+    m.gauge("receive_lag_bytes", "WAL of the primary that this standby has not flushed.",
             report.lag.receive);
-    m.gauge("replay_lag_bytes", "WAL on the upstream server that this standby has not replayed.",
+    m.gauge("replay_lag_bytes", "WAL of the primary that this standby has not replayed.",
             report.lag.replay);
     m.gauge("replay_lag_seconds",
             "Replication lag: how long the oldest unreplayed WAL has been waiting.",

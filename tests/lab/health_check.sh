@@ -31,12 +31,12 @@ write() {
 }
 writes_go_to() { [[ $(write 2>/dev/null) == "$1" ]]; }
 
-# All that the health check must leave alone, which is all but follow_command.
+# All that the health check must leave alone, which is all but two commands of repmgr.conf.
 fingerprint() {
   local node
   for node in "${nodes[@]}"; do
     on "$node" root "find /etc/postgresql* /etc/repmgr* /etc/default/repmgrd /etc/sudoers* /var/lib/p*sql/*/* -maxdepth 3 -type f \
-      \\( -path '/etc/*' -o -name '*.conf' \\) 2>/dev/null | sort | xargs grep -v ^follow_command | cksum"
+      \\( -path '/etc/*' -o -name '*.conf' \\) 2>/dev/null | sort | xargs grep -v -e ^follow_command -e ^failover_validation_command | cksum"
     on "$node" postgres "$pgbin/pg_dumpall -p $pgport --schema-only 2>/dev/null | grep -v 'restrict ' | cksum"
   done
 }
@@ -98,6 +98,7 @@ install_health_check() {
   expect_timing
   [[ $(fingerprint) == "$before" ]] || fail 'PostgreSQL, repmgr and sudo are unchanged'
   says n2 "grep ^follow_command $conf" 'primgr --prepare-follow' || fail 'follow_command has the fallback'
+  says n2 "grep ^failover_validation_command $conf" 'primgr --validate-failover any' || fail 'repmgrd asks primgr before it promotes'
   await 'repmgrd has read the fallback' has_reloaded n2
   ! says lb 'haproxy -c -f /etc/haproxy/haproxy.cfg' WARNING || fail 'HAProxy has no warning'
   await 'HAProxy sends writes to n1' writes_go_to n1
