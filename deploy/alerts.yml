@@ -296,7 +296,7 @@ groups:
         expr: increase(primgr_database_crashes_total[1h]) > 0
         labels: {severity: warning}
         annotations:
-          runbook: /usr/share/doc/primgr/doc/failover.md#a-crashed-server-is-restarted
+          runbook: /usr/share/doc/primgr/doc/runbook.md#a-node-is-down
           summary: PostgreSQL on {{ $labels.instance }} has crashed within the last hour
           description: >-
             The server has crashed, or was stopped in immediate mode. `primgr --history` shows when. Look for the
