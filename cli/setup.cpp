@@ -159,7 +159,7 @@ class Setup_Run : Reporter {
   void make_plan(const ops::Follow_Ups& pending) {
     if (options_.remove) {
       // A node that has left the cluster is stopped, and must not be started for this.
-      if (!installs_ && inputs_.host.postgres.pid != 0) ops::require_database(inputs_.host);
+      if (!installs_) ops::require_database_unless_stopped(inputs_.host);
       ops::plan_removal(inputs_.host, plan_.emplace(inputs_.host, pending, options_.keep));
       warn_first(describe_traffic_at_stake(inputs_.host));
       return;

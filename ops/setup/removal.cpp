@@ -204,7 +204,8 @@ void remove_peer_rule(const Host& host, Plan& plan) {
   const Postgres& postgres = host.postgres;
   const std::string file = postgres.database ? postgres.database->setting("hba_file")
                                              : read_server_setting(host, "hba_file");
-  if (file.empty()) {
+  // Without the server's word, root does not edit the file, and its owner may be unable to.
+  if (file.empty() || (!postgres.database && !host.file(postgres.owner, file).replaceable)) {
     return plan.add(Task{"If you keep this server, remove primgr's line from its pg_hba.conf."});
   }
   plan.add(Action{"Remove primgr's rule from pg_hba.conf", postgres.hba_editor,

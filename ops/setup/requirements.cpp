@@ -56,7 +56,7 @@ const Requirements& requirements() {
   return all;
 }
 
-void require_database(const Host& host) {
+void require_database_unless_stopped(const Host& host) {
   const Postgres& postgres = host.postgres;
   if (postgres.database) return;
   if (postgres.pid != 0) throw std::runtime_error(postgres.database_error);
@@ -65,6 +65,12 @@ void require_database(const Host& host) {
                              ", but one answers at the conninfo of " + host.repmgr.conf_path +
                              ". Correct data_directory or conninfo in that file");
   }
+}
+
+void require_database(const Host& host) {
+  const Postgres& postgres = host.postgres;
+  if (postgres.database) return;
+  require_database_unless_stopped(host);
   if (postgres.has_standby_signal) {
     throw std::runtime_error(postgres.database_error + ". It is a standby, so start it first");
   }

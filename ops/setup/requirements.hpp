@@ -113,6 +113,8 @@ Inputs gather_inputs(Host host);
 
 // Throws std::runtime_error, with advice, if the host has no database.
 void require_database(const Host& host);
+// The same, but a server that is stopped is no error.
+void require_database_unless_stopped(const Host& host);
 
 // Whether --install applies the row.
 bool is_part_of_health_check(const Requirement& requirement);
