@@ -369,7 +369,8 @@ Voter_List Core::others() const {
 }
 
 Voter_List Core::watched() const {
-  if (!nodes.empty() || voted.last.standing.served_timeline == 0) return others();
+  const Standing& standing = voted.last.standing;
+  if (!nodes.empty() || standing == without_claim(standing)) return others();
   Voter_List all;
   for (const auto& [node_id, address] : addresses()) {
     if (!names_equal(address.name, settings.node_name)) all.push_back(node_of(node_id));

@@ -103,6 +103,9 @@ TEST_CASE("repair: the only copy of a site's commits is not discarded without --
   REQUIRE(lab.answers("n3", 503));
   REQUIRE(lab.answers("n1", 503, "/realPrimary"));
   lab.run("start n1");
+  // n1 waits for the server of n3, until the operator gives that one up.
+  REQUIRE(lab.answers("n1", 509, "/state", 60));
+  hosts.must("n1", "root", "primgr --forget-timeline");
 
   const Command rejoin = cluster.suggested("n3", "rejoin n1");
   const Ran timer = hosts.run("n3", "root", "primgr --repair --unattended --json");

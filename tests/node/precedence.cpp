@@ -317,6 +317,18 @@ TEST_CASE("a daemon that starts without its server finds its successor at the st
   CHECK(nodes.is_primary(1));
 }
 
+TEST_CASE("--forget-timeline on a stopped node gives it no preference beside a Primary") {
+  Site_Cluster nodes;
+  drill_in_west(nodes);
+  nodes.power_off(2);
+  nodes.databases[2].down = Cause::stopped;
+  nodes.boot(2);
+  nodes.pass(3s);
+  nodes.forget_timeline(2);
+  nodes.pass(3s);
+  CHECK_FALSE(nodes[2].stored.voted.standing.is_preferred);
+}
+
 TEST_CASE("the newer of two primaries keeps its claim if both servers stop together") {
   Site_Cluster nodes;
   drill_in_west(nodes);
