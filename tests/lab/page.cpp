@@ -370,6 +370,7 @@ TEST_CASE("the page tells what the terminal tells, also on a phone") {
   if (!browser_possible("the page on a phone")) return;
   Cluster_Status cluster = eventful_cluster();
   World world;
+  world.look(make_facts(make_site(3), true));
   const Served served(world);
   Browser page;
   page.open("http://127.0.0.1:" + std::to_string(served.port) + "/");
