@@ -92,7 +92,8 @@ upgrade_primary() {
 replace_standby() {
   step 'a removal, and a new node'
   installs n2 --remove 'kill -HUP'
-  [[ $(fingerprint n2) == "$untouched" ]] || fail "n2 is as before: $(fingerprint n2)"
+  must n2 root "grep -E '^failover *= *.?manual' $conf"
+  said=$(diff <(grep -v '^failover *=' <<<"$untouched") <(fingerprint n2 | grep -v '^failover *=')) || fail "n2 is otherwise as before: $said"
   installs n2 --json '"source":"cluster"'
   [[ $said == *'"voteLeaseSeconds":4.0'* ]] || fail "n2 gets the fast timing: $said"
   await 'all nodes vote' says n1 'primgr --status' '| 3 of 3 |'

@@ -111,7 +111,8 @@ remove_from_home() {
   prints n2 '--install --remove' 'Done on n2'
   [[ $said == 'Warning: a load balancer checks n2.'* ]] || fail "the warning comes first: $said"
   must n2 root 'rm /etc/primgr.conf'
-  diff <(echo "$untouched") <(fingerprint n2) || fail 'n2 is as before'
+  must n2 root "grep \"^failover.*'manual'\" $conf && sed -i --follow-symlinks \"/^failover/s/'manual'/automatic/\" $conf"
+  diff <(echo "$untouched") <(fingerprint n2) || fail 'n2 is as before, but for the manual failover'
 }
 
 up --hosts debian --custom --bare --repmgr-set "pg_bindir = '%b'" \
