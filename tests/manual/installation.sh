@@ -46,8 +46,10 @@ for node in "${nodes[@]}"; do
   said=$(on "$node" root "grep ^follow_command $conf")
   [[ $said == "$(block doc/setup.md 'The health check by hand' follow_command | grep ^follow_command)" ]] || fail "the manual has the line: $said"
 done
-on "${standbys[0]}" root 'primgr --check-cluster' | lab/lab apply-changes "${standbys[0]}"
-must "${standbys[0]}" postgres 'test -w /run/primgr-veto/5999'
+# The exit status is about the other findings, such as the missing load balancer.
+findings=$(on "${standbys[0]}" root 'primgr --check-cluster') || true
+sed -n '/veto is not fully installed/,/systemd-tmpfiles --create/p' <<<"$findings" | lab/lab apply-changes "${standbys[0]}"
+on "${standbys[0]}" postgres 'test -w /run/primgr-veto/5999' || fail "the printed changes create the directory: $findings"
 step "README.md: 'The health check'"
 lab/lab install-health-check >/dev/null
 await_healthy
