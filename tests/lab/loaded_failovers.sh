@@ -28,10 +28,12 @@ start_load() {
 # has_written POSITION MEGABYTES
 has_written() { [[ $(sql "$primary" "SELECT pg_current_wal_lsn() - '$1' > $2e6") == t ]]; }
 
+# With only the health check, repmgrd may have no log file.
 vetoes_for_loss() {
   local node
-  for node in "${standbys[@]}"; do on "$node" root 'cat /var/log/postgresql/repmgrd.log /var/log/repmgr/*.log 2>/dev/null; journalctl -q -t repmgrd'; done |
-    grep 'primgr vetoes.* lacks .* of WAL'
+  for node in "${standbys[@]}"; do
+    on "$node" root 'cat /var/log/postgresql/repmgrd.log /var/log/repmgr/*.log /run/primgr-veto/*/*.json 2>/dev/null || true'
+  done | grep -E '(primgr vetoes|"reason").* lacks .* of WAL'
 }
 
 # fail_over kill|poweroff idle|pgbench|bulk
