@@ -49,8 +49,8 @@ UNITS   = repmgr_node $(FOLDERS:=/all)
 STD      = -std=c++23 -pthread -ffile-prefix-map=$(CURDIR)=. -DPRIMGR_VERSION='"$(VERSION)"'
 WARNINGS = -Wall -Wextra -Wpedantic -Wshadow -Wconversion $(if $(filter-out 0,$(WERROR)),-Werror)
 INCLUDES = -I. -I$(TOP) $(LIBRARY_INCLUDES) $(CPPFLAGS)
-# The static binary must stay under 10 MB. Unless CXXFLAGS was given, it is optimized for size, except for the units in
-# which the simulation and the model checkers spend their time.
+# Unless CXXFLAGS was given, the static binary is optimized for size, except for the units in which the simulation and the
+# model checkers spend their time.
 SMALL     = $(filter-out base/% node/core/% node/rules/%,primgr.cpp repmgr_node.cpp $(FOLDERS:=/%))
 FOR_SIZE  = $(and $(STATIC),$(filter file,$(origin CXXFLAGS)),$(filter $(SMALL),$<),-Os)
 FLAGS_obj = $(WARNINGS) -ffunction-sections -fdata-sections $(CXXFLAGS) $(FOR_SIZE)
