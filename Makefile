@@ -9,7 +9,7 @@
 
 export VERSION = 3.0.0
 
-CXXFLAGS   ?= -O2 -g1 -fstack-protector-strong -D_FORTIFY_SOURCE=2
+CXXFLAGS   ?= -O2 -g1 -fstack-protector-strong -D_FORTIFY_SOURCE=2 -D_GLIBCXX_ASSERTIONS
 PKG_CONFIG ?= pkg-config
 STRIP      ?= strip
 PREFIX     ?= /usr/local
@@ -49,11 +49,7 @@ UNITS   = repmgr_node $(FOLDERS:=/all)
 STD      = -std=c++23 -pthread -ffile-prefix-map=$(CURDIR)=. -DPRIMGR_VERSION='"$(VERSION)"'
 WARNINGS = -Wall -Wextra -Wpedantic -Wshadow -Wconversion $(if $(filter-out 0,$(WERROR)),-Werror)
 INCLUDES = -I. -I$(TOP) $(LIBRARY_INCLUDES) $(CPPFLAGS)
-# Unless CXXFLAGS was given, the static binary is optimized for size, except for the units in which the simulation and the
-# model checkers spend their time.
-SMALL     = $(filter-out base/% node/core/% node/rules/%,primgr.cpp repmgr_node.cpp $(FOLDERS:=/%))
-FOR_SIZE  = $(and $(STATIC),$(filter file,$(origin CXXFLAGS)),$(filter $(SMALL),$<),-Os)
-FLAGS_obj = $(WARNINGS) -ffunction-sections -fdata-sections $(CXXFLAGS) $(FOR_SIZE)
+FLAGS_obj = $(WARNINGS) -ffunction-sections -fdata-sections $(CXXFLAGS)
 
 # A source file embeds deploy/NAME, web/NAME or ./NAME as a string literal with #include "NAME.inc".
 EMBEDDED := $(addprefix $(TOP)/,$(sort $(shell sed -n 's/^.include "\(.*\.inc\)"$$/\1/p' /dev/null $(foreach d,$(FOLDERS),$(call files-of,$(d),*.?pp)))))

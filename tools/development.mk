@@ -29,7 +29,8 @@ $(TOP)/clang.stamp: | $(B)/packages.stamp
 # which computes for long. The files of a directory may use the same names. doctest's macros use __COUNTER__, an extension.
 PCH        = $(B)/test/tests/precompiled.pch
 FLAGS_test = $(FLAGS_pch) $(if $(filter tests/simulation/%,$<),-O1,-include-pch $(PCH))
-FLAGS_pch  = $(WARNINGS) -Wno-sign-conversion -Wno-shadow -Wno-missing-designated-field-initializers -Wno-c2y-extensions -g1 $(TRIPLE:%=--target=%)
+FLAGS_pch  = $(WARNINGS) -Wno-sign-conversion -Wno-shadow -Wno-missing-designated-field-initializers -Wno-c2y-extensions -g1 \
+             -D_GLIBCXX_ASSERTIONS $(TRIPLE:%=--target=%)
 $(PCH): tests/precompiled.hpp tools/development.mk $(COMPILE_INPUTS) | $(TOP)/clang.stamp
 	$(call compile,$(CLANG),$(FLAGS_pch) -fpch-instantiate-templates -Xclang -sys-header-deps -x c++-header)
 $(call add-flavor,test,$$(CLANG),$(TEST_FOLDERS),$(PCH))
