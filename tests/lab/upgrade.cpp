@@ -49,7 +49,8 @@ class Upgrade {
     REQUIRE(up.size() == 3);
     const Command &install = up[0], &wait = up[1], &set_up = up[2];
     std::vector<Command> back = commands_of(text_below(page, "## Rollback"));
-    back.erase(back.begin());  // the command for hosts without a package
+    REQUIRE(back.size() == 4);
+    back.erase(back.begin() + 1);  // the command for hosts without a package
     for (Command& command : back)
       command.text = std::regex_replace(command.text, std::regex(R"(primgr_\S*deb)"), old_package_);
     back.push_back(wait);
