@@ -46,9 +46,11 @@ std::string site_prefix(const Cluster_Status& cluster, const Site_Status& site) 
   return cluster.sites.size() > 1 ? "Site " + site.name + ": " : "";
 }
 
-// Without a primary, the forecast is of use only if a standby could be the next one.
+// Without a primary, the forecast is of use only if a standby could be the next one. repmgrd holds
+// one election for all sites, so a veto concerns them all.
 bool is_forecast_moot(const Cluster_Status& cluster, const Site_Status& site) {
-  if (!site.failover.veto.empty()) return true;
+  const auto has_veto = [](const Site_Status& any) { return !any.failover.veto.empty(); };
+  if (std::ranges::any_of(cluster.sites, has_veto)) return true;
   return cluster.real_primary.empty() && site.failover.candidates.empty() &&
          (std::ranges::any_of(site.nodes, &Cluster_Node::writes) ||
           std::ranges::none_of(site.nodes, &Cluster_Node::is_standby));

@@ -268,7 +268,10 @@ Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* p
     outlook.summary +=
         "no node takes over, because " + describe_failed_election(nodes, promotion) + ".";
   } else if (!candidates.empty()) {
-    outlook.summary += listed(able) + " can take over.";
+    // Only the forecast for the primary's voters knows whom repmgrd elects, and what prevents that.
+    const bool foresees_election = !primary || find_status(nodes, name);
+    outlook.summary +=
+        listed(able) + (foresees_election ? " can take over." : " would get a quorum if promoted.");
   } else if (silent.size() >= votes_needed(nodes.size())) {
     outlook.summary += "the outcome is unknown, because " + listed(silent) +
                        " do not answer this node. Ask one of them.";

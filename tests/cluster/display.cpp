@@ -55,6 +55,22 @@ TEST_CASE("the commands show what the daemon has composed") {
   CHECK(print_changes(cluster, {}).contains("| data loss  | the failover lost at least 48 kB"));
 }
 
+TEST_CASE("a site without the primary does not promise a failover") {
+  const Settled_Nodes nodes;
+  std::vector<Cluster_Node> members = members_of(nodes);
+  members.back().row.site = "remote";
+  members.back().failover->counted = members.back().failover->needed = 1;
+  members.back().failover->of = 1;
+  for (Cluster_Node& member : members) member.nodes.back().site = "remote";
+  Cluster_Status cluster = assess_cluster("n1", members, {});
+  const std::string text = print_status(as_received(cluster), {});
+  INFO(text);
+  CHECK(text.contains("Site remote: If n1 fails: n3 would get a quorum if promoted."));
+
+  cluster.sites.front().failover.veto = "primgr vetoes the promotion of n2.";
+  CHECK_FALSE(print_status(as_received(cluster), {}).contains("Site remote: If"));
+}
+
 TEST_CASE("the history that a node has told stays while it is unreachable") {
   Settled_Nodes nodes = after_two_failovers();
   History_Memory memory;
