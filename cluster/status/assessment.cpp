@@ -94,10 +94,11 @@ Advice advise_without_situation(const Assessment& assessment) {
     if (!node->problems.empty()) return advise_on_node(view, *node);
   }
   for (const Balancer_Section& section : assessment.balancers) {
-    if (!section.problem.empty())
-      return Advice(Repair::by_hand, anywhere,
-                    "Correct the configuration of the load balancer {value}.")
-          .with_value(section.name);
+    if (section.problem.empty()) continue;
+    return Advice(Repair::by_hand, anywhere,
+                  "Give the section for writes on the load balancer {value} the health check that "
+                  "/haproxy.cfg on {node} prints, and reload HAProxy.")
+        .with_value(section.name);
   }
   for (const auto& [site, outlook] : assessment.outlooks) {
     if (!outlook.problems.empty()) return advise_on_site(anywhere, outlook.problems.front());

@@ -58,6 +58,21 @@ TEST_CASE("a standby whose replay waits for a query is not told to follow") {
   CHECK(nodes.next() == "root@n3 primgr --repair cancel-queries");
 }
 
+TEST_CASE("a load balancer that sends writes to a standby gets a step that names the change") {
+  Settled_Nodes nodes;
+  for (const int id : {1, 2, 3}) {
+    nodes.at(id)["loadBalancers"] = {{{"up", true},
+                                      {"name", "lb"},
+                                      {"server", "write/n" + std::to_string(id)},
+                                      {"weight", 1},
+                                      {"request", "OPTIONS /state"},
+                                      {"forWrites", true},
+                                      {"status", id == 1 ? 200 : 202},
+                                      {"ageSeconds", 0}}};
+  }
+  CHECK(nodes.step().why.contains("on the load balancer lb the health check that /haproxy.cfg"));
+}
+
 TEST_CASE("the estimate for a lost host counts the addresses of its name") {
   Settled_Nodes nodes;
   for (Json& document : nodes.documents) {
