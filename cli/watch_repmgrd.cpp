@@ -93,16 +93,7 @@ class Repmgrd_Watch {
     was_cascading_ = state.is_cascading;
     note_environment(host, state);
     if (std::exchange(notice_, state.notice) != state.notice) notice_seen_ = boottime();
-    Repmgrd_Times times = read_times(host.repmgr.conf.settings);
-    const Time notice_age = boottime() - notice_seen_;
-    // A notice in the middle of a failover would delay it. The name service is asked only now.
-    if (find_assistance(state, times, notice_age) == Assistance::rerun_election) {
-      for (const ops::Registered_Node& node : ops::read_other_nodes(host, own)) {
-        if (node.id == state.primary_id)
-          times.addresses = host.addresses(host.postgres.owner, conninfo_host(node.conninfo));
-      }
-    }
-    switch (find_assistance(state, times, notice_age)) {
+    switch (choose_assistance(host, own, state, boottime() - notice_seen_)) {
       case Assistance::withdraw_notice:
         if (ops::withdraw_notice(host, own, std::exchange(notice_, std::nullopt).value_or(0)))
           report("Withdrew a notice that an earlier election had left for repmgrd.");
@@ -138,6 +129,19 @@ class Repmgrd_Watch {
 };
 
 }  // namespace
+
+Assistance choose_assistance(const ops::Host& host, const ops::Login& own,
+                             const Repmgrd_State& state, Time notice_age) {
+  Repmgrd_Times times = read_times(host.repmgr.conf.settings);
+  const Assistance assistance = find_assistance(state, times, notice_age);
+  if (assistance != Assistance::rerun_election) return assistance;
+  // A notice in the middle of a failover would delay it.
+  for (const ops::Registered_Node& node : ops::read_other_nodes(host, own)) {
+    if (node.id == state.primary_id)
+      times.addresses = host.addresses(host.postgres.owner, conninfo_host(node.conninfo));
+  }
+  return find_assistance(state, times, notice_age);
+}
 
 int run_repmgrd_watch(const Options& options) {
   const ops::User owner = ops::inspect_configuration(options.config_file).postgres.owner;

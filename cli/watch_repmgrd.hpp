@@ -4,8 +4,14 @@
 #pragma once
 
 #include "cli/options.hpp"
+#include "ops/host/repmgrd/repmgrd_memory.hpp"
 
 namespace primgr {
+
+// find_assistance() with the host's repmgr.conf, and with the addresses of the primary. Asks the
+// name service only if the election would be overdue with one address.
+Assistance choose_assistance(const ops::Host& host, const ops::Login& own,
+                             const Repmgrd_State& state, Time notice_age);
 
 // Returns the exit status when the program has been replaced, so that systemd starts the new one.
 // Throws Input_Error if the configuration cannot be used at the start.

@@ -175,6 +175,19 @@ TEST_CASE("no downtime is shorter than the timing allows, but the veto's times s
   CHECK(tolerant.longest_failover() == fast.longest_failover());
 }
 
+TEST_CASE("a second address delays only the failover from a lost host") {
+  const Repmgrd_Times one =
+      read_times(set_up_with(15s, {{validation_key, Validation_Command().print("primgr")}}));
+  Repmgrd_Times two = one;
+  two.addresses = 2;
+  CHECK(two.after_lost_host() > one.after_lost_host());
+  CHECK(two.longest_failover() > two.after_lost_host());
+  // A running host refuses at once at each address, and the veto does not count them.
+  CHECK(two.after_crash() == one.after_crash());
+  CHECK(two.after_failed_restart() == one.after_failed_restart());
+  CHECK(two.shortest_fatal_restart() == one.shortest_fatal_restart());
+}
+
 TEST_CASE("no --outage is suggested that the lease rules out") {
   const auto describe_with_long_lease = [](Time outage) {
     Repmgrd_Times times = read_times(set_up_with(outage));
