@@ -453,7 +453,9 @@ void Core_Step::decide_lists() {
   if (own && own->held.current.number && !own->forgetful) core_.saved.unreadable.clear();
   Voter_Lists store = to_store(core_, next, now_.time);
   const bool fails = core_.store_again_at && now_.time < *core_.store_again_at;
-  if (store == core_.saved || fails) return take_effect(next, !fails);
+  // A store that has timed out may have been written all the same.
+  const bool is_stored = store == core_.saved && !core_.store_again_at;
+  if (is_stored || fails) return take_effect(next, !fails);
   effects.store_lists = next.store = std::move(store);
   core_.storing = std::move(next);
 }

@@ -307,6 +307,25 @@ TEST_CASE("a new list begins a turn at once, also if it could not be stored") {
   }
 }
 
+TEST_CASE("a store that timed out is repeated, also if its change has been undone since") {
+  Core core = make_core("n1");
+  look(core, make_facts(make_site(3)), start);
+  turn(core, start);
+  // The write may have reached the disk, and the next process would then continue this quorum.
+  core.voted.last.standing.has_quorum = true;
+  REQUIRE(step(core, Turn{Phase::lists}, {start}).store_lists);
+  step(core, Stored{{}, false}, {start});
+  core.voted.last.standing.has_quorum = false;
+  CHECK_FALSE(step(core, Turn{Phase::lists}, {start}).store_lists);
+
+  const Time later = core.store_again_at.value();
+  const auto store = step(core, Turn{Phase::lists}, {later}).store_lists;
+  REQUIRE(store);
+  CHECK_FALSE(store->voted.standing.has_quorum);
+  step(core, Stored{{}, true}, {later});
+  CHECK_FALSE(step(core, Turn{Phase::lists}, {later}).store_lists);
+}
+
 TEST_CASE("a vote that comes while a list is stored counts after that") {
   Core core = make_core("n1");
   const Facts facts = make_facts(make_site(3));
