@@ -52,15 +52,27 @@ const Node_Status* writer_to_keep(const Cluster_View& view, const Node_Pointers&
   });
 }
 
-// The only one of these primaries that a load balancer has sent writes to since they have all been
-// Primary. Null: there is none, there are several, or it is not known.
+bool has_write_sessions(const Node_Status* node) {
+  return std::ranges::any_of(node->balancers, [](const Load_Balancer& balancer) {
+    return balancer.for_writes && balancer.is_recent() && balancer.state &&
+           balancer.state->sessions > 0;
+  });
+}
+
+// The only one of these primaries that has sessions for writes through a load balancer, or else the
+// only one that was sent writes since they have all been Primary. Sessions count first, because a
+// load balancer in the site of a drill routes to the drill's node too, but has no clients.
+// Null: there is none, there are several, or it is not known.
 const Node_Status* find_primary_in_use(const Node_Pointers& primaries) {
+  if (std::ranges::any_of(primaries, [](const Node_Status* node) { return !node->without_writes; }))
+    return nullptr;
+  if (std::ranges::count_if(primaries, has_write_sessions) == 1)
+    return *std::ranges::find_if(primaries, has_write_sessions);
   const Time side_by_side =
       std::ranges::min(primaries, {}, &Node_Status::time_in_state)->time_in_state;
   const Node_Status* found = nullptr;
   for (const Node_Status* node : primaries) {
-    if (!node->without_writes) return nullptr;
-    if (*node->without_writes < side_by_side && std::exchange(found, node)) return nullptr;
+    if (node->without_writes < side_by_side && std::exchange(found, node)) return nullptr;
   }
   return found;
 }
@@ -200,7 +212,7 @@ Advices two_primaries(const Cluster_View& view) {
   const char* why =
       &keep == find_primary_in_use(primaries)
           ? "Two nodes accept writes (split brain). Stop {node}; {other} remains the primary, "
-            "because only {other} has been getting writes from a load balancer."
+            "because the clients of a load balancer have been using {other}."
           : "Two nodes accept writes (split brain). Stop {node}; {other} remains the primary.";
   return or_else({stop_in_favour_of(other, keep, why)}, "To keep {other} instead",
                  {stop_in_favour_of(keep, other, "Stop {node}.")});

@@ -24,7 +24,7 @@ bool is_interactive_or_script(std::string_view user_agent) {
 bool routes_writes(const Load_Balancer& balancer) {
   const std::optional<Server_State>& state = balancer.state;
   return balancer.for_writes && balancer.status == 200 && state && state->is_used() &&
-         (state->total_weight == state->weight || state->sessions > 0);
+         (!state->is_shared() || state->sessions > 0);
 }
 
 }  // namespace

@@ -97,6 +97,22 @@ TEST_CASE(
   CHECK(steps_after_writes(70, 9000) == keep_n2);
   CHECK(steps_after_writes(10, nullptr) == keep_n2);
 
+  // With an HAProxy in each site, each primary has been the only server of one.
+  const auto steps_with_sessions = [&](int on_n1, int on_n2, const Json& change = Json::object()) {
+    for (const int id : {1, 2}) {
+      Json balancer = {{"up", true},        {"weight", 1},
+                       {"totalWeight", 2},  {"sessions", id == 1 ? on_n1 : on_n2},
+                       {"forWrites", true}, {"ageSeconds", 0.1}};
+      balancer.update(change);
+      nodes.at(id)["loadBalancers"] = Json::array({balancer});
+    }
+    return steps_after_writes(10, 10);
+  };
+  CHECK(steps_with_sessions(3, 0) == keep_n1);
+  CHECK(steps_with_sessions(3, 1) == keep_n2);
+  CHECK(steps_with_sessions(3, 0, {{"forWrites", false}}) == keep_n2);
+  CHECK(steps_with_sessions(3, 0, {{"ageSeconds", 50}}) == keep_n2);
+
   const std::vector<Node_Status> told = nodes.told();
   for (const Node_Status& node : {told[0], told[1]})
     CHECK(judge_repair(Cluster_View(told), node, Repair::stop, "").approved);
