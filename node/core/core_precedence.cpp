@@ -107,7 +107,7 @@ Claim Core::claim(Now now) const {
   const bool is_standby = facts.reachable && facts.in_recovery;
   if (!is_standby && has_served(standing, timeline))
     claim.served_timeline = standing.served_timeline;
-  claim.contends = candidate() && claim.served_timeline == 0 && state_at(now) != State::primary &&
+  claim.contends = candidate() && claim.served_timeline == 0 &&
                    find_precedence(standing, timeline, {}) == Cause::none;
   claim.is_void = is_void(standing, timeline);
   const int bound_to = id_of(promise.bound_to(now.time));

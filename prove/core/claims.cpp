@@ -69,6 +69,19 @@ void Core_Search::expect_of_n1(State& state) const {
   if (claim == running) story.n1_has_seen = true;
 }
 
+// Empty: node k, which is not Primary, does not wait, or has a reason to.
+std::string Core_Search::find_needless_wait(const State& state, int k) const {
+  const Story& story = state.story;
+  const Cause cause = known(state, k).host.core.decision.reason.cause();
+  if (cause == Cause::superseded && !(k == n1 && (story.n1_has_seen || story.n1_awaits)))
+    return "yields to a claim that has ended or was overridden";
+  if (cause == Cause::other_site && reaches(state, n1, n2) && !sees_primary(state, k))
+    return "waits for a node which has told it that it is not Primary";
+  if (cause == Cause::awaits_promotion && k == n1 && story.n2_waited >= units_until_void())
+    return "waits for a promotion that is void";
+  return {};
+}
+
 // Empty: the last decision of node k is right.
 std::string Core_Search::find_broken_precedence(const State& state, int k, bool was_primary) const {
   const Story& story = state.story;
@@ -76,11 +89,7 @@ std::string Core_Search::find_broken_precedence(const State& state, int k, bool 
   const Host& host = known(state, k).host;
   if (was_primary || expected.continues)
     return yields(host) ? "yields, although its quorum is unbroken" : "";
-  if (!primary(state, k)) {
-    const bool is_superseded = host.core.decision.reason.cause() == Cause::superseded;
-    const bool has_reason = k == n1 && (story.n1_has_seen || story.n1_awaits);
-    return is_superseded && !has_reason ? "yields to a claim that has ended or was overridden" : "";
-  }
+  if (!primary(state, k)) return find_needless_wait(state, k);
   if (k == n1 && story.n1_has_seen)
     return "becomes Primary, although it has seen that n2 has been Primary on a newer timeline";
   if (k == n1 && story.n1_awaits)

@@ -45,6 +45,8 @@ void leave_out_of_claim(Left_Out left_out, State_Report& report) {
     claim.served_timeline = 0;
   }
   if (left_out == Left_Out::void_told) claim.is_void = false;
+  if (left_out == Left_Out::contends_told) claim.contends = false;
+  if (left_out == Left_Out::contends_ends && claim.is_void) claim.contends = true;
   if (left_out == Left_Out::other_site ||
       (left_out == Left_Out::holder_told && report.state != State::primary)) {
     claim.holder_node = 0;
@@ -257,7 +259,15 @@ void Host::take_decision() {
                                                                      : Left_Out::successor_told);
   const Standing before = standing;
   const Time was_down_since = keeps_claim ? std::exchange(down_since, Time::max()) : down_since;
+  const lists::Members record = core.voted.last.overtaken;
+  if (left_out == Left_Out::overtaken_claim) core.voted.last.overtaken.clear();
+  const auto of_n1 = core.members[1].reported;
+  const bool hides_denial =
+      left_out == Left_Out::denial && of_n1 && of_n1->first.claim.holder_node != 1;
+  if (hides_denial) core.members.all[1].reported.reset();
   run(Turn{Phase::decision});
+  if (hides_denial) core.members.all[1].reported = of_n1;
+  if (left_out == Left_Out::overtaken_claim) core.voted.last.overtaken = record;
   const bool is_standby = database.up && database.in_recovery;
   if (keeps_claim && !is_standby && !is_primary()) {
     standing.served_timeline = before.served_timeline;

@@ -83,6 +83,10 @@ enum class Left_Out {
   unbroken,          // the rules of precedence apply to a Primary too
   quorum_stored,     // a daemon takes its own lease for an unbroken quorum
   quorum_continued,  // a daemon never continues the quorum of its previous process
+  contends_told,     // a promoted node does not report that it may still become Primary
+  contends_ends,     // it still does when its promotion is void
+  denial,            // a voter's report of a Primary outweighs that node's own
+  overtaken_claim,   // the claim of a node that is recorded as overtaken counts
 };
 
 // The result of a store. fails_written: it fails for the caller, but the data is on the disk.

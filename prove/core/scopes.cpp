@@ -54,6 +54,16 @@ Core_Scope story_of_a_return(const char* name, const char* what, const Story_Fau
   return scope;
 }
 
+// It begins after n1 has replaced its successor n2, which still has its claim, in a single site.
+Core_Scope story_of_an_overtaken_claim(const char* name, const char* what) {
+  Core_Scope scope = story_of_a_return(name, what, {.server_stops = 1}, false);
+  scope.opening = Opening::given_up;
+  scope.n3_may_follow = false;
+  scope.changes = 1;
+  scope.units = 3;
+  return scope;
+}
+
 // A story of two sites in which n1 and n2 have a state_file, and the witness stays with n1.
 Core_Scope story_of_claims(const char* name, const char* what, Opening opening,
                            const Story_Faults& faults, int count, int units) {
@@ -479,6 +489,12 @@ const std::vector<Core_Scope>& core_scopes() {
                       "n1 and n2 are Primary; servers stop, n2's daemon stops, or reports are late",
                       Opening::drill, {.server_stops = 3, .daemon_stops = 2, .stale_reports = true},
                       3, 3),
+      story_of_claims(
+          "claims-race",
+          "n2 is promoted in another site; n1's server stops, and n2's reports are late",
+          Opening::healthy, {.server_stops = 1, .stale_reports_of_n2 = true}, 3, 3),
+      story_of_an_overtaken_claim(
+          "claims-overtaken", "n2 was given up while it was off; it boots, and n1's server stops"),
       story_of_claims("claims-any", "n1 yields to n2; any three events", Opening::returned,
                       any_event, 3, 2),
       story_of_claims("claims-drill-any", "n1 and n2 are Primary; any three events", Opening::drill,
@@ -605,6 +621,13 @@ const std::vector<Core_Rule>& core_rules() {
        "a daemon takes its own lease for an unbroken quorum", "claims-daemon"},
       {Left_Out::quorum_continued, "quorum-continued", "a restart of the daemon breaks the quorum",
        "claims-drill"},
+      {Left_Out::contends_told, "contends-told",
+       "a primary returns without waiting for a promotion in another site", "claims-race"},
+      {Left_Out::contends_ends, "contends-ends", "it also waits for a void one", "sites-return"},
+      {Left_Out::denial, "denial", "a voter's report of a Primary outweighs that node's own",
+       "claims-race"},
+      {Left_Out::overtaken_claim, "overtaken-claim", "the claim of an overtaken node counts",
+       "claims-overtaken"},
   };
   return all;
 }

@@ -19,6 +19,7 @@ struct Story_Faults {
   int overrides = 0;           // the operator runs --forget-timeline
   bool rejoins = false;        // n2 becomes a standby of n1 again
   bool stale_reports = false;  // in a step of time, the nodes first decide without new reports
+  bool stale_reports_of_n2 = false;  // only n2 does
 };
 
 // What has happened before a scope with histories begins.
@@ -26,6 +27,7 @@ enum class Opening {
   healthy,      // nothing
   failed_over,  // n1 has lost power, and n2 has taken over
   returned,     // the same, and n1 has booted again
+  given_up,     // n2 has lost power after it took over, and n1 is Primary again
   drill,        // n2 has become Primary while it was cut off, and the network has healed
 };
 

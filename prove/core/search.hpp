@@ -172,7 +172,7 @@ class Core_Search {
   Database_State database_in_story(const State& state, int k) const;
   std::vector<Action> story_steps(const State& state) const;
   void boot(State& state, int k);
-  void take_turns(State& state, bool asks_states);
+  void take_turns(State& state, int without_reports);
   void pass_in_story(State& state);
   void open_story(State& state);
   int most_lost_units() const;
@@ -186,6 +186,7 @@ class Core_Search {
   bool sees_primary(const State& state, int k) const;
   Reported_Claim claim_of_n2(const State& state) const;
   void expect_of_n1(State& state) const;
+  std::string find_needless_wait(const State& state, int k) const;
   std::string find_broken_precedence(const State& state, int k, bool was_primary) const;
   void check_precedence(State& state, int k, bool was_primary, bool has_reports);
   void count_wait(State& state) const;

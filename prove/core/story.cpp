@@ -34,8 +34,10 @@ enum Story_Event : std::uint8_t {
   daemon_stops,    // of node `a`
   overrides,       // on node `a`
   rejoins,
-  reports_are_late,
+  reports_are_late,  // `a`: for these nodes; bit 0 is n1
 };
+
+constexpr int all_nodes = 7;
 
 bool has(int nodes, int k) {
   return nodes >> k & 1;
@@ -122,7 +124,8 @@ std::vector<Core_Search::Action> Core_Search::story_steps(const State& state) co
     step(has(faults.overrides, k) && runs, overrides, k);
   }
   step(faults.rejoins && story.stage == promoted_n2, rejoins);
-  step(faults.stale_reports, reports_are_late);
+  step(faults.stale_reports, reports_are_late, all_nodes);
+  step(faults.stale_reports_of_n2, reports_are_late, 1 << n2);
   return steps;
 }
 
@@ -138,18 +141,21 @@ void Core_Search::boot(State& state, int k) {
     expect_after_boot(state, k, host.core.promise.bound_to(host.now) == n(k));
 }
 
-void Core_Search::take_turns(State& state, bool asks_states) {
+// `without_reports`: these nodes ask for no states; bit 0 is n1.
+void Core_Search::take_turns(State& state, int without_reports) {
   Story& story = state.story;
-  const bool n1_was_primary = primary(state, n1);
+  const bool n1_was_primary = primary(state, n1), n2_was_primary = primary(state, n2);
   // Until its first turn, a daemon that has just started says Down, which tells nothing.
   const Host& second = known(state, n2).host;
   const bool n2_can_tell = !(state.gone >> n2 & 1) &&
                            second.core.state_at({second.now, second.missed}) != primgr::State::down;
   // At the end of its wait n1 returns in any case, and a voter that has rebooted may not keep it.
   const Host& first = known(state, n1).host;
-  const bool may_be_given_up =
-      story.forgot &&
+  const bool wait_is_over =
       first.now - first.core.overtaking.returns_since.value_or(first.now) >= scope_.promotion_wait;
+  const bool may_be_given_up = story.forgot && wait_is_over;
+  const bool n1_looks = !n1_was_primary && !story.expected[n1].continues && !wait_is_over &&
+                        !has(without_reports, n1) && reaches(state, n1, n2);
   for (const int k : {n1, n2, n3}) {
     if (!(state.gone >> k & 1)) look(state, k, database_in_story(state, k));
   }
@@ -160,12 +166,14 @@ void Core_Search::take_turns(State& state, bool asks_states) {
       fates[peer] = is_split(story.partition, k, peer) ? is_lost : arrives;
     }
     if (state.gone >> k & 1) continue;
-    const bool was_primary = primary(state, k);
+    const bool was_primary = primary(state, k), asks_states = !has(without_reports, k);
     turn(state, k, fates, Store::works, asks_states);
     if (scope_.checks_precedence() && k != n3) check_precedence(state, k, was_primary, asks_states);
     rename_tokens(state);
   }
   check_records(state);
+  if (n1_looks && !n2_was_primary && primary(state, n1) && primary(state, n2) && result.empty())
+    result = "n1 and n2 become Primary together, although n1 could see that n2 was promoted";
   const bool could_know =
       story.stage != standby && n2_can_tell && !is_split(story.partition, n1, n2);
   if (could_know && !may_be_given_up && !n1_was_primary && primary(state, n1))
@@ -174,7 +182,7 @@ void Core_Search::take_turns(State& state, bool asks_states) {
 
 void Core_Search::pass_in_story(State& state) {
   Story& story = state.story;
-  take_turns(state, true);
+  take_turns(state, 0);
   for (const int k : {n1, n2}) {
     if (!primary(state, k) || state.gone >> k & 1) continue;
     if (k == n1 && story.stage == standby) {
@@ -207,6 +215,12 @@ void Core_Search::open_story(State& state) {
   story.forgot = true;
   outlast_leases();
   if (scope_.opening == Opening::failed_over) return;
+  if (scope_.opening == Opening::given_up) {
+    set(state.gone, n2, true);
+    story.n3_follows = false;
+    boot(state, n3);
+    outlast_leases();
+  }
   boot(state, n1);
   outlast_leases();
 }
@@ -281,8 +295,9 @@ void Core_Search::continue_story(State& state, const Action& action) {
       story.n3_follows = false;
       return;
     case reports_are_late:
-      say("the nodes take their turns before new reports of states arrive");
-      return take_turns(state, false);
+      say(k == all_nodes ? "the nodes take their turns before new reports of states arrive"
+                         : "the nodes take their turns before new reports of states arrive at n2");
+      return take_turns(state, k);
   }
 }
 

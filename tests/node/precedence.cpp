@@ -25,6 +25,7 @@ class Site_Cluster {
     Cause down = Cause::none;  // why it does not answer
     std::uint64_t system = 7;
     bool refuses_logins = false;
+    int unlisted = 0;  // the node that has no row in it
   };
 
   explicit Site_Cluster(const Timing& timing = default_timing, std::string site_of_n2 = "west")
@@ -131,6 +132,7 @@ class Site_Cluster {
                               make_node(2, "n2", "standby", site_of_n2_),
                               make_node(3, "n3", "witness", "east")};
     rows[static_cast<std::size_t>(database.names - 1)].type = "primary";
+    std::erase_if(rows, [&](const Node& row) { return row.id == database.unlisted; });
     Facts facts = make_facts(rows, database.names != id && id != 3);
     facts.system = database.system;
     if (database.refuses_logins) facts.login_problem = {"new clients hang", Cause::silent};
@@ -485,6 +487,29 @@ TEST_CASE("neither a restart of a daemon nor a lost reply ends the wait for anot
   CHECK(nodes.cause(2) == Cause::void_promotion);
 }
 
+TEST_CASE("a promotion waits for a primary of which its database has no row") {
+  Site_Cluster nodes;
+  nodes.promote(2);
+  nodes.databases[2].unlisted = 1;
+  nodes.stop_daemon(2);
+  nodes.start_daemon(2);
+  nodes.pass(15s);
+  CHECK(nodes.served[2] == 0s);
+  CHECK(nodes.cause(2) == Cause::void_promotion);
+}
+
+TEST_CASE("a promotion does not wait for the next regular report of a primary that has stopped") {
+  for (Time phase = 0s; phase < 1s; phase += 100ms) {
+    Site_Cluster nodes;
+    nodes.pass(phase);
+    nodes.databases[1].down = Cause::stopped;
+    nodes.pass(100ms);
+    nodes.promote(2);
+    nodes.pass(200ms);
+    CHECK(nodes.is_primary(2));
+  }
+}
+
 TEST_CASE("a switchover to another site and back does not wait") {
   Site_Cluster nodes(tolerant_timing);
   int timeline = 1;
@@ -549,6 +574,38 @@ TEST_CASE("a primary that admits no clients gives way to a promotion in another 
   nodes.pass(20s);
   CHECK(nodes.is_primary(2));
   CHECK(nodes.cause(1) == Cause::superseded);
+}
+
+TEST_CASE("a primary that admits no clients does not give way to a drill or a void promotion") {
+  Site_Cluster nodes;
+  SUBCASE("a drill") {
+    drill_in_west(nodes);
+  }
+  SUBCASE("a void promotion") {
+    nodes.promote(2);
+    nodes.pass(15s);
+  }
+  nodes.databases[1].refuses_logins = true;
+  nodes.pass(5s);
+  CHECK(nodes.is_primary(1));
+}
+
+TEST_CASE("a node that was declared lost holds nobody back when it returns with its claim") {
+  Site_Cluster nodes;
+  lose_east(nodes);
+  nodes.power_off(2);
+  for (const int id : {1, 3}) nodes.boot(id);
+  nodes.pass(10s);
+  nodes[1].node.tell({Lost_Declaration{{"n2"}, "now"}});
+  nodes.pass(10s);
+  nodes.cut = {{1, 2}, {2, 3}};
+  nodes.boot(2);
+  nodes.pass(10s);
+  nodes.cut.clear();
+  nodes.pass(3s);
+  REQUIRE(nodes.is_primary(2));
+  restart_server(nodes, 1);
+  CHECK(nodes.is_primary(1));
 }
 
 TEST_CASE("a restore of the whole cluster needs only --forget-timeline") {

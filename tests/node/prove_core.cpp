@@ -244,8 +244,8 @@ TEST_CASE("with all rules, the search over step() finds no violation") {
 
 TEST_CASE("each rule of precedence is needed, and with all of them the search finds no violation") {
   bool exhausted = false;
-  for (const char* name :
-       {"claims-return", "claims-override", "claims-daemon", "claims-drill", "claims-servers"}) {
+  for (const char* name : {"claims-return", "claims-override", "claims-daemon", "claims-drill",
+                           "claims-servers", "claims-race", "claims-overtaken"}) {
     CAPTURE(std::string(name));
     CHECK(search(scope_named(name), Left_Out::nothing, exhausted).empty());
     CHECK(exhausted);
