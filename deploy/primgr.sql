@@ -83,15 +83,9 @@ END $$;
 -- Unlike a table, a materialized view is not read by pg_dump, and is in no publication.
 CREATE MATERIALIZED VIEW primgr.cluster_keys AS SELECT * FROM primgr.next_keys();
 
--- A lock on it excludes a concurrent change of the keys, and a daemon of 2.15 reads them by a join
--- with its one row. It is written only while it is unlogged, so that a publication FOR ALL TABLES
--- sends no change of it to a subscriber that lacks the table.
-CREATE UNLOGGED TABLE primgr.settings (
-  only_row boolean PRIMARY KEY DEFAULT true CHECK (only_row),
-  allow_older_nodes boolean NOT NULL DEFAULT false
-);
-INSERT INTO primgr.settings DEFAULT VALUES;
-ALTER TABLE primgr.settings SET LOGGED;
+-- A lock on it excludes a concurrent change of the keys. It has no data, and is unlogged so that it
+-- is in no publication FOR ALL TABLES. The previous release looks for a relation of this name.
+CREATE UNLOGGED TABLE primgr.settings ();
 
 -- A connection string with only the keywords that are known not to be secrets. NULL if libpq would
 -- not parse the string as it is parsed here.

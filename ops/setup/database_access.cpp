@@ -38,7 +38,7 @@ FROM pg_roles AS r, pg_namespace AS n
 WHERE r.rolname = 'primgr' AND n.nspname = 'primgr' AND n.nspowner = 10)";
 
 // Whether deploy/primgr.sql would change nothing more: the role has none of the privileges that it
-// revokes, and the schema has the functions of this version. A superuser's REVOKE acts in the name
+// revokes, and the schema is that of this version. A superuser's REVOKE acts in the name
 // of the owner, and from PostgreSQL 16 on, for a membership, in that of the bootstrap superuser.
 constexpr const char* role_is_current_sql = R"(
 SELECT NOT EXISTS (SELECT FROM pg_namespace, aclexplode(nspacl)
@@ -46,7 +46,7 @@ SELECT NOT EXISTS (SELECT FROM pg_namespace, aclexplode(nspacl)
   AND NOT EXISTS (SELECT FROM pg_auth_members
                   WHERE roleid = 'pg_read_all_stats'::regrole AND member = r.oid
                     AND (grantor = 10 OR current_setting('server_version_num')::int < 160000))
-  AND to_regprocedure('primgr.allow_older_nodes()') IS NULL
+  AND EXISTS (SELECT FROM pg_class WHERE oid = to_regclass('primgr.settings') AND relpersistence = 'u')
   AND to_regprocedure('primgr.pending_restart()') IS NOT NULL
 FROM pg_roles AS r WHERE rolname = 'primgr')";
 
@@ -200,19 +200,6 @@ void compare_key_encryption(const Inputs& inputs, Plan& plan) {
   plan.warnings.push_back("The cluster key reaches " + joined(names) +
                           " unencrypted, so anyone who reads the traffic can learn it. Enable SSL "
                           "in PostgreSQL and then rotate the key, or use cluster_key_file.");
-}
-
-void compare_publications(const Inputs& inputs, Plan& plan) {
-  if (inputs.database().in_recovery) return plan.skip("it is checked on the primary");
-  for (const Strings& row :
-       inputs.host.query({inputs.database().superuser,
-                          "SELECT pubname FROM pg_publication WHERE puballtables"})) {
-    plan.warnings.push_back(
-        "The publication " + row.at(0) +
-        " includes the table primgr.settings. Its subscriptions keep running, but before you "
-        "create or refresh one, run this on the subscriber: CREATE SCHEMA primgr; CREATE TABLE "
-        "primgr.settings (only_row boolean, allow_older_nodes boolean)");
-  }
 }
 
 }  // namespace primgr::ops

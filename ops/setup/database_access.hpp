@@ -13,6 +13,5 @@ bool has_complete_role(const Host& host, const Login& superuser);
 void compare_database_role(const Inputs& inputs, Plan& plan);
 void compare_cluster_key(const Inputs& inputs, Plan& plan);
 void compare_key_encryption(const Inputs& inputs, Plan& plan);
-void compare_publications(const Inputs& inputs, Plan& plan);
 
 }  // namespace primgr::ops

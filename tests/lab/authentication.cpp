@@ -138,8 +138,11 @@ void check_migration_of_schema(const Authenticating_Hosts& cluster) {
   CHECK(cluster.lab.sql("n1", "SELECT count(*) FROM pg_proc WHERE proname ~ 'older_nodes'") == "0");
   CHECK(cluster.lab.sql("n1", "SELECT pg_has_role('primgr', 'pg_read_all_stats', 'MEMBER')") ==
         "f");
-  // A daemon of 2.15 needs this row to read the keys.
-  CHECK(cluster.lab.sql("n1", "SELECT allow_older_nodes FROM primgr.settings") == "f");
+  CHECK(cluster.lab.sql("n1",
+                        "BEGIN; SET LOCAL client_min_messages = error;"
+                        " CREATE PUBLICATION everything FOR ALL TABLES; SELECT count(*)"
+                        " FROM pg_publication_tables WHERE schemaname = 'primgr'; ROLLBACK") ==
+        "0");
 }
 
 void check_wider_privileges(const Authenticating_Hosts& cluster) {

@@ -212,7 +212,6 @@ ops::Rows Example_Host::answer(const ops::Query& query) const {
   if (has("pg_db_role_setting")) return {{asked.opted_out}};
   if (has("AS signature")) return asked.denied_functions;
   if (has("pg_checkpoint")) return asked.denies_checkpoint ? ops::Rows{{"repmgr"}} : ops::Rows();
-  if (has("pg_publication")) return asked.publications;
   if (has("pg_stat_replication")) return asked.streaming;
   if (has("rolcanlogin")) return boolean(asked.has_role);
   if (has("grantor_name")) return asked.foreign_grants;

@@ -16,7 +16,7 @@ struct Example_Database {
   std::string key = {};  // empty: there is none
   std::string opted_out = {};
   primgr::ops::Rows streaming = {{"n2"}, {"n3"}};
-  primgr::ops::Rows unencrypted = {}, publications = {};
+  primgr::ops::Rows unencrypted = {};
   primgr::ops::Rows denied_functions = {};  // to repmgr's role
   bool denies_checkpoint = false;
   primgr::ops::Rows foreign_grants = {};  // to the role primgr

@@ -281,7 +281,6 @@ TEST_CASE("--check-cluster confirms no requirement that does not apply") {
     }
   };
   check_skipped(primary, {"synchronous-replication", "max-loss", "timelines"});
-  check_skipped(standby, {"publications"});
   primary.host.agent.config.cluster_key_file = "/etc/primgr.key";
   check_skipped(primary, {"cluster-key", "key-encryption"});
   primary.host.repmgr.conf.settings["failover"] = "manual";

@@ -1146,11 +1146,6 @@ Row_Cases next_failover_cases() {
        on_standby,
        [](auto& e) { e.probes.registrations.clear(); },
        {.remark = "unchecked: the primary cannot be queried"}},
-      {"publications",
-       "FOR ALL TABLES",
-       on_primary,
-       [](auto& e) { e.own_database.publications = {{"everything"}}; },
-       {"", "", "The publication everything"}},
   };
 }
 
