@@ -85,10 +85,8 @@ Cluster_Reply fetch_cluster(const Config& config, const Cluster_Request& request
   const ops::Strings answer = request.user ? ops::call_as(*request.user, ask, 30s) : ask();
   Cluster_Reply reply{parse_cluster_status(answer.at(0)), answer.at(0), {}};
   if (reply.cluster) {
-    if (std::optional<Cluster_Status> reassessed = reassess_if_too_old(*reply.cluster)) {
-      reply.text = print_cluster_status(*reassessed);
-      reply.cluster = std::move(reassessed);
-    }
+    if (std::string problem = describe_outdated_source(*reply.cluster); !problem.empty())
+      return {.cluster = {}, .text = {}, .problem = std::move(problem), .is_too_old = true};
     reply.cluster->fetched_at = boottime();
     return reply;
   }

@@ -46,9 +46,10 @@ Cluster_Request cluster_request(const Config& config, const std::string& url = {
 
 struct Cluster_Reply {
   std::optional<Cluster_Status> cluster;
-  std::string text;         // the answer as it came, unless reassess_if_too_old() has replaced it
+  std::string text;         // the answer as it came
   std::string problem;      // why there is no `cluster`
   bool is_refused = false;  // nothing listens at the daemon's address
+  bool is_too_old = false;  // the daemon answers, but predates the previous release
 };
 
 // Throws Input_Error if the TLS files cannot be used, and std::runtime_error if the child fails.

@@ -120,8 +120,8 @@ World::World(Node_Settings settings, Grant_Store grants, History history, Voter_
     : node(std::move(settings), {.ask = as_text(
                                      [this](const Node& peer, const std::string& target, Time,
                                             std::function<void(Http_Reply)> done) {
-                                       asked.emplace_back(
-                                           peer.name, target.substr(0, target.find("&accepts")));
+                                       asked.emplace_back(peer.name,
+                                                          target.substr(0, target.find("&id=")));
                                        if (hold) {
                                          held.push_back({peer.name, target, now, std::move(done)});
                                        } else {

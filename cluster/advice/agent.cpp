@@ -106,17 +106,14 @@ Advices admit_primgr(const Cluster_View& view, const Node_Status& node) {
 }  // namespace
 
 Advices primgr_is_too_old(const Cluster_View& view) {
-  const auto first = std::ranges::find_if(view.all, &Node_Status::is_too_old);
-  if (first == view.all.end()) return {};
-  std::vector<std::string> nodes;
+  Node_Pointers old;
   for (const Node_Status& node : view.all) {
-    if (!node.is_too_old()) continue;
-    nodes.push_back(node.row.name + (node.version.empty() ? "" : " (" + node.version + ")"));
+    if (node.is_too_old()) old.push_back(&node);
   }
-  const std::string why =
-      "primgr is too old on " + listed(nodes) + ". Upgrade it to " + std::string(previous_release) +
-      " first, by the manual of that release. Until then, the forecast of a failover may be wrong.";
-  return {Advice(Repair::by_hand, *first, "{value}").with_value(why)};
+  if (old.empty()) return {};
+  return {Advice(Repair::by_hand, *old.front(),
+                 "{value} Until then, the forecast of a failover may be wrong.")
+              .with_value(describe_too_old(old))};
 }
 
 Advices wrong_identity(const Cluster_View& view) {

@@ -295,7 +295,6 @@ void fields(Fields& f, Node_Status& status) {
   f("consensus", status.consensus)("version", status.version)("uptimeSeconds", status.uptime);
   f("slotDetails", notes.slot_details).object("repair", [&](Fields& r) {
     r("config", status.config_file)("failed", status.failed_repair);
-    r.shown("takesAddress", true);  // 2.15.0 advises no address without it
   });
   f("discarded", status.repairs.discarded)("archiveGap", status.repairs.archive_gap);
   f("abandonedHistory", status.repairs.abandoned_history);

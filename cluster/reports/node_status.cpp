@@ -1,6 +1,7 @@
 #include "cluster/reports/node_status.hpp"
 
 #include <algorithm>
+#include <format>
 #include <tuple>
 #include <utility>
 
@@ -125,6 +126,15 @@ const Node_Status* find_status(const std::vector<Node_Status>& nodes, const std:
   const auto found = std::ranges::find_if(
       nodes, [&](const Node_Status& node) { return names_equal(node.row.name, name); });
   return found == nodes.end() ? nullptr : &*found;
+}
+
+std::string describe_too_old(const std::vector<const Node_Status*>& nodes) {
+  std::vector<std::string> names;
+  for (const Node_Status* node : nodes)
+    names.push_back(node->row.name + (node->version.empty() ? "" : " (" + node->version + ")"));
+  return std::format(
+      "primgr is too old on {}. Upgrade it to {} first, by the manual of that release.",
+      listed(names), previous_release);
 }
 
 bool have_same_voters(bool votes_for_cluster, const Node& one, const Node& other) {

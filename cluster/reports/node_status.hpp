@@ -220,6 +220,9 @@ constexpr Lsn negligible_wal = 16 << 20;
 // The node of that name; null: there is none.
 const Node_Status* find_status(const std::vector<Node_Status>& nodes, const std::string& name);
 
+// Names these nodes, which are too old, and says how to upgrade them.
+std::string describe_too_old(const std::vector<const Node_Status*>& nodes);
+
 // Whether two nodes belong to one electorate. `votes_for_cluster`: consensus = cluster.
 bool have_same_voters(bool votes_for_cluster, const Node& one, const Node& other);
 // The same by what `nodes` report. The setting of any node counts, because these two may not

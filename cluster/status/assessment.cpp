@@ -285,17 +285,11 @@ Cluster_Status assess_cluster(const std::string& from, std::vector<Cluster_Node>
   return cluster;
 }
 
-std::optional<Cluster_Status> reassess_if_too_old(const Cluster_Status& answer) {
-  const std::vector<const Cluster_Node*> nodes = answer.nodes();
-  const auto own = std::ranges::find(nodes, answer.from,
-                                     [](const Cluster_Node* node) { return node->row.name; });
-  if (own == nodes.end() || !(*own)->is_too_old()) return std::nullopt;
-  std::vector<Cluster_Node> members;
-  for (const Cluster_Node* node : nodes) members.push_back(*node);
-  Cluster_Status cluster = assess_cluster(answer.from, std::move(members), (*own)->nodes);
-  cluster.at = answer.at;
-  cluster.collection_time = answer.collection_time;
-  return cluster;
+std::string describe_outdated_source(const Cluster_Status& answer) {
+  for (const Cluster_Node* node : answer.nodes()) {
+    if (node->row.name == answer.from && node->is_too_old()) return describe_too_old({node});
+  }
+  return {};
 }
 
 }  // namespace primgr

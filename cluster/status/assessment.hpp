@@ -34,8 +34,8 @@ struct Assessment {
 Cluster_Status assess_cluster(const std::string& from, std::vector<Cluster_Node> members,
                               const std::vector<Node>& own_rows);
 
-// A daemon that is too old does not know that, and may call the cluster healthy. Returns this
-// version's assessment of the reports in its answer. None: that daemon is not too old.
-std::optional<Cluster_Status> reassess_if_too_old(const Cluster_Status& answer);
+// A daemon that is too old does not know that, and may call the cluster healthy. Returns why its
+// answer must not be used; empty: that daemon is not too old.
+std::string describe_outdated_source(const Cluster_Status& answer);
 
 }  // namespace primgr

@@ -479,7 +479,7 @@ void Database::send(Exchange& exchange) {
   const std::string before = exchange.prepared ? "" : preparation(exchange.connection);
   std::string sql = sql_of(exchange.statement);
   const Prepare prepare = statements[exchange.statement].prepare;
-  if (prepare == Prepare::yes || (prepare == Prepare::with_current_schema && has_current_schema_)) {
+  if (prepare == Prepare::yes || (prepare == Prepare::with_schema && has_schema_)) {
     Prepared_Statements& prepared = pool_.statements_of(exchange.connection);
     sql = prepared.query(statements[exchange.statement].name, std::move(sql));
   }

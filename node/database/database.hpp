@@ -192,7 +192,7 @@ class Database {
   };
   // Whether Prepared_Statements handles a statement. The pulse is prepared with its session, and
   // PostgreSQL cannot prepare the DO block that stands in for a function of the schema.
-  enum class Prepare { yes, no, with_current_schema };
+  enum class Prepare { yes, no, with_schema };
   // A statement, and the function that stores its result.
   struct Statement {
     const char* name;  // as a prepared statement
@@ -225,7 +225,7 @@ class Database {
   // Fills in Server_Notes::commit_wait. `flushed`: the end of the WAL; none in recovery.
   void note_commit_wait(Server_Notes& read, std::optional<Lsn> flushed);
   bool can_read_promotion() const {
-    return facts_.in_recovery && (has_current_schema_ || facts_.superuser);
+    return facts_.in_recovery && (has_schema_ || facts_.superuser);
   }
   enum class Phase { idle, waiting, connecting, checking, asking };
   // Statements that are sent one after the other on one connection. Phase::waiting: waits for a
@@ -292,11 +292,9 @@ class Database {
   const Resolve resolve_;
   const Logger log_;
   const std::function<void(std::vector<std::string>)> use_keys_;
-  // A schema keeps the functions of its release until primgr.sql is run again on the primary.
-  bool has_schema_ = false;            // the role may use the schema primgr (deploy/primgr.sql)
-  bool has_current_schema_ = false;    // it has faults() and pending_promotion()
-  bool has_notice_function_ = false;   // it has get_new_primary()
-  bool has_restart_function_ = false;  // it has pending_restart()
+  bool has_schema_ = false;  // the role may use the schema primgr (deploy/primgr.sql)
+  // The schema of the previous release lacks pending_restart(), until primgr.sql is run again.
+  bool has_restart_function_ = false;
   std::optional<Commit_Wait> commit_wait_;    // as last read, also before a restart of the server
   std::size_t user_ = 0;                      // 0: that of conninfo; n: the nth of other_users
   std::string let_in_;                        // whom the server let in last, as logged

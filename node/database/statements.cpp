@@ -165,8 +165,7 @@ constexpr Notes_Column notes_columns[] = {
     {into<&Notes_Row::replay_on_schedule>,
      "pg_is_in_recovery() AND delay > '0' AND (waits_for_delay OR"
      " clock_timestamp() - pg_last_xact_replay_timestamp() - delay BETWEEN '-1 s' AND '5 s')"},
-    // See sql_of().
-    {into<&Notes_Row::repmgrd_has_notice>, "{has notice}"},
+    {into<&Notes_Row::repmgrd_has_notice>, "repmgr.get_new_primary() <> -1"},
     {into<&Notes_Row::has_restore_command>, "current_setting('restore_command') <> ''"},
     {into<&Notes_Row::fixed_timeline>,
      "CASE WHEN pg_is_in_recovery() THEN"
@@ -277,19 +276,15 @@ const Database::Statement Database::statements[] = {
     // schema that another role has created under that name is not used, unless that role decides
     // what the nodes are anyway.
     {"primgr_schema",
-     "SELECT bool_or(p.proname = 'nodes'), bool_or(p.proname = 'faults'),"
-     " bool_or(p.proname = 'get_new_primary'), bool_or(p.proname = 'pending_restart')"
+     "SELECT bool_or(p.proname = 'nodes'), bool_or(p.proname = 'pending_restart')"
      " FROM pg_namespace AS n JOIN pg_roles AS r ON r.oid = n.nspowner"
      " JOIN pg_proc AS p ON p.pronamespace = n.oid"
-     " WHERE n.nspname = 'primgr'"
-     " AND p.proname IN ('nodes', 'faults', 'get_new_primary', 'pending_restart')"
+     " WHERE n.nspname = 'primgr' AND p.proname IN ('nodes', 'pending_restart')"
      " AND (r.rolsuper OR r.oid IN (SELECT extowner FROM pg_extension WHERE extname = 'repmgr'))"
      " AND has_schema_privilege(n.oid, 'USAGE') AND has_function_privilege(p.oid, 'EXECUTE')",
      [](Database& database, Result& result) {
-       if (result.problem.empty()) {
-         result.read_row(0, database.has_schema_, database.has_current_schema_,
-                         database.has_notice_function_, database.has_restart_function_);
-       }
+       if (result.problem.empty())
+         result.read_row(0, database.has_schema_, database.has_restart_function_);
      }},
     {"primgr_keys",
      "SELECT left(key, 256) FROM primgr.cluster_keys ORDER BY generation DESC LIMIT 3",
@@ -442,7 +437,7 @@ const Database::Statement Database::statements[] = {
        known.promotion_pending.reset();
        if (result.problem.empty()) known.promotion_pending = !known.promotion_waits_for.empty();
      },
-     notes_interval, denied_interval, Prepare::with_current_schema},
+     notes_interval, denied_interval, Prepare::with_schema},
     // It is a table, so other sessions may lock it, and the statements above must not wait for it.
     // Rows and fields are bounded, so that no content of the table can exhaust this process's
     // memory.
@@ -502,17 +497,11 @@ void Database::note_commit_wait(Server_Notes& read, std::optional<Lsn> flushed) 
 }
 
 std::string Database::sql_of(int statement) const {
-  if (statement == promotion && !has_current_schema_)
-    return promotion_sql() + ", pg_is_in_recovery()";
-  if (statement == faults && !has_current_schema_)
+  if (statement == promotion && !has_schema_) return promotion_sql() + ", pg_is_in_recovery()";
+  if (statement == faults && !has_schema_)
     return facts_.superuser ? std::string(faults_body) : unprivileged_faults_sql;
   if (statement == timeline) return wal_timeline_sql("pg_last_wal_replay_lsn() - '0/1'::pg_lsn");
   std::string sql = statement == notes ? notes_sql() : statements[statement].sql;
-  if (constexpr std::string_view place = "{has notice}"; statement == notes) {
-    const bool can_read = !has_schema_ || has_notice_function_;
-    sql.replace(sql.find(place), place.size(),
-                can_read ? "repmgr.get_new_primary() <> -1" : "NULL");
-  }
   if (constexpr std::string_view place = "{pending restart}"; statement == notes) {
     sql.replace(sql.find(place), place.size(),
                 has_restart_function_ ? "primgr.pending_restart()"

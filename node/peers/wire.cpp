@@ -237,8 +237,7 @@ std::string print_question(const Question& question) {
   if (vote.candidate.empty()) return "/primary?voter=" + to;
   const auto& [scope, numbers, timeline, wal] = vote.lists;
   const auto& [id, current, round, pending] = numbers;
-  // Without `accepts=less`, a voter that runs 2.15.0 states neither its lease nor a token.
-  std::string target = "/primary?candidate=" + url_encoded(vote.candidate) + "&accepts=less" +
+  std::string target = "/primary?candidate=" + url_encoded(vote.candidate) +
                        "&id=" + std::to_string(id) + "&round=" + std::to_string(round) +
                        "&current=" + print_number(current);
   if (pending) target += "&pending=" + print_number(pending);

@@ -150,7 +150,7 @@ struct Reported_Server {
 };
 
 // Whether that server is promoted, or is being promoted, in place of a primary on `own_timeline`
-// (0: not known). The timeline alone shows it if the daemon is an older one, or has restarted.
+// (0: not known). The timeline alone shows it if the daemon has restarted.
 bool is_being_promoted(const Reported_Server& server, int own_timeline);
 
 }  // namespace primgr

@@ -27,6 +27,7 @@ WantedBy=timers.target
 
 // The service has no sandbox, because it must find what repmgrd would find, and asks sudo. The
 // paths in it have passed is_safe_path(), in the row `unit`.
+// The previous release compares the whole text, so after a rollback it warns of any change here.
 std::string service_text(const Host& host) {
   const Agent& agent = host.agent;
   const std::string directory = rehearsal_directory(agent.config.listen.port);

@@ -13,6 +13,7 @@ std::string watch_unit_path(const Host& host) {
 
 // The service has no sandbox, because it runs repmgr's commands as repmgrd does. The paths in it
 // have passed is_safe_path(), in the row `unit`.
+// The previous release compares the whole text, so after a rollback it warns of any change here.
 std::string watch_unit_text(const Host& host) {
   const Agent& agent = host.agent;
   const Strings lines = {

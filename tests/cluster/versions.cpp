@@ -25,9 +25,9 @@ struct Mixed_Nodes : Settled_Nodes {
 }  // namespace
 
 TEST_CASE("only a version before the previous release is too old") {
-  for (const char* version : {"", "1.0.0", "2.9.0", "2.14.99", "2.14.0-1", "2"})
+  for (const char* version : {"", "1.0.0", "2.9.0", "2.15.0", "2.100.0", "2.15.0-1", "2"})
     CHECK_MESSAGE(precedes_previous_release(version), version);
-  for (const char* version : {PRIMGR_VERSION, "2.100.0", "3.0.0~rc1", "10.0", "unreleased"})
+  for (const char* version : {PRIMGR_VERSION, "3.100.0", "3.1.0~rc1", "10.0", "unreleased"})
     CHECK_MESSAGE(!precedes_previous_release(version), version);
   for (const char* suffix : {"", "-rc1", "+deb12u1", "~1.2", ".1"})
     CHECK_MESSAGE(!precedes_previous_release(std::string(previous_release) + suffix), suffix);
@@ -97,21 +97,14 @@ TEST_CASE("no repair runs unattended while any node is too old") {
 TEST_CASE("the verdict of a daemon that is too old is not believed") {
   Cluster_Status answer = Settled_Nodes().status();
   REQUIRE(answer.verdict.value().health == Health::healthy);
-  CHECK_FALSE(reassess_if_too_old(answer));
+  CHECK(describe_outdated_source(answer) == "");
 
-  for (Cluster_Node& node : answer.sites.at(0).nodes) node.version = "2.9.0";
-  const Cluster_Status cluster = reassess_if_too_old(answer).value();
-  CHECK(cluster.verdict.value().health == Health::degraded);
-  CHECK(cluster.steps.at(0).why.starts_with("primgr is too old on n1 (2.9.0), n2 (2.9.0) and n3"));
-  CHECK(cluster.real_primary == "n1");
-}
-
-TEST_CASE("a report has the fields without which the previous release advises no repair") {
-  Node_Status status;
-  Json document;
-  Fields written(document);
-  fields(written, status);
-  CHECK(document["repair"]["takesAddress"] == true);
+  answer.sites.at(0).nodes.at(2).version = "2.15.0";
+  CHECK(describe_outdated_source(answer) == "");
+  answer.from = "n3";
+  CHECK(describe_outdated_source(answer) == "primgr is too old on n3 (2.15.0). Upgrade it to " +
+                                                std::string(previous_release) +
+                                                " first, by the manual of that release.");
 }
 
 TEST_SUITE_END();

@@ -230,8 +230,8 @@ TEST_CASE("a request for a vote without a membership gets 503, no name and no le
   const Served served(world);
   auto nodes = make_site(3);
   world.look(make_facts(nodes, true));
-  for (const char* rest : {"", "&lease=3000&voter=n2", "&accepts=less&token=", "&id=1&round=1",
-                           "&id=1&round=1&current=x"}) {
+  for (const char* rest :
+       {"", "&lease=3000&voter=n2", "&token=", "&id=1&round=1", "&id=1&round=1&current=x"}) {
     CAPTURE(rest);
     const auto response = served.ask("GET", std::string("/primary?candidate=n1") + rest);
     CHECK(response.status == 503);

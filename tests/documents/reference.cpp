@@ -293,9 +293,8 @@ struct Situations {
 // The question of a candidate that has the lists that the voter held first, or older ones.
 Params vote_params(const std::string& current, const std::string& timeline = "3",
                    const std::string& id = "1") {
-  return {{"candidate", "n" + id}, {"accepts", "less"},   {"id", id},
-          {"round", "9"},          {"current", current},  {"pending", "2.3.0"},
-          {"site", "default"},     {"timeline", timeline}};
+  return {{"candidate", "n" + id}, {"id", id},          {"round", "9"},        {"current", current},
+          {"pending", "2.3.0"},    {"site", "default"}, {"timeline", timeline}};
 }
 
 // The headings of a section of the man page, each of which names one thing or several.

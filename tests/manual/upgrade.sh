@@ -20,7 +20,7 @@ make_versions() {
   instead[amd64]=$(dpkg --print-architecture)
   VERSION=$version OUT=$LAB_DIR/new make_package new
   # The version of the page's example.
-  VERSION=2.15.0 OUT=$LAB_DIR/old make_package old
+  VERSION=$(grep -o -m 1 'fsys-tarfile primgr_[0-9.]*' doc/upgrade.md | cut -d _ -f 2) OUT=$LAB_DIR/old make_package old
 }
 
 make_package() { DPKG_DEB_COMPRESSOR_LEVEL=0 tools/make-package deb "$LAB_DIR/$1/primgr" "${instead[amd64]}" >/dev/null; }

@@ -324,7 +324,7 @@ TEST_CASE("a session prepares a statement once, and again when its text changes"
   faked.server.disconnect();
   CHECK(faked.look().nodes_known);
   CHECK(preparations() == 2);
-  faked.answers["SELECT bool_or("] = pg_table(3, {{"t", "t", "t"}});
+  faked.answers["SELECT bool_or("] = pg_table(2, {{"t", "f"}});
   for (int look = 0; look < 3; ++look) CHECK(faked.look().nodes_known);
   CHECK(preparations() == 3);
   CHECK(count(joined(faked.asked), "FROM primgr.nodes()") == 3);
@@ -335,7 +335,7 @@ TEST_CASE("without the schema, only the keys and a superuser's statement are lef
     Faked faked(1);
     faked.server.is_superuser = is_superuser;
     faked.answers["EXECUTE primgr_pulse"] = pg_table(1, {{"t"}});
-    faked.answers["SELECT bool_or("] = pg_table(3, {Pg_Row(3, has_schema)});
+    faked.answers["SELECT bool_or("] = pg_table(2, {Pg_Row{has_schema, "f"}});
     faked.look();
     std::set<std::string> names(faked.server.prepared.begin(), faked.server.prepared.end());
     if (faked.count_asked(promotion_sql()) > 0) names.insert("primgr_promotion");
@@ -353,7 +353,7 @@ TEST_CASE("a promotion that ends between the pulse and its own statement is not 
   for (const bool has_ended : {false, true}) {
     Faked faked(1);
     faked.answers["EXECUTE primgr_pulse"] = pg_table(1, {{"t"}});
-    faked.answers["SELECT bool_or("] = pg_table(3, {{"t", "t", "t"}});
+    faked.answers["SELECT bool_or("] = pg_table(2, {{"t", "f"}});
     faked.answers["SELECT primgr.pending_promotion"] = pg_table(2, {{"", has_ended ? "f" : "t"}});
     CHECK(faked.look().notes.promotion_pending == has_ended);
   }

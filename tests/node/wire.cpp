@@ -52,10 +52,6 @@ TEST_CASE("a question for a vote is read as it was written") {
   CHECK(read(Handed_Back{"n1", "t0k", {}}, "n3").index() == 0);
 }
 
-TEST_CASE("a request for a vote has the parameter without which 2.15.0 states no lease") {
-  CHECK(param(parameters_for(Vote_Question{"n1"}), "accepts") == "less");
-}
-
 TEST_CASE("a ballot is read as it was written") {
   Ballot ballot;
   ballot.names = "N_1";
