@@ -38,10 +38,10 @@ Cluster_Reply ask_own_daemon(const Config& config) try {
 // std::runtime_error.
 std::string judge_loss(const ops::Host& host, const Loss_Limit& limit,
                        const Election_Evidence& evidence, const std::string& problem) {
-  if (limit > 0U && !find_status(evidence.reports, host.name()))
+  if (limit.is_size() && !find_status(evidence.reports, host.name()))
     throw std::runtime_error(problem.empty() ? "primgr does not report this node" : problem);
   Wal_Account account = election_account(evidence);
-  if (limit == 0U) account = ops::gather_account(host, account, evidence.reports);
+  if (limit.is_zero()) account = ops::gather_account(host, account, evidence.reports);
   const Standby_Wal* self = account.find(host.name());
   if (!self || !evidence.self.in_recovery)
     throw std::runtime_error("this node is no running standby");
@@ -50,7 +50,7 @@ std::string judge_loss(const ops::Host& host, const Loss_Limit& limit,
 
 Validation judge_failure(const Loss_Limit& limit, const std::exception& error) {
   const std::string cause = ops::without_passwords(error.what());
-  if (limit) {
+  if (!limit.allows_any()) {
     return {.result = Result::vetoed,
             .reason = "the loss cannot be determined",
             .cause = Veto_Cause::loss,

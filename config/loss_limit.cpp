@@ -12,20 +12,20 @@ constexpr std::string_view validation_option = " --validate-failover ";
 constexpr std::string_view strict_end = " || exit 1", lenient_end = " || test $? != 69 || exit 1";
 
 std::string_view validation_end(const Loss_Limit& limit) {
-  return limit ? strict_end : lenient_end;
+  return limit.allows_any() ? lenient_end : strict_end;
 }
 
 }  // namespace
 
 Loss_Limit parse_loss_limit(const std::string& text) {
-  if (text == "any") return std::nullopt;
+  if (text == "any") return any_loss;
   return with_context(
-      "", [&] { return parse_size(text); }, ". Use 0, a size such as 16MB, or any");
+      "", [&] { return Loss_Limit{parse_size(text)}; }, ". Use 0, a size such as 16MB, or any");
 }
 
 std::string print_loss_limit(const Loss_Limit& limit) {
-  if (!limit) return "any";
-  Lsn number = *limit;
+  if (limit.allows_any()) return "any";
+  Lsn number = *limit.bytes;
   const char* unit = "";
   for (const char* larger : {"kB", "MB", "GB", "TB"}) {
     if (number == 0 || number % 1024 != 0) break;
@@ -42,7 +42,7 @@ std::string Validation_Command::print(const std::string& primgr) const {
 }
 
 Validation_Command read_validation_command(const std::string& command) {
-  const auto operators_own = [&] { return Validation_Command{std::nullopt, command, false}; };
+  const auto operators_own = [&] { return Validation_Command{any_loss, command, false}; };
   const std::size_t option = command.find(validation_option), end = command.find(" || ");
   const bool is_first = command.find_first_of(";|&") == end + 1;
   if (option >= end || end == command.npos || !is_first) return operators_own();

@@ -10,8 +10,21 @@
 
 namespace primgr {
 
-// How many bytes of WAL a failover may lose. None: any amount.
-using Loss_Limit = std::optional<Lsn>;
+// What a failover may lose, as set by --max-loss: any amount, a size, or zero.
+struct Loss_Limit {
+  std::optional<Lsn> bytes = {};  // of WAL; none: any amount
+
+  // Only a stale standby is vetoed.
+  bool allows_any() const { return !bytes; }
+  // The promoted standby may lack that much WAL. Commits wait for no standby.
+  bool is_size() const { return bytes && *bytes > 0; }
+  // No acknowledged commit may be lost, so commits wait for standbys.
+  bool is_zero() const { return bytes && *bytes == 0; }
+
+  bool operator==(const Loss_Limit&) const = default;
+};
+
+inline constexpr Loss_Limit any_loss = {}, zero_loss = {0};
 
 // Throws Input_Error unless the text is `any` or a size.
 Loss_Limit parse_loss_limit(const std::string& text);

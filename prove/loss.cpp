@@ -103,7 +103,7 @@ class Loss_Model {
   Loss_Search search() {
     Model_Cluster first{.standbys = std::vector<Model_Standby>(scope_.data_nodes - 1)};
     first.standbys.back().kind = scope_.last;
-    first.has_always_waited = scope_.limit == 0U && !has(opt_out);
+    first.has_always_waited = scope_.limit.is_zero() && !has(opt_out);
     reach(first);
     while (!queue_.empty() && result_.violation.empty()) {
       const Model_Cluster cluster = std::move(queue_.front());
@@ -238,7 +238,7 @@ class Loss_Model {
   // this standby is within the limit.
   bool is_evidently_within_limit(const Model_Cluster& cluster, const Model_Standby& standby) const {
     if (!cluster.report || !cluster.has_daemon) return false;
-    if (scope_.limit > 0U) return cluster.primary.end <= standby.stored + *scope_.limit;
+    if (scope_.limit.is_size()) return cluster.primary.end <= standby.stored + *scope_.limit.bytes;
     const auto may_have_more = [&](const Model_Standby& other) {
       return is_voter(other) &&
              (!other.is_up || (!other.is_left_behind && other.stored > standby.stored));
@@ -273,7 +273,7 @@ class Loss_Model {
       // A current report lacks at most the last commit.
       if (next.has_daemon && next.report) {
         next.report = next.primary;
-        next.report->end = scope_.limit != 0U ? cluster.primary.end : 0;
+        next.report->end = !scope_.limit.is_zero() ? cluster.primary.end : 0;
       }
       reach(std::move(next));
     };
@@ -288,7 +288,7 @@ class Loss_Model {
     });
     const bool is_replaced = cluster.with_role(Role::approved) || cluster.with_role(Role::promoted);
     const bool need_not_wait =
-        (!primary.waits || has(opt_out) || scope_.limit != 0U) && !is_replaced;
+        (!primary.waits || has(opt_out) || !scope_.limit.is_zero()) && !is_replaced;
     event(cluster.report && cluster.acknowledged < primary.end &&
               (confirmed >= synchronous_.needed || need_not_wait),
           [](Model_Cluster& c) { ++c.acknowledged; });
@@ -345,9 +345,9 @@ class Loss_Model {
       const Wal_Account account = account_of(cluster, index, answering);
       const Standby_Wal& candidate = *account.find(name_of_standby(index));
       if (!find_veto(scope_.limit, account, candidate).empty()) continue;
-      if (scope_.limit > 0U && cluster.primary.end > now.stored + *scope_.limit + 1)
+      if (scope_.limit.is_size() && cluster.primary.end > now.stored + *scope_.limit.bytes + 1)
         result_.violation = "an approved node lacks more than the limit";
-      next.has_assurance = scope_.limit == 0U && find_gap_in_proof(account, candidate).empty();
+      next.has_assurance = scope_.limit.is_zero() && find_gap_in_proof(account, candidate).empty();
       reach(next);
     }
   }

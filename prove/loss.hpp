@@ -57,7 +57,7 @@ struct Loss_Scope {
   Loss_Rule left_out = Loss_Rule::none;
   Last_Standby last = Last_Standby::ordinary;
   unsigned events = restarts;
-  Loss_Limit limit = 0;  // in commits
+  Loss_Limit limit = zero_loss;  // in commits
 };
 
 struct Loss_Search {

@@ -37,7 +37,7 @@ Advices restore_synchronous_standby(const Cluster_View& view) {
   if (Advices advices = redirect_standby(view); !advices.empty()) return advices;
   if (find_returning_standby(view)) return detached_node(view);
   // A slower repair prolongs the write downtime, which only --max-loss 0 prefers to a risk of loss.
-  if (strictest_loss_limit(view.all) != 0U) return {};
+  if (!strictest_loss_limit(view.all).is_zero()) return {};
   const Advices advices = detached_node(view);
   return advices.empty() ? node_is_gone(view) : advices;
 }

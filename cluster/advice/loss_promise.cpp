@@ -14,8 +14,9 @@ namespace {
 const Node_Status* find_approved_standby(const Cluster_View& view, const Node_Status& best) {
   if (find_reported_veto(view.all, best).empty()) return &best;
   const auto found = std::ranges::find_if(view.standbys, [&](const Node_Status* standby) {
-    return standby->conf.max_loss && !view.is_delayed_on_purpose(*standby) &&
-           (standby->conf.max_loss != 0U || is_waited_for(*standby, standby->row.name)) &&
+    const Loss_Limit& limit = standby->conf.max_loss;
+    return !limit.allows_any() && !view.is_delayed_on_purpose(*standby) &&
+           (limit.is_size() || is_waited_for(*standby, standby->row.name)) &&
            find_reported_veto(view.all, *standby).empty();
   });
   return found == view.standbys.end() ? nullptr : *found;
@@ -49,7 +50,7 @@ Advices commits_do_not_wait(const Cluster_View& view) {
   }
   // Only the primary's setting has an effect now.
   std::stable_partition(weak.begin(), weak.end(), std::mem_fn(&Node_Status::is_primary));
-  return set_up_each(weak, 0,
+  return set_up_each(weak, zero_loss,
                      "synchronous_standby_names on {node} does not fit the registered nodes, so "
                      "the failure of one node can stop commits, or lose them in spite of "
                      "--max-loss 0.");
@@ -97,13 +98,13 @@ Advices failover_is_vetoed(const Cluster_View& view, const Advices& start,
 
 Advices loss_limit_is_not_kept(const Cluster_View& view) {
   const Loss_Limit limit = strictest_loss_limit(view.all);
-  if (!view.primary || !limit) return {};
+  if (!view.primary || limit.allows_any()) return {};
   Node_Pointers lenient;
   for (const Node_Status& node : view.all) {
     const bool is_known = !node.conf.user.empty();
     if (is_known && !node.is_witness() && node.conf.max_loss != limit) lenient.push_back(&node);
   }
-  if (lenient.empty()) return limit == 0U ? commits_do_not_wait(view) : Advices();
+  if (lenient.empty()) return limit.is_zero() ? commits_do_not_wait(view) : Advices();
   return set_up_each(lenient, limit,
                      "Other nodes have --max-loss {value}, and {node} does not, so its promotion "
                      "can lose more.");

@@ -134,7 +134,7 @@ Advices await_repmgrd(const Cluster_View& view) {
 
 bool is_proven_lossless(const Cluster_View& view, const Node_Status& standby) {
   const Wal_Account account = reported_account(view.all, standby);
-  return standby.conf.max_loss == 0U &&
+  return standby.conf.max_loss.is_zero() &&
          find_gap_in_proof(account, *account.find(standby.row.name)).empty();
 }
 

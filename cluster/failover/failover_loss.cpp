@@ -140,7 +140,7 @@ bool keeps_up(const Node_Status& primary, const Node_Status& standby, Time longe
   const Loss_Limit& limit = standby.conf.max_loss;
   return attached && attached->silent.value_or(0s) < 1s &&
          standby.lag.stale.value_or(0s) <= longest_span &&
-         attached->unsent <= (limit > 0U ? std::min(*limit, in_flight) : in_flight);
+         attached->unsent <= (limit.is_size() ? std::min(*limit.bytes, in_flight) : in_flight);
 }
 
 void assume_failure_now(const std::vector<Node_Status>& nodes, const Node_Status& primary,
@@ -226,30 +226,32 @@ Loss_Limit strictest_loss_limit(const std::vector<Node_Status>& nodes) {
   Loss_Limit strictest;
   for (const Node_Status& node : nodes) {
     const Loss_Limit& limit = node.conf.max_loss;
-    if (limit && !node.is_witness()) strictest = std::min(strictest.value_or(*limit), *limit);
+    if (limit.allows_any() || node.is_witness()) continue;
+    if (strictest.allows_any() || limit.bytes < strictest.bytes) strictest = limit;
   }
   return strictest;
 }
 
 Lsn tolerated_lead(const std::vector<Node_Status>& nodes) {
-  return std::min(strictest_loss_limit(nodes).value_or(negligible_wal), negligible_wal);
+  return std::min(strictest_loss_limit(nodes).bytes.value_or(negligible_wal), negligible_wal);
 }
 
 Loss_Forecast foresee_loss(const std::vector<Node_Status>& nodes, const Node_Status& primary,
                            const Node_Status& candidate) {
   const Loss_Limit& limit = candidate.conf.max_loss;
   const std::string& name = candidate.row.name;
-  const std::string end = limit ? " (--max-loss " + print_loss_limit(limit) + ")." : ".";
+  const std::string end =
+      limit.allows_any() ? "." : " (--max-loss " + print_loss_limit(limit) + ").";
   const Wal_Account account = reported_account(nodes, candidate);
   const Standby_Wal& wal = *account.find(name);
-  if (limit == 0U && find_gap_in_proof(account, wal).empty()) {
+  if (limit.is_zero() && find_gap_in_proof(account, wal).empty()) {
     return {0,
             "A failover would lose no acknowledged commit" + end + describe_possible_veto(account)};
   }
   const std::optional<Lsn> bytes = find_unsent_wal(primary, candidate);
-  if (limit == 0U) {
+  if (limit.is_zero()) {
     // A veto is part of the site's summary.
-    if (!find_veto(0, account, wal).empty()) return {bytes, ""};
+    if (!find_veto(limit, account, wal).empty()) return {bytes, ""};
     return {bytes, "A failover can lose acknowledged commits in spite of --max-loss 0, because " +
                        find_gap_in_proof(account, wal) + "." + describe_possible_veto(account)};
   }

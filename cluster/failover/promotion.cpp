@@ -213,7 +213,8 @@ bool have_elections_ended(const std::vector<Node_Status>& nodes, const Node& pri
 bool lacks_more_than_size_limit(const std::vector<Node_Status>& nodes, const Node_Status& standby) {
   const Loss_Limit& limit = standby.conf.max_loss;
   const Wal_Account account = reported_account(nodes, standby);
-  return limit > 0U && find_lacking_wal(account, *account.find(standby.row.name)) > limit;
+  return limit.is_size() &&
+         find_lacking_wal(account, *account.find(standby.row.name)) > limit.bytes;
 }
 
 // What keeps repmgrd from promoting the winner of its election.
@@ -266,7 +267,7 @@ bool commits_wait(const Node_Status& primary) {
 Promotion foresee_promotion(const std::vector<Node_Status>& nodes, const Node& primary) {
   Promotion promotion;
   // With --max-loss 0, commits are meant to wait when too many nodes are lost.
-  if (strictest_loss_limit(nodes) != 0U) find_waits(nodes, primary, promotion);
+  if (!strictest_loss_limit(nodes).is_zero()) find_waits(nodes, primary, promotion);
   promotion.spare_child_nodes = spare_child_nodes(nodes, primary);
   const Electorate electorate = find_electorate(nodes, primary);
   promotion.known = electorate.is_known;

@@ -68,9 +68,9 @@ std::string veto_for_zero(const Wal_Account& account, const Standby_Wal& candida
 
 std::string find_veto(const Loss_Limit& limit, const Wal_Account& account,
                       const Standby_Wal& candidate) {
-  if (limit) {
-    const std::string veto =
-        *limit > 0 ? veto_for_size(*limit, account, candidate) : veto_for_zero(account, candidate);
+  if (!limit.allows_any()) {
+    const std::string veto = limit.is_size() ? veto_for_size(*limit.bytes, account, candidate)
+                                             : veto_for_zero(account, candidate);
     if (!veto.empty()) return veto + ", and --max-loss is " + print_loss_limit(limit);
   }
   return veto_for_staleness(account, candidate);

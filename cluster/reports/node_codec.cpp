@@ -201,7 +201,7 @@ void fields(Fields& f, Conf_Notes& conf) {
   f("plainConninfo", conf.has_plain_conninfo);
   f("lacksFollowFallback", conf.lacks_follow_fallback)("changedSeconds", conf.changed);
   f("refused", conf.refused)("noData", conf.no_data)("noSpace", conf.no_space);
-  f("stalePidFile", conf.stale_pid_file)("maxLossBytes", conf.max_loss);
+  f("stalePidFile", conf.stale_pid_file)("maxLossBytes", conf.max_loss.bytes);
 }
 
 void fields(Fields& f, Node_Status& status) {

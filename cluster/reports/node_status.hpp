@@ -42,7 +42,7 @@ struct Conf_Notes {
   bool has_plain_conninfo = false;
 
   // Whether repmgrd asks primgr before it promotes.
-  bool has_veto() const { return times.asks_primgr || max_loss; }
+  bool has_veto() const { return times.asks_primgr || !max_loss.allows_any(); }
 };
 
 // The last `primgr --repair` on its host, if that has failed recently.

@@ -101,13 +101,13 @@ void check_loss(const Repair_Context& context, Plan& plan) {
   const Host& host = context.host;
   const Loss_Limit limit = host.loss_limit();
   Wal_Account account = reported_account(context.view.all, *context.advice.on);
-  if (limit == 0U) account = gather_account(host, account, context.view.all);
+  if (limit.is_zero()) account = gather_account(host, account, context.view.all);
   const Standby_Wal* self = account.find(host.name());
   if (!self) throw Plan_Error("primgr does not report " + host.name() + " as a standby.");
   if (const std::string veto = find_veto(limit, account, *self); !veto.empty()) {
     plan.loss = Loss::beyond_limit;
     plan.general_risk = "This can lose acknowledged commits: " + veto + ".";
-  } else if (limit == 0U) {
+  } else if (limit.is_zero()) {
     const std::string gap = find_gap_in_proof(account, *self);
     if (gap.empty()) return plan.checks.push_back(host.name() + " has every acknowledged commit");
     plan.add(Unchecked{"whether an acknowledged commit is lost, because " + gap});

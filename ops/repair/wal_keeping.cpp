@@ -89,7 +89,7 @@ Keep_Request Wal_Keeping::request(Old_Data old_data) const {
 void Wal_Keeping::check_loss_limit(Plan& plan) const {
   const std::string& other = context_.advice.other->row.name;
   const Loss_Limit limit = context_.host.loss_limit();
-  if (!limit || !holds_protected_wal(context_.evidence, other, *limit)) return;
+  if (limit.allows_any() || !holds_protected_wal(context_.evidence, other, *limit.bytes)) return;
   plan.loss = Loss::beyond_limit;
   plan.warnings.push_back("Clients may have been told that these commits are safe: --max-loss is " +
                           print_loss_limit(limit) + ", and " + other + " has no quorum.");

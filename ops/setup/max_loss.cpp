@@ -20,7 +20,7 @@ Validation_Command present_validation(const Host& host) {
 
 // A witness is never promoted, and a commit there has no standby to wait for.
 Loss_Limit wanted_limit(const Inputs& inputs) {
-  if (inputs.is_witness()) return std::nullopt;
+  if (inputs.is_witness()) return any_loss;
   return inputs.max_loss.value_or(present_validation(inputs.host).limit);
 }
 
@@ -79,8 +79,8 @@ void compare_synchronous_replication(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const Database_Facts& database = inputs.database();
   const std::string present = database.setting(standby_names_setting);
-  if (wanted_limit(inputs) != 0U) {
-    if (present_validation(host).limit != 0U || present.empty())
+  if (!wanted_limit(inputs).is_zero()) {
+    if (!present_validation(host).limit.is_zero() || present.empty())
       return plan.skip("--max-loss 0 is not set");
     plan.add(Task{
         .description = "Commits still wait for standbys. If they should not, clear the setting.",
@@ -118,7 +118,7 @@ void compare_validation_command(const Inputs& inputs, Plan& plan) {
     plan.skip("a witness is never promoted");
     return plan_veto_removal(host, plan);
   }
-  const bool has_limit = wanted_limit(inputs).has_value();
+  const bool has_limit = !wanted_limit(inputs).allows_any();
   if (!has_limit && host.is_config_hidden_from_owner()) {
     const std::string reason = host.postgres.owner.name + " cannot read " + host.agent.config_path;
     plan.note(
@@ -129,17 +129,17 @@ void compare_validation_command(const Inputs& inputs, Plan& plan) {
   }
   plan_veto_directory(host, plan);
   if (has_limit) return;  // see compare_loss_veto()
-  plan_validation(inputs, std::nullopt,
+  plan_validation(inputs, any_loss,
                   "Let primgr veto a stale standby, and wait for a restarting primary", plan);
 }
 
 void compare_loss_veto(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
   const Loss_Limit limit = wanted_limit(inputs);
-  if (!limit) return plan.skip("--max-loss is not set");
+  if (limit.allows_any()) return plan.skip("--max-loss is not set");
   const Tls_Files& tls = host.agent.config.tls;
   const User& owner = host.postgres.owner;
-  if (limit > 0U && !tls.ca.empty() && !host.file(owner, tls.key).text) {
+  if (limit.is_size() && !tls.ca.empty() && !host.file(owner, tls.key).text) {
     return refuse_limit(inputs,
                         "the veto runs as " + owner.name +
                             ", and needs tls_key to ask the daemon. Let that user read " + tls.key,

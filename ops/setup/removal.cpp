@@ -169,7 +169,7 @@ void remove_follow_fallback(const Host& host, Plan& plan) {
 void remove_from_failover(const Host& host, Plan& plan) {
   turn_failover_off(host, plan);
   if (!host.installs_health_check) restore_default_timeouts(host, plan);
-  plan.begin(host.loss_limit() ? "max-loss" : "validation-command");
+  plan.begin(host.loss_limit().allows_any() ? "validation-command" : "max-loss");
   plan_veto_removal(host, plan);
   remove_follow_fallback(host, plan);
 }

@@ -360,7 +360,7 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
     told.lag.received_age = 1s;
     told.time_starting = told.unknown_lease = 3s;
     told.certificate_left.reset();
-    told.conf.max_loss = 0;
+    told.conf.max_loss = zero_loss;
     told.guesses = {true, {"/var/lib/pgsql/repmgr.conf"}, target, false, 5999};
     told.overtaken = {"n3"};
     told.notes.end.earlier_crashes = {8s};

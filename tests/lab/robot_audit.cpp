@@ -94,11 +94,12 @@ std::string Loss_Audit::audit_new(const primgr::Cluster_Status& cluster, std::si
   lost_commits_ = lost_commits;
   for (const primgr::Cluster_Node* node : cluster.nodes()) {
     const primgr::Loss_Limit& limit = node->conf.max_loss;
-    if (limit == 0U && lost > 0 && !has_accepted) return "--max-loss 0 has lost commits";
+    if (limit.is_zero() && lost > 0 && !has_accepted) return "--max-loss 0 has lost commits";
     for (const primgr::Reported_Change& change : node->history) {
       if (!change.lost) continue;
       if (has_accepted) accepted_sizes_.insert(change.lost->bytes);
-      if (limit > 0U && change.lost->bytes > limit && !accepted_sizes_.contains(change.lost->bytes))
+      if (limit.is_size() && change.lost->bytes > limit.bytes &&
+          !accepted_sizes_.contains(change.lost->bytes))
         return "a failover has lost more than the limit";
     }
   }

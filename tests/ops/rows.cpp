@@ -801,14 +801,14 @@ Row_Cases max_loss_cases() {
       {synchronous,
        "the limit is lifted",
        on_standby,
-       promising_no_loss([](auto& e) { e.inputs.max_loss.emplace(); }),
+       promising_no_loss([](auto& e) { e.inputs.max_loss = any_loss; }),
        {"", "Commits still wait"}},
       {"max-loss",
        "the operator has a command",
        on_standby,
        [](auto& e) {
          e.set_repmgr_key("failover_validation_command", "/bin/check %n");
-         e.inputs.max_loss = 16 << 20;
+         e.inputs.max_loss = Loss_Limit{16 << 20};
        },
        {"--validate-failover 16MB || exit 1; /bin/check %n'"}},
       {"validation-command",
@@ -817,7 +817,7 @@ Row_Cases max_loss_cases() {
        [](auto& e) {
          e.set_repmgr_key("failover_validation_command",
                           veto_of_zero + std::string("; /bin/check %n"));
-         e.inputs.max_loss.emplace();
+         e.inputs.max_loss = any_loss;
        },
        {"--validate-failover any || test $? != 69 || exit 1; /bin/check %n'"}},
       {"validation-command",
@@ -1417,7 +1417,7 @@ TEST_CASE("each requirement plans what its situation needs, and nothing else") {
 TEST_CASE("--max-loss is refused, before anything is changed, where it cannot be kept") {
   Example_Host example;
   example.database().nodes.back().type = "witness";
-  example.inputs.max_loss = 0;
+  example.inputs.max_loss = zero_loss;
   CHECK_THROWS_AS(example.plan(), Input_Error);
 }
 

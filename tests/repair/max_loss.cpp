@@ -25,7 +25,7 @@ Wal_Account level_account() {
 }
 
 std::string veto_of_n2(Lsn limit, const Wal_Account& account) {
-  return find_veto(limit, account, account.standbys.front());
+  return find_veto({limit}, account, account.standbys.front());
 }
 
 std::string gap_of_n2(const Wal_Account& account) {
@@ -92,7 +92,7 @@ TEST_CASE(
         "exit 0; primgr --validate-failover 0 || exit 1",
         "primgr --validate-failover 0 || exit 1 &"}) {
     CAPTURE(other);
-    CHECK_FALSE(read_validation_command(other).limit.has_value());
+    CHECK(read_validation_command(other).limit.allows_any());
     CHECK(read_validation_command(other).operators_own == other);
   }
 }
@@ -103,10 +103,10 @@ TEST_CASE(
     return shell(Validation_Command{limit, own}.print("sh -c '" + primgr + "' primgr")).status;
   };
   for (const char* failure : {"exit 64", "exit 127", "kill -KILL $$"}) {
-    CHECK(status(0, failure) == 1);
-    CHECK(status(std::nullopt, failure) == 0);
+    CHECK(status(zero_loss, failure) == 1);
+    CHECK(status(any_loss, failure) == 0);
   }
-  for (const Loss_Limit limit : {Loss_Limit(0), Loss_Limit()}) {
+  for (const Loss_Limit limit : {zero_loss, any_loss}) {
     CHECK(status(limit, "exit " + std::to_string(veto_status), "true") == 1);
     CHECK(status(limit, "exit 0") == 0);
     CHECK(status(limit, "exit 0", "exit 3") == 3);
@@ -202,7 +202,7 @@ const std::vector<std::pair<prove::Loss_Scope, std::vector<Rule>>> loss_scopes =
      {Rule::primary_reports_its_setting, Rule::earlier_commits_have_not_waited,
       Rule::report_is_current}},
     {{3, 0, 1, {}, {}, prove::opt_out}, {Rule::opt_out_is_named}},
-    {{3, 0, 3, {}, {}, prove::stale_reports, 1}, {Rule::report_is_current}},
+    {{3, 0, 3, {}, {}, prove::stale_reports, {1}}, {Rule::report_is_current}},
     {{3, 0, 1, {}, {}, prove::second_failover | prove::restarts},
      {Rule::timeline_is_that_of_the_wal}},
     {{4, 0, 1, {}, {}, prove::second_failover}, {Rule::older_timeline_holds_nothing}},
