@@ -258,7 +258,7 @@ class Loss_Model {
       if (!standby.is_up || !is_eligible(standby) || !is_evidently_within_limit(cluster, standby))
         continue;
       const Wal_Account account = account_of(cluster, i, ~0U);
-      if (!find_veto(scope_.limit, account, *account.find(name_of_standby(i))).empty())
+      if (!find_veto(scope_.limit, account, account.at(name_of_standby(i))).empty())
         result_.violation = "a veto lasts although an eligible standby is within the limit";
     }
   }
@@ -343,7 +343,7 @@ class Loss_Model {
     next.has_approval = true;
     for (unsigned answering = 0; answering < 1U << cluster.standbys.size(); ++answering) {
       const Wal_Account account = account_of(cluster, index, answering);
-      const Standby_Wal& candidate = *account.find(name_of_standby(index));
+      const Standby_Wal& candidate = account.at(name_of_standby(index));
       if (!find_veto(scope_.limit, account, candidate).empty()) continue;
       if (scope_.limit.is_size() && cluster.primary.end > now.stored + *scope_.limit.bytes + 1)
         result_.violation = "an approved node lacks more than the limit";

@@ -245,7 +245,7 @@ class Span_Model {
   }
 
   static bool is_vetoed(const Wal_Account& account, std::size_t winner) {
-    return !find_veto(any_loss, account, *account.find(name_of_follower(winner))).empty();
+    return !find_veto(any_loss, account, account.at(name_of_follower(winner))).empty();
   }
 
   // ---- the properties

@@ -69,7 +69,7 @@ const Node_Status* Cluster_View::best_standby() const {
   // between --status and --repair. A switchover waits until the standby has caught up.
   const Lsn limit = primary ? negligible_wal : tolerated_lead(all);
   return std::ranges::max(standbys, {}, [&](const Node_Status* node) {
-    const Standby_Wal& wal = *account.find(node->row.name);
+    const Standby_Wal& wal = account.at(node->row.name);
     const bool has_most = !is_outranked(limit, account, wal);
     // With --max-loss 0, a node that commits do not wait for has a quorum of its own.
     const bool may_lead = !is_delayed(*node) && (limit > 0 || account.configured.has(wal.name));

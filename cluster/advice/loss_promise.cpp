@@ -64,7 +64,7 @@ Advice with_consent_if_needed(const Cluster_View& view, Advice promote) {
   const Wal_Account account = reported_account(view.all, standby);
   promote.with_yes = true;
   return std::move(promote)
-      .with_value(describe_lacking_wal(account, *account.find(standby.row.name)))
+      .with_value(describe_lacking_wal(account, account.at(standby.row.name)))
       .with_warning("Acknowledged commits can be lost: {value}.");
 }
 

@@ -135,14 +135,14 @@ Advices await_repmgrd(const Cluster_View& view) {
 bool is_proven_lossless(const Cluster_View& view, const Node_Status& standby) {
   const Wal_Account account = reported_account(view.all, standby);
   return standby.conf.max_loss.is_zero() &&
-         find_gap_in_proof(account, *account.find(standby.row.name)).empty();
+         find_gap_in_proof(account, account.at(standby.row.name)).empty();
 }
 
 // Says what the awaited promotion is known to lose, and how to prevent that.
 Advices with_known_loss(const Cluster_View& view, Advice wait, const Advices& start) {
   const Node_Status &winner = *wait.on, &last = *view.last;
   const Wal_Account account = reported_account(view.all, winner);
-  const Standby_Wal& wal = *account.find(winner.row.name);
+  const Standby_Wal& wal = account.at(winner.row.name);
   if (!lacks_commits(account, wal) || is_proven_lossless(view, winner)) return {wait};
   wait.remark = describe_lacking_wal(account, wal) + ".";
   wait.warning = "The commits in that WAL are lost when {node} is promoted.";

@@ -211,7 +211,7 @@ std::string find_loss_veto(const std::vector<Node_Status>& nodes, const Node_Sta
   const bool is_forecast = host == Primary_Host::may_be_lost;
   if (is_forecast) account.primary.transactions.reset();
   const std::string veto =
-      find_veto(candidate.conf.max_loss, account, *account.find(candidate.row.name));
+      find_veto(candidate.conf.max_loss, account, account.at(candidate.row.name));
   const bool stands = !is_forecast && candidate.is_vetoed_for(Veto_Cause::loss);
   return veto.empty() && stands ? candidate.veto->reason : veto;
 }
@@ -243,7 +243,7 @@ Loss_Forecast foresee_loss(const std::vector<Node_Status>& nodes, const Node_Sta
   const std::string end =
       limit.allows_any() ? "." : " (--max-loss " + print_loss_limit(limit) + ").";
   const Wal_Account account = reported_account(nodes, candidate);
-  const Standby_Wal& wal = *account.find(name);
+  const Standby_Wal& wal = account.at(name);
   if (limit.is_zero() && find_gap_in_proof(account, wal).empty()) {
     return {0,
             "A failover would lose no acknowledged commit" + end + describe_possible_veto(account)};

@@ -213,8 +213,7 @@ bool have_elections_ended(const std::vector<Node_Status>& nodes, const Node& pri
 bool lacks_more_than_size_limit(const std::vector<Node_Status>& nodes, const Node_Status& standby) {
   const Loss_Limit& limit = standby.conf.max_loss;
   const Wal_Account account = reported_account(nodes, standby);
-  return limit.is_size() &&
-         find_lacking_wal(account, *account.find(standby.row.name)) > limit.bytes;
+  return limit.is_size() && find_lacking_wal(account, account.at(standby.row.name)) > limit.bytes;
 }
 
 // What keeps repmgrd from promoting the winner of its election.

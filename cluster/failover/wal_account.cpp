@@ -1,6 +1,7 @@
 #include "cluster/failover/wal_account.hpp"
 
 #include <algorithm>
+#include <stdexcept>
 #include <tuple>
 
 #include "base/text.hpp"
@@ -19,6 +20,12 @@ const Standby_Wal* Wal_Account::find(const std::string& name) const {
   const auto found = std::ranges::find_if(
       standbys, [&](const Standby_Wal& standby) { return names_equal(standby.name, name); });
   return found == standbys.end() ? nullptr : &*found;
+}
+
+const Standby_Wal& Wal_Account::at(const std::string& name) const {
+  const Standby_Wal* found = find(name);
+  if (!found) throw std::out_of_range(name + " is not a standby that answers");
+  return *found;
 }
 
 const Standby_Wal* find_winner(const Wal_Account& account,

@@ -63,6 +63,8 @@ struct Wal_Account {
 
   // Null: that standby does not answer.
   const Standby_Wal* find(const std::string& name) const;
+  // For a standby that is known to answer. Throws std::out_of_range otherwise.
+  const Standby_Wal& at(const std::string& name) const;
 };
 
 // The standby that repmgrd elects: that with the most received WAL, then by priority, then by

@@ -169,7 +169,7 @@ TEST_CASE("a veto stands after restarts of all daemons and of the winner's serve
   evidence.self.received = evidence.reports.at(1).position.value_or(0);
   const auto is_vetoed = [&] {
     const Wal_Account account = election_account(evidence);
-    return !find_veto(any_loss, account, *account.find("n2")).empty();
+    return !find_veto(any_loss, account, account.at("n2")).empty();
   };
   const Veto_Record record{
       .reason = "a reason of any cause",
@@ -204,7 +204,7 @@ TEST_CASE("a winner whose daemon has not seen its server start is judged by the 
   nodes.down(2, "stopped");
   const Wal_Account account = election_account(
       {.self = {.name = "n2", .primary = "n1", .received = 0x3000000}, .reports = nodes.told()});
-  CHECK(find_veto(any_loss, account, *account.find("n2")).starts_with("n2 lacks 48 MB"));
+  CHECK(find_veto(any_loss, account, account.at("n2")).starts_with("n2 lacks 48 MB"));
 }
 
 TEST_CASE("a standby with priority 0 is promoted for a few bytes if the others are too stale") {
