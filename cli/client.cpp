@@ -71,7 +71,9 @@ Own_Daemon ask_own_node(const Config& config, const Tls& tls) {
   daemon.address = print_address(url.address);
   // A daemon of another name is rejected, but never because of a guess.
   const std::string name = config.name_doubt.empty() ? config.node.node_name : "";
-  daemon.node = parse_node_document(name, reply, daemon.why);
+  const auto document = parse_node_document(name, reply);
+  daemon.node = document.value_or(Json());
+  daemon.why = document.error_or(Reason());
   if (!daemon.answered) daemon.why = Reason(explain_silence(config, url, reply));
   return daemon;
 }

@@ -46,10 +46,9 @@ ops::Peer_Daemon ask_peer_daemon(const ops::Agent& agent, const Node& peer) {
   const Http_Reply reply = get("/node?history=0");
   if (reply.error.cause() == Cause::refused) return result(Peer_Kind::absent);
   if (reply.status == 0 && !reply.something_answers) return result(Peer_Kind::silent, reply.error);
-  Reason why;
-  const Json document = parse_node_document(peer.name, reply, why);
-  if (document.is_null()) return result(Peer_Kind::unclear, why);
-  const Node_Status status = read_node_status(peer, document);
+  const auto document = parse_node_document(peer.name, reply);
+  if (!document) return result(Peer_Kind::unclear, document.error());
+  const Node_Status status = read_node_status(peer, *document);
   lists::Scope scope;
   if (!status.votes_for_cluster()) scope.site = peer.site;
   const auto lists = read_lists_reply(get(print_question({peer, Lists_Question{scope}})));

@@ -38,14 +38,15 @@ class Command_Note {
  public:
   Command_Note(const char* option, const char* name, const Config& config, const Tls& tls)
       : option_(option), config_(config), tls_(tls) {
-    std::string why;
+    std::expected<std::string, std::string> folder;
     const Deadline deadline = std::chrono::steady_clock::now() + restart_limit;
     do {
       if (!daemon_.address.empty()) std::this_thread::sleep_for(100ms);
       daemon_ = ask_own_node(config, tls);
-      folder_ = find_note_folder(config, daemon_, why);
-    } while (folder_.empty() && !daemon_.answered && std::chrono::steady_clock::now() < deadline);
-    if (folder_.empty()) fail(why);
+      folder = find_note_folder(config, daemon_);
+    } while (!folder && !daemon_.answered && std::chrono::steady_clock::now() < deadline);
+    if (!folder) fail(folder.error());
+    folder_ = *folder;
     const bool is_configured =
         !config.state_directory.empty() || folder_ == folder_of_unit(config.file);
     if (!is_configured && !listener_controls(config.listen.port, folder_)) {
@@ -55,7 +56,8 @@ class Command_Note {
     // The answer may have named the configured directory through a link, which can be changed.
     if (!config.state_directory.empty()) folder_ = config.state_directory;
     become_controller_of(folder_);
-    if (why = lock_out_commands(folder_, lock_); !why.empty()) fail_without_access(why);
+    if (const std::string why = lock_out_commands(folder_, lock_); !why.empty())
+      fail_without_access(why);
     path_ = folder_ + "/" + name;
     try {
       if (exists()) before_ = read_file(path_);
@@ -129,11 +131,10 @@ class Command_Note {
 // The voters that the daemon of this host has saved in its state_directory.
 Voter_List written_voters(const std::string& directory, bool whole_cluster) {
   const std::string path = directory + "/" + voters_file;
-  std::string why;
   // A candidate that was never Primary has no list yet.
   if (access(path.c_str(), F_OK) != 0 && errno == ENOENT) return {};
-  const auto lists = parse_held(read_file(path), whole_cluster, why);
-  if (!lists) throw Input_Error(path + " " + why);
+  const auto lists = parse_held(read_file(path), whole_cluster);
+  if (!lists) throw Input_Error(path + " " + lists.error());
   Voter_List known;
   for (const auto& [id, address] : lists->addresses) known.emplace_back().name = address.name;
   for (const Lost_Voter& voter : lists->lost) {

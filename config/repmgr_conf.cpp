@@ -334,8 +334,7 @@ std::string Repmgr_Conf::stale_pid_file() const {
 
 std::optional<bool> is_server_of(const Repmgr_Conf& conf, const std::string& conninfo) {
   const auto place_of = [](const std::string& text) {
-    std::string error;
-    auto values = connection_values(text, error, "primgr");
+    auto values = connection_values(text, "primgr").value_or(Conninfo_Values());
     return std::pair(split(values["host"], ',').front(), split(values["port"], ',').front());
   };
   const auto [host, port] = place_of(conninfo);

@@ -108,8 +108,9 @@ void require_harmless(const std::string& shown, bool line_end) {
 void node(const std::string& bytes) {
   Node peer;
   peer.name = "n1";
-  Reason why;
-  Json document = parse_node_document(peer.name, {200, bytes, "", {}}, why);
+  const auto parsed = parse_node_document(peer.name, {200, bytes, "", {}});
+  const Reason why = parsed.error_or(Reason());
+  Json document = parsed.value_or(Json());
   require(why.empty() == document.is_object(), "a document, or a reason");
   if (why.empty())
     require(names_equal(document["name"].get<std::string>(), "n1"), "it is the one asked");
@@ -145,24 +146,21 @@ void grants(const std::string& text) {
     padded.replace(pad, 1, std::max(Grant_File::record_size + 1 - std::ssize(text), 0L), ' ');
   }
   for (const std::string& record : {text, padded}) {
-    std::string why;
-    const auto grant = Grant_File::parse(record, "boot", "n1", 1h, why);
-    require(grant.has_value() == why.empty(), "a grant, or a reason");
+    const auto grant = Grant_File::parse(record, "boot", "n1", 1h);
+    require(grant || !grant.error().empty(), "a grant, or a reason");
     if (!grant) continue;
     require(grant->until <= 1h + 2min, "no promise is longer than any lease");
     const bool is_old = record.starts_with("primgr 1 ");
     require(is_old || record.size() == Grant_File::record_size, "a record is whole");
     // A record that is cut short is rejected.
-    require(!Grant_File::parse(record.substr(0, record.size() - 1), "boot", "n1", 1h, why), "cut");
-    const auto again =
-        Grant_File::parse(Grant_File::print(*grant, "boot", "n1"), "boot", "n1", 1h, why);
+    require(!Grant_File::parse(record.substr(0, record.size() - 1), "boot", "n1", 1h), "cut");
+    const auto again = Grant_File::parse(Grant_File::print(*grant, "boot", "n1"), "boot", "n1", 1h);
     require(again && again->to == grant->to && again->until == grant->until, "read back the same");
   }
 }
 
 // What another node serves of its lists of voters, and the file of one's own.
 void lists_text(const std::string& text) {
-  std::string why;
   if (const auto lists = read_lists_reply({200, text, ""})) {
     const std::string printed = lists_answer(*lists).body;
     require(printed.size() <= most_list_bytes, "what is served is limited");
@@ -174,12 +172,12 @@ void lists_text(const std::string& text) {
     }
   }
   for (const bool whole_cluster : {false, true}) {
-    if (const auto held = parse_held(text, whole_cluster, why)) {
+    if (const auto held = parse_held(text, whole_cluster)) {
       const std::string printed = print_held(*held);
-      const auto again = parse_held(printed, whole_cluster, why);
+      const auto again = parse_held(printed, whole_cluster);
       require(again && print_held(*again) == printed, "a file is read back the same");
     } else {
-      require(!why.empty(), "a file, or a reason");
+      require(!held.error().empty(), "a file, or a reason");
     }
   }
 }

@@ -141,8 +141,8 @@ Cluster::Collected Cluster::assess() {
 
   // The others know what it did not save.
   for (std::size_t i = 0; is_saved && i < replies.size(); ++i) {
-    Reason error;
-    for (const Node& row : read_node_status({}, parse_node_document({}, replies[i], error)).nodes) {
+    const Json document = parse_node_document({}, replies[i]).value_or(Json());
+    for (const Node& row : read_node_status({}, document).nodes) {
       for (Node& node : nodes) {
         if (node.id != row.id) continue;
         node.site = row.site;
@@ -153,10 +153,14 @@ Cluster::Collected Cluster::assess() {
 
   std::vector<Cluster_Node> members;
   for (std::size_t i = 0; i < nodes.size(); ++i) {
-    Reason error;
-    Json known = is_self(nodes[i]) ? make_node_document(node_, process_, changes)
-                                   : parse_node_document(nodes[i].name, replies[i], error);
-    members.push_back(make_cluster_node(nodes[i], std::move(known), error));
+    std::expected<Json, Reason> document;
+    if (is_self(nodes[i])) {
+      document = make_node_document(node_, process_, changes);
+    } else {
+      document = parse_node_document(nodes[i].name, replies[i]);
+    }
+    members.push_back(document ? make_cluster_node(nodes[i], std::move(*document), {})
+                               : make_cluster_node(nodes[i], nullptr, document.error()));
   }
   if (std::none_of(nodes.begin(), nodes.end(), is_self)) {
     members.push_back(make_cluster_node({0, node_.name(), "", "", false, ""},

@@ -299,24 +299,22 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   return document;
 }
 
-Json parse_node_document(const std::string& node, const Http_Reply& reply, Reason& why) {
+std::expected<Json, Reason> parse_node_document(const std::string& node, const Http_Reply& reply) {
   constexpr int max_depth = 5;
   Json document = reply.status == 200 ? parse_json(reply.body, max_depth) : Json();
   const Json& name = at(document, "name");
-  if (reply.status == 0) {
-    why = reply.error;
-  } else if (reply.status != 200) {
-    why = Reason("HTTP status " + std::to_string(reply.status) +
-                 " for /node: it may run another version of primgr");
-  } else if (!name.is_string()) {
-    why = "its response to /node is not valid";
-  } else if (!node.empty() && !names_equal(name.get<std::string>(), node)) {
-    const bool is_guess = read_node_status({}, document).guesses.lacks_repmgr_conf;
-    why = {is_guess ? Cause::guessed_name : Cause::another_node, name.get<std::string>()};
-  } else {
-    return document;
+  if (reply.status == 0) return std::unexpected(reply.error);
+  if (reply.status != 200) {
+    return std::unexpected(Reason("HTTP status " + std::to_string(reply.status) +
+                                  " for /node: it may run another version of primgr"));
   }
-  return nullptr;
+  if (!name.is_string()) return std::unexpected("its response to /node is not valid");
+  if (!node.empty() && !names_equal(name.get<std::string>(), node)) {
+    const bool is_guess = read_node_status({}, document).guesses.lacks_repmgr_conf;
+    return std::unexpected(
+        Reason(is_guess ? Cause::guessed_name : Cause::another_node, name.get<std::string>()));
+  }
+  return document;
 }
 
 }  // namespace primgr

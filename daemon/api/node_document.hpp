@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <expected>
 #include <optional>
 #include <string>
 #include <vector>
@@ -78,9 +79,9 @@ std::vector<Reported_Change> last_changes(const History& history, std::size_t mo
 Json make_node_document(const Repmgr_Node& node, const Process& process,
                         std::size_t changes = max_changes);
 
-// Parses the answer of the node of that name to /node. Returns null, with the reason in `why`, if
-// it is not the document of this node. Without a name, the document of any node is accepted. The
-// answer is not trusted: values nested deeper than 5 are left out, and only `name` is checked.
-Json parse_node_document(const std::string& node, const Http_Reply& reply, Reason& why);
+// Parses the answer of the node of that name to /node. The error says why it is not the document of
+// this node. Without a name, the document of any node is accepted. The answer is not trusted:
+// values nested deeper than 5 are left out, and only `name` is checked.
+std::expected<Json, Reason> parse_node_document(const std::string& node, const Http_Reply& reply);
 
 }  // namespace primgr

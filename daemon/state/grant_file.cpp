@@ -38,18 +38,17 @@ std::optional<Time> parse_time(std::string_view digits) {
 }
 
 // A record of version 1.0.0: "primgr 1 <boot id> <until> <name>". Nobody can end its promise early.
-std::optional<Grant> parse_version_1(std::string_view text, std::string_view boot_id, Time now,
-                                     std::string& why) {
+std::expected<Grant, std::string> parse_version_1(std::string_view text, std::string_view boot_id,
+                                                  Time now) {
   const std::string head = "primgr 1 " + std::string(boot_id) + " ";
-  why = "is damaged, or was written before the last boot";
+  const std::unexpected invalid("is damaged, or was written before the last boot");
   const bool is_whole =
       text.starts_with(head) && text.find('\n') == text.size() - 1 && text.size() < 1000;
-  if (boot_id.empty() || !is_whole) return std::nullopt;
+  if (boot_id.empty() || !is_whole) return invalid;
   text = text.substr(head.size(), text.size() - head.size() - 1);
   const auto end = std::min(text.find(' '), text.size());
   const auto until = parse_time(text.substr(0, end));
-  if (end == text.size() || !until || *until > now + longest_promise) return std::nullopt;
-  why.clear();
+  if (end == text.size() || !until || *until > now + longest_promise) return invalid;
   return Grant{std::string(text.substr(end + 1)), *until};
 }
 
@@ -98,10 +97,11 @@ std::optional<Grant> Grant_File::load(std::string& why) {
   if (size < 0) why = failed("read");
   if (size <= 0) return std::nullopt;
   text.resize(static_cast<std::size_t>(size));
-  auto grant = parse(text, boot_id_, node_, boottime(), why);
-  if (!grant && !name_.empty()) grant = parse(text, boot_id_, name_, boottime(), why);
-  if (!grant) why = path_ + " " + why;
-  return grant;
+  auto grant = parse(text, boot_id_, node_, boottime());
+  if (!grant && !name_.empty()) grant = parse(text, boot_id_, name_, boottime());
+  if (grant) return *grant;
+  why = path_ + " " + grant.error();
+  return std::nullopt;
 }
 
 std::string Grant_File::save(const Grant& grant) {
@@ -140,12 +140,13 @@ std::string Grant_File::print(const Grant& grant, std::string_view boot_id, std:
   return text + end;
 }
 
-std::optional<Grant> Grant_File::parse(std::string_view text, std::string_view boot_id,
-                                       std::string_view node, Time now, std::string& why) {
-  if (text.starts_with("primgr 1 ")) return parse_version_1(text, boot_id, now, why);
+std::expected<Grant, std::string> Grant_File::parse(std::string_view text, std::string_view boot_id,
+                                                    std::string_view node, Time now) {
+  if (text.starts_with("primgr 1 ")) return parse_version_1(text, boot_id, now);
   const bool is_later = text.size() > 8 && text.starts_with("primgr ") && text[7] > '2' &&
                         text[7] <= '9' && text[8] == ' ';
-  why = is_later ? "was written by a later version of primgr" : "is damaged";
+  const std::unexpected invalid(is_later ? "was written by a later version of primgr"
+                                         : "is damaged");
   // "primgr", "2", and the values of print(): boot, until, kept, token, node, to, instance. Whether
   // they had these names is checked below: by printing them again.
   std::string head(text.substr(0, text.find("  ")));
@@ -154,20 +155,21 @@ std::optional<Grant> Grant_File::parse(std::string_view text, std::string_view b
   values.resize(9);
   for (std::string& value : values) {
     const auto decoded = url_decoded(value.substr(value.find('=') + 1));
-    if (!decoded) return std::nullopt;
+    if (!decoded) return invalid;
     value = *decoded;
   }
   const auto until = parse_time(values[3]), kept_until = parse_time(values[4]);
-  if (!until || !kept_until) return std::nullopt;
-  const Grant grant{values[7], *until, values[5], *kept_until, values[8]};
+  if (!until || !kept_until) return invalid;
+  Grant grant{values[7], *until, values[5], *kept_until, values[8]};
   const std::string &boot = values[2], &owner = values[6];
-  if (text.size() != record_size || print(grant, boot, owner) != text) return std::nullopt;
-  why = boot_id.empty() || boot != boot_id ? "was written before the last boot"
-        : !names_equal(owner, node)        ? "belongs to another node, \"" + owner + "\""
-        : std::max(grant.until, grant.kept_until) > now + longest_promise
-            ? "has a vote that is valid for longer than any vote_lease"
-            : "";
-  return why.empty() ? std::optional(grant) : std::nullopt;
+  if (text.size() != record_size || print(grant, boot, owner) != text) return invalid;
+  if (boot_id.empty() || boot != boot_id)
+    return std::unexpected("was written before the last boot");
+  if (!names_equal(owner, node))
+    return std::unexpected("belongs to another node, \"" + owner + "\"");
+  if (std::max(grant.until, grant.kept_until) > now + longest_promise)
+    return std::unexpected("has a vote that is valid for longer than any vote_lease");
+  return grant;
 }
 
 std::string Grant_File::failed(const char* what) const {

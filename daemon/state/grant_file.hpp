@@ -6,6 +6,7 @@
 #include <sys/types.h>
 
 #include <chrono>
+#include <expected>
 #include <functional>
 #include <future>
 #include <optional>
@@ -69,11 +70,10 @@ class Grant_File {
   // The record of a grant. Longer than record_size if the names do not fit.
   static std::string print(const Grant& grant, std::string_view boot_id, std::string_view node);
 
-  // Parses a record. None, with the reason in `why`, if it is not a result of print(), is of
-  // another boot or node, or ends later after `now` than the longest vote_lease allows. Public for
-  // tests.
-  static std::optional<Grant> parse(std::string_view text, std::string_view boot_id,
-                                    std::string_view node, Time now, std::string& why);
+  // Parses a record. It is an error if that is not a result of print(), is of another boot or node,
+  // or ends later after `now` than the longest vote_lease allows. Public for tests.
+  static std::expected<Grant, std::string> parse(std::string_view text, std::string_view boot_id,
+                                                 std::string_view node, Time now);
 
  private:
   // "cannot <what> <path>: " and the text of errno.

@@ -38,12 +38,13 @@ std::string folder_of_unit(const std::string& config_file) {
   return std::string(folder) + "/" + path.stem().string();
 }
 
-std::string find_note_folder(const Config& config, const Own_Daemon& daemon, std::string& why) {
+std::expected<std::string, std::string> find_note_folder(const Config& config,
+                                                         const Own_Daemon& daemon) {
   const std::string usual = folder_of_unit(config.file), &own = config.state_directory;
   const Json& reported = at(daemon.node, "stateDirectory");
   std::string folder = own.empty() ? usual : own;
   std::error_code error;
-  why.clear();
+  std::string why;
   if (daemon.node.is_object()) {
     folder = reported.is_string() ? reported.get<std::string>() : "";
     if (folder.empty()) {
@@ -67,7 +68,8 @@ std::string find_note_folder(const Config& config, const Own_Daemon& daemon, std
     why = "a daemon uses " + folder + ", but none answers at " + daemon.address + " (" +
           daemon.why + "): check --config and --listen";
   }
-  return why.empty() ? folder : "";
+  if (!why.empty()) return std::unexpected(why);
+  return folder;
 }
 
 std::string lock_out_commands(const std::string& folder, Descriptor& lock) {

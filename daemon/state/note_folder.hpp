@@ -3,6 +3,7 @@
 
 #pragma once
 
+#include <expected>
 #include <nlohmann/json.hpp>
 #include <string>
 
@@ -27,9 +28,10 @@ std::string folder_of_unit(const std::string& config_file);
 
 // The folder of the daemon that uses this configuration. If no daemon answers, it is
 // state_directory. If that is not set, it is the folder of the shipped unit with this
-// configuration. Empty, with the reason in `why`, if the folder is not certain. Several daemons on
+// configuration. The error says why the folder is not certain. Several daemons on
 // a host have a folder each, and a file in the wrong folder would act on the wrong daemon.
-std::string find_note_folder(const Config& config, const Own_Daemon& daemon, std::string& why);
+std::expected<std::string, std::string> find_note_folder(const Config& config,
+                                                         const Own_Daemon& daemon);
 
 // Lets no other command work in the folder until `lock` is closed. Waits for one that does, 30 s at
 // most. Returns empty on success, else the reason.

@@ -78,8 +78,11 @@ int Persistent_State::open_state_directory(const Config& config) {
 // list.
 void Persistent_State::load_voters(bool whole_cluster) {
   auto [text, why] = directory_->read(voters_file, 2s);
-  auto voters = text ? parse_held(*text, whole_cluster, why) : std::nullopt;
-  if (voters) saved_.voters = std::move(*voters);
+  if (text) {
+    auto voters = parse_held(*text, whole_cluster);
+    why = voters.error_or("");
+    if (voters) saved_.voters = std::move(*voters);
+  }
   if (why.empty()) return;
   saved_.voters.unreadable = std::string("state_directory: ") + voters_file + ": " + why +
                              ": this node may have lost its stored membership. Until the primary "

@@ -79,8 +79,8 @@ Conninfo_Values conninfo_values(const std::string& conninfo) {
   return values_of({PQconninfoParse(conninfo.c_str(), nullptr), PQconninfoFree});
 }
 
-Conninfo_Values connection_values(const std::string& conninfo, std::string& error,
-                                  const char* user) {
+std::expected<Conninfo_Values, std::string> connection_values(const std::string& conninfo,
+                                                              const char* user) {
   // libpq has no function for it, but it works out all values before it connects. One that it must
   // refuse, and checks after most others, ends the attempt there.
   constexpr const char* last = "target_session_attrs";
@@ -88,9 +88,8 @@ Conninfo_Values connection_values(const std::string& conninfo, std::string& erro
   const char* const given[] = {user, conninfo.c_str(), "primgr", nullptr};
   const std::unique_ptr<PGconn, decltype(&PQfinish)> connection(
       PQconnectStartParams(keywords, given, 1), PQfinish);
-  error = connection ? one_line(PQerrorMessage(connection.get())) : "out of memory";
-  if (!error.contains(last)) return {};
-  error.clear();
+  std::string error = connection ? one_line(PQerrorMessage(connection.get())) : "out of memory";
+  if (!error.contains(last)) return std::unexpected(std::move(error));
   return values_of({PQconninfo(connection.get()), PQconninfoFree});
 }
 
@@ -193,10 +192,9 @@ std::string parse_conninfo(const std::string& text) {
       throw Input_Error("its host contains an @: in a URL, write an @ in the password as %40");
     }
   }
-  std::string refused;
   // The user of this process may have no name, as in a container.
-  if (connection_values(text, refused, "primgr").empty())
-    throw Input_Error("libpq refuses it: " + refused);
+  if (const auto values = connection_values(text, "primgr"); !values)
+    throw Input_Error("libpq refuses it: " + values.error());
   return text;
 }
 

@@ -2,6 +2,7 @@
 
 #pragma once
 
+#include <expected>
 #include <map>
 #include <string>
 #include <string_view>
@@ -20,10 +21,10 @@ using Conninfo_Values = std::map<std::string, std::string>;
 Conninfo_Values conninfo_values(const std::string& conninfo);
 
 // What libpq would connect with: the values of the string, its service, the environment, and the
-// defaults. Connects to nothing. Empty if libpq refuses one of them; `error` is its reason. `user`:
+// defaults. Connects to nothing. The error is libpq's reason for refusing one of them. `user`:
 // the default user; null: that of this process.
-Conninfo_Values connection_values(const std::string& conninfo, std::string& error,
-                                  const char* user = nullptr);
+std::expected<Conninfo_Values, std::string> connection_values(const std::string& conninfo,
+                                                              const char* user = nullptr);
 
 // Whether a value of `host` is a host that TCP reaches: not empty, no socket folder, no socket in
 // the abstract namespace.

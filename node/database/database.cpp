@@ -415,9 +415,11 @@ bool Database::get_connection(Exchange& exchange, Time now) {
 
 // Starts to connect. On failure, sets connect_error.
 void Database::connect(Exchange& exchange, Time budget) try {
-  auto values = connection_values(settings_.conninfo, exchange.connect_error);
-  if (resolve_ && !values.empty())
-    exchange.connect_error = Reason(resolve_hosts(resolve_, budget, values));
+  auto given = connection_values(settings_.conninfo);
+  exchange.connect_error = Reason(given.error_or(""));
+  if (!given) return;
+  Conninfo_Values& values = *given;
+  if (resolve_) exchange.connect_error = Reason(resolve_hosts(resolve_, budget, values));
   if (!exchange.connect_error.empty()) return;
   for (const auto& [keyword, value] : own_values) {
     if (libpq_has_keyword(keyword)) values[keyword] = value;

@@ -249,9 +249,8 @@ std::string print_held(const Voter_Lists& lists) {
          "\n";
 }
 
-std::optional<Voter_Lists> parse_held(const std::string& text, bool whole_cluster,
-                                      std::string& why) try {
-  why.clear();
+std::expected<Voter_Lists, std::string> parse_held(const std::string& text,
+                                                   bool whole_cluster) try {
   if (text.size() > most_file_bytes) throw Input_Error("is too long");
   const Json json = parse_json(text);
   const std::string written_by = text_at(json, "version");
@@ -290,8 +289,7 @@ std::optional<Voter_Lists> parse_held(const std::string& text, bool whole_cluste
   }
   return lists;
 } catch (const Input_Error& error) {
-  why = error.what();
-  return std::nullopt;
+  return std::unexpected(error.what());
 }
 
 }  // namespace primgr

@@ -8,6 +8,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <expected>
 #include <functional>
 #include <map>
 #include <optional>
@@ -93,10 +94,8 @@ struct Served_Lists {
 std::string print_held(const Voter_Lists& lists);
 // Reads the result of print_held(), or the file of version 1.0. The list in that file becomes the
 // first one, of `whole_cluster` or of the site of its voters. A list that version 1.0 had received
-// besides becomes pending, in round 2 and without a maker. None, with the reason in `why`, if the
-// text is neither.
-std::optional<Voter_Lists> parse_held(const std::string& text, bool whole_cluster,
-                                      std::string& why);
+// besides becomes pending, in round 2 and without a maker. The error says why the text is neither.
+std::expected<Voter_Lists, std::string> parse_held(const std::string& text, bool whole_cluster);
 
 // ---- states
 

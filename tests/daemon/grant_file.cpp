@@ -22,12 +22,10 @@ TEST_SUITE_BEGIN("grant_file");
 TEST_CASE("the state file: what is written is read back, anything else is rejected") {
   const Grant grant{"Node 1", 5s};
   const std::string text = Grant_File::print(grant, "boot", "Me");
-  std::string why;
-  const auto read = [&](std::string_view t) { return Grant_File::parse(t, "boot", "me", 4s, why); };
+  const auto read = [&](std::string_view t) { return Grant_File::parse(t, "boot", "me", 4s); };
   REQUIRE(read(text));
   CHECK(read(text)->to == "Node 1");
   CHECK(read(text)->until == 5s);
-  CHECK(why.empty());
   CHECK(text.size() == Grant_File::record_size);
   CHECK(read(Grant_File::print({"", 5s}, "boot", "me"))->to == "");
   const Grant whole{"n1", 5s, "0a1b", 4s};
@@ -37,13 +35,13 @@ TEST_CASE("the state file: what is written is read back, anything else is reject
   std::string every_byte;
   for (int c = 0; c < 256; ++c) every_byte += static_cast<char>(c);
   CHECK(Grant_File::parse(Grant_File::print({every_byte, 5s}, "boot", every_byte), "boot",
-                          every_byte, 4s, why)
+                          every_byte, 4s)
             ->to == every_byte);
-  CHECK_FALSE(Grant_File::parse(text, "other boot", "me", 4s, why));
-  CHECK(why == "was written before the last boot");
-  CHECK_FALSE(Grant_File::parse(text, "", "me", 4s, why));
-  CHECK_FALSE(Grant_File::parse(text, "boot", "n2", 4s, why));
-  CHECK(why == "belongs to another node, \"Me\"");
+  CHECK(Grant_File::parse(text, "other boot", "me", 4s).error_or("") ==
+        "was written before the last boot");
+  CHECK_FALSE(Grant_File::parse(text, "", "me", 4s));
+  CHECK(Grant_File::parse(text, "boot", "n2", 4s).error_or("") ==
+        "belongs to another node, \"Me\"");
   CHECK_FALSE(read(Grant_File::print({"n1", 1h}, "boot", "me")));  // longer than any lease
   CHECK_FALSE(read(Grant_File::print({"n1", -5ns}, "boot", "me")));
   for (std::size_t n = 0; n < text.size(); ++n) {
@@ -55,32 +53,27 @@ TEST_CASE("the state file: what is written is read back, anything else is reject
     if (mixed != text && mixed != before) CHECK_FALSE(read(mixed));
   }
   CHECK_FALSE(read(text + " "));
-  CHECK_FALSE(read("primgr 3 boot=x"));
-  CHECK(why.find("a later version of primgr") != std::string::npos);
-  CHECK_FALSE(read("primgr"));
-  CHECK(why == "is damaged");
+  CHECK(read("primgr 3 boot=x").error_or("").contains("a later version of primgr"));
+  CHECK(read("primgr").error_or("") == "is damaged");
   std::string changed = text;
   changed[100] = 'x';
   CHECK_FALSE(read(changed));
 }
 
 TEST_CASE("a promise of an earlier version is kept") {
-  std::string why;
-  const auto read = [&](const char* text) {
-    return Grant_File::parse(text, "boot", "me", 4s, why);
-  };
+  const auto read = [&](const char* text) { return Grant_File::parse(text, "boot", "me", 4s); };
   const Grant promised{"Node 1", 5s};
   CHECK(read("primgr 1 boot 5000000000 Node 1\n") == promised);
   for (const char* bad : {"primgr 1 boot 5000000000 n1", "primgr 1 boot 5000000000\n",
                           "primgr 1 boot -5 n1\n", "primgr 1 other 5000000000 n1\n",
                           "primgr 1 boot 99999999999999 n1\n", "primgr 1 boot 5 "}) {
     CAPTURE(bad);
-    CHECK_FALSE(read(bad));
-    CHECK_FALSE(why.empty());
+    CHECK(read(bad).error_or("") != "");
   }
   // The owner was a name then, and is a node_id now.
   const State_Folder folder;
   const Grant grant{"n2", boottime() + 3s, "token", {}};
+  std::string why;
   REQUIRE(Grant_File(folder.path(), "n1").save(grant).empty());
   CHECK(Grant_File(folder.path(), "node_id 1", "n1").load(why) == grant);
   CHECK_FALSE(Grant_File(folder.path(), "node_id 3", "n3").load(why));
@@ -140,11 +133,10 @@ TEST_CASE("a state file that was damaged, removed or replaced: the next promise 
 }
 
 TEST_CASE("a promise to a daemon is read back, and one without, as of version 2.0") {
-  std::string why;
   for (const char* instance : {"", "a1&b=2"}) {
     const Grant grant{"n 2", boottime() + 3s, "token", 0s, instance};
     const std::string record = Grant_File::print(grant, "boot", "n1");
-    CHECK(Grant_File::parse(record, "boot", "n1", boottime(), why) == grant);
+    CHECK(Grant_File::parse(record, "boot", "n1", boottime()) == grant);
     CHECK(record.find(" to=n%202" + std::string(*instance ? "&a1%26b%3D2 " : " ")) != record.npos);
   }
 }

@@ -34,10 +34,8 @@ Own_Daemon with_folder(const Json& folder) {
 }
 
 std::string found(const Config& config, const Own_Daemon& daemon) {
-  std::string why;
-  const std::string folder = find_note_folder(config, daemon, why);
-  CHECK(folder.empty() != why.empty());
-  return folder.empty() ? why : folder;
+  const auto folder = find_note_folder(config, daemon);
+  return folder ? *folder : folder.error();
 }
 
 bool has(const std::string& text, const char* part) {

@@ -115,11 +115,11 @@ TEST_CASE("/cluster names a doubtful peer_port, and does not use what is answere
 }
 
 TEST_CASE("a peer that has another name because it has found no repmgr.conf is told apart") {
-  Reason why;
-  parse_node_document("n1", {200, R"({"name":"db1","guesses":{"noRepmgrConf":true}})", ""}, why);
-  CHECK(why.cause() == Cause::guessed_name);
-  parse_node_document("n1", {200, R"({"name":"db1"})", ""}, why);
-  CHECK(why.cause() == Cause::another_node);
+  const auto cause_of = [](const char* body) {
+    return parse_node_document("n1", {200, body, ""}).error_or(Reason()).cause();
+  };
+  CHECK(cause_of(R"({"name":"db1","guesses":{"noRepmgrConf":true}})") == Cause::guessed_name);
+  CHECK(cause_of(R"({"name":"db1"})") == Cause::another_node);
 }
 
 TEST_CASE("a command rejects the local daemon for a name that it knows, but not for a guess") {

@@ -361,8 +361,7 @@ TEST_CASE("lists are read as they were printed") {
 
   const std::vector<Held> held = {told.held, node(1).held};
   const Voter_Lists kept = {held, found, {{make_lost(4, "n4"), "today"}}, {77, 5, 2}, {}, ""};
-  std::string why;
-  CHECK(parse_held(print_held(kept), false, why) == kept);
+  CHECK(parse_held(print_held(kept), false) == kept);
 }
 
 TEST_CASE("the longest lists are served") {
@@ -380,9 +379,8 @@ TEST_CASE("the longest lists are served") {
   CHECK(read_lists(text) == Served_Lists{told, addresses});
   told.held.current.members.push_back(2'000'001'000);
   CHECK_FALSE(read_lists(lists_answer({told, {}}).body));
-  std::string why;
-  CHECK_FALSE(parse_held(print_held({{told.held}, {}, {}, {}, {}, ""}), false, why));
-  CHECK(why == "is damaged, or was written by a later version");
+  CHECK(parse_held(print_held({{told.held}, {}, {}, {}, {}, ""}), false).error_or("") ==
+        "is damaged, or was written by a later version");
 }
 
 TEST_CASE("damaged lists are refused") {
@@ -413,13 +411,11 @@ TEST_CASE("the file of version 1.0 is read as round 1") {
   const std::string gone =
       R"({"id":2,"name":"n2","site":"dc1","host":"","since":"","leftOut":true})";
   const auto read = [&](const std::string& received, const std::string& lost) {
-    std::string why;
     const auto lists =
         parse_held(R"({"version":"primgr 1","confirmed":[)" + node + R"(],"received":[)" +
                        received + R"(],"lost":[)" + lost + "]}",
-                   false, why);
-    CHECK(why == "");
-    REQUIRE(lists);
+                   false);
+    REQUIRE(lists.error_or("") == "");
     REQUIRE(lists->held.size() == 1);
     CHECK(lists->addresses.at(1) == Voter_Address{"n1", "h1"});
     return lists->held.front();
@@ -430,20 +426,17 @@ TEST_CASE("the file of version 1.0 is read as round 1") {
   CHECK(both.current == first_list({1, 2}));
   CHECK(both.pending.members == Members{4});
   CHECK(both.pending.number.round == Round{2, 0});
-  std::string why;
-  CHECK_FALSE(parse_held(R"({"version":"primgr 3"})", false, why));
-  CHECK(why == "is damaged, or was written by a later version");
+  CHECK(parse_held(R"({"version":"primgr 3"})", false).error_or("") ==
+        "is damaged, or was written by a later version");
 }
 
 TEST_CASE("a node whose lists version 2.0 did not trust does not trust its memory either") {
   const auto read = [](const std::string& more) {
-    std::string why;
     const auto lists = parse_held(
         R"({"version":"primgr 2","lists":[{"site":"default","noted":[3,1],)" + more +
             R"("current":{"number":[3,1,0],"carries":false,"members":[1,2,3]}}],"addresses":[],"lost":[]})",
-        false, why);
-    CHECK(why == "");
-    REQUIRE(lists);
+        false);
+    REQUIRE(lists.error_or("") == "");
     return *lists;
   };
   CHECK(read("").held.size() == 1);

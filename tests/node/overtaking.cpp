@@ -46,8 +46,7 @@ class Overtaking_Cluster {
   // `lease`: the contents of its state_file, which a reboot erases.
   void boot(int id, const std::optional<Grant>& lease = std::nullopt) {
     databases[id].up = true;
-    std::string why;
-    start(id, *parse_held(print_held(stored_.at(id)), false, why), lease);
+    start(id, *parse_held(print_held(stored_.at(id)), false), lease);
   }
   void isolate(int id) {
     for (const int other : {1, 2, 3}) {
@@ -585,17 +584,16 @@ TEST_CASE("a file of voters is read with and without the record of overtaken nod
       R"({"version":"primgr 2","lists":[{"site":"default","system":"7","noted":[0,0],)"
       R"("current":{"number":[1,0,9],"carries":false,"members":[1,2,3]}}],"addresses":[],)"
       R"("lost":[],"voted":{"system":"7","timeline":4,"node":1},"lease":4000})";
-  std::string why;
-  std::optional<Voter_Lists> lists = parse_held(of_2_6, false, why);
+  auto lists = parse_held(of_2_6, false);
   REQUIRE(lists);
   CHECK(lists->voted == Primary_Timeline{7, 4, 1});
   CHECK(Json::parse(print_held(*lists)) == Json::parse(of_2_6));
 
   lists->voted.overtaken = {2, 3};
-  CHECK(parse_held(print_held(*lists), false, why) == lists);
+  CHECK(parse_held(print_held(*lists), false) == lists);
   Json written = Json::parse(print_held(*lists));
   written["voted"]["overtaken"] = {3, 2};
-  CHECK_FALSE(parse_held(dump(written), false, why));
+  CHECK_FALSE(parse_held(dump(written), false));
 }
 
 TEST_CASE("a report of absent nodes counts only if it is whole") {

@@ -93,9 +93,8 @@ class Site_Cluster {
   }
 
   void start(int id, const Grant& lease) {
-    std::string why;
     const Voter_Lists known =
-        stored.contains(id) ? *parse_held(print_held(stored[id]), false, why) : Voter_Lists();
+        stored.contains(id) ? *parse_held(print_held(stored[id]), false) : Voter_Lists();
     auto& daemon = daemons_[id];
     daemon = std::make_unique<World>(
         settings_of(id), Grant_Store{[lease] { return lease; }, nullptr}, History{}, known);
@@ -361,8 +360,7 @@ TEST_CASE("the standing that version 3.0 has stored opens, and its Primary keeps
   const auto read = [](const Json& standing) {
     Json file = Json::parse(print_held({}));
     file["voted"]["standing"] = standing;
-    std::string why;
-    const auto lists = parse_held(dump(file), false, why);
+    const auto lists = parse_held(dump(file), false);
     REQUIRE(lists);
     return lists->voted.standing;
   };

@@ -542,11 +542,9 @@ TEST_CASE("what is no system identifier or timeline is none, and no crash") {
 }
 
 TEST_CASE("a file without a system identifier or a timeline has none") {
-  Reason why;
-  Addresses addresses;
   const std::string list = R"({"noted":[1,0],"current":{"number":[1,0,5],"members":[1]}})";
   const auto read = parse_held(
-      R"({"version":"primgr 2","lists":[)" + list + R"(],"addresses":[],"lost":[]})", false, why);
+      R"({"version":"primgr 2","lists":[)" + list + R"(],"addresses":[],"lost":[]})", false);
   REQUIRE(read);
   CHECK(read->voted == Primary_Timeline());
   CHECK(read->held.at(0).scope == lists::Scope());
@@ -554,9 +552,9 @@ TEST_CASE("a file without a system identifier or a timeline has none") {
   lists.held.push_back(read->held[0]);
   lists.held[0].scope = {"a", 18446744073709551615U};
   lists.voted = {18446744073709551615U, 2147483647, 3};
-  CHECK(parse_held(print_held(lists), false, why) == lists);
+  CHECK(parse_held(print_held(lists), false) == lists);
   lists.voted = {7, 2, 0, 1};
-  CHECK(parse_held(print_held(lists), false, why) == lists);
+  CHECK(parse_held(print_held(lists), false) == lists);
   CHECK(print_held(lists).find(R"("voted":{"system":"7","timeline":2,"node":0,"lost":1})") !=
         std::string::npos);
   for (const char* voted :
@@ -564,10 +562,11 @@ TEST_CASE("a file without a system identifier or a timeline has none") {
         R"({"system":7,"timeline":1,"node":1})", R"({"system":"7x","timeline":1,"node":1})",
         R"({"system":"18446744073709551616","timeline":1,"node":1})"}) {
     CAPTURE(voted);
-    CHECK_FALSE(parse_held(R"({"version":"primgr 2","lists":[],"addresses":[],"lost":[],"voted":)" +
-                               std::string(voted) + "}",
-                           false, why));
-    CHECK(why.starts_with("is damaged"));
+    CHECK(parse_held(R"({"version":"primgr 2","lists":[],"addresses":[],"lost":[],"voted":)" +
+                         std::string(voted) + "}",
+                     false)
+              .error_or("")
+              .starts_with("is damaged"));
   }
 }
 
