@@ -6,9 +6,9 @@
 #include <sys/sysmacros.h>
 
 #include <cstdint>
-#include <cstdio>
 #include <cstring>
 #include <filesystem>
+#include <format>
 #include <fstream>
 #include <sstream>
 #include <system_error>
@@ -97,9 +97,8 @@ namespace {
 File_Lock find_lock(const Descriptor& fd) {
   struct stat file {};
   fstat(fd.get(), &file);
-  char place[64];
-  std::snprintf(place, sizeof place, "%02x:%02x:%ju", major(file.st_dev), minor(file.st_dev),
-                static_cast<std::uintmax_t>(file.st_ino));
+  const std::string place =
+      std::format("{:02x}:{:02x}:{}", major(file.st_dev), minor(file.st_dev), file.st_ino);
   std::ifstream locks("/proc/locks");
   for (std::string line; std::getline(locks, line);) {
     std::istringstream words(line);

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
-#include <cstdio>
+#include <format>
 #include <nlohmann/json.hpp>
 
 namespace primgr {
@@ -45,11 +45,10 @@ std::string escaped(std::string_view text, bool is_json) {
     const Character c = character_at(text, at);
     length = c.length;
     if (c.shown || (is_json && c.code < 0x7f)) continue;
-    char escape[8];
-    const bool wide = is_json || c.code >= 0x80;
-    std::snprintf(escape, sizeof escape, wide ? "\\u%04x" : "\\x%02x",
-                  wide ? static_cast<unsigned>(c.code) : static_cast<unsigned char>(text[at]));
-    safe.append(text, done, at - done) += escape;
+    safe.append(text, done, at - done);
+    safe += is_json || c.code >= 0x80
+                ? std::format("\\u{:04x}", static_cast<unsigned>(c.code))
+                : std::format("\\x{:02x}", static_cast<unsigned char>(text[at]));
     done = at + length;
   }
   return safe.append(text, done);

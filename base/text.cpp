@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cctype>
 #include <cmath>
-#include <cstdio>
+#include <format>
 #include <iterator>
 #include <sstream>
 
@@ -84,10 +84,7 @@ std::optional<Lsn> parse_lsn(std::string_view text) {
 }
 
 std::string print_lsn(Lsn lsn) {
-  char text[32];
-  std::snprintf(text, sizeof text, "%X/%X", static_cast<unsigned>(lsn >> 32),
-                static_cast<unsigned>(lsn & 0xffffffff));
-  return text;
+  return std::format("{:X}/{:X}", lsn >> 32, lsn & 0xffffffff);
 }
 
 std::string hexadecimal(std::string_view bytes) {

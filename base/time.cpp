@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdint>
-#include <cstdio>
+#include <format>
 #include <fstream>
 #include <iterator>
 #include <string_view>
@@ -88,15 +88,8 @@ std::vector<Clock> other_clocks([[maybe_unused]] const char* sources) {
 }
 
 std::string print_time(Time ago) {
-  const Time then = read_clock(CLOCK_REALTIME) - ago;
-  const auto seconds = std::chrono::floor<std::chrono::seconds>(then);
-  const std::time_t whole = seconds.count();
-  tm utc{};
-  gmtime_r(&whole, &utc);
-  char day[32], text[48];
-  std::strftime(day, sizeof day, "%Y-%m-%dT%H:%M:%S", &utc);
-  std::snprintf(text, sizeof text, "%s.%03dZ", day, static_cast<int>((then - seconds) / 1ms));
-  return text;
+  const std::chrono::sys_time<Time> then(read_clock(CLOCK_REALTIME) - ago);
+  return std::format("{:%FT%T}Z", std::chrono::floor<std::chrono::milliseconds>(then));
 }
 
 Time parse_duration(const std::string& text, Time low, Time high) {
@@ -126,12 +119,7 @@ std::string print_duration(Time duration) {
 }
 
 std::string describe_duration(Time duration) {
-  if (duration < 1min) {
-    char text[32];
-    std::snprintf(text, sizeof text, "%.1f s",
-                  std::chrono::duration<double>(std::max(duration, Time::zero())).count());
-    return text;
-  }
+  if (duration < 1min) return std::format("{:.1f} s", in_seconds(std::max(duration, Time::zero())));
   const Time_Unit* unit = std::end(time_units) - 1;
   while (duration < unit->length) --unit;
   const auto part = [](Time time, const Time_Unit& in) {

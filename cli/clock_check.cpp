@@ -2,7 +2,7 @@
 
 #include <algorithm>
 #include <cmath>
-#include <cstdio>
+#include <format>
 #include <map>
 
 #include "base/text.hpp"
@@ -34,10 +34,10 @@ std::map<std::string, double> measure_intervals(const Cluster_Status& before,
 }
 
 std::string describe_drift(const std::string& name, const std::string& reference, double drift) {
-  char rate[32];
-  std::snprintf(rate, sizeof rate, "%+.1f %%", 100 * drift);
-  return "the clock of " + name + " differs in rate from that of " + reference + " by " + rate +
-         ", but leases allow for only 1 %. Check the clock source of both hosts.";
+  return std::format(
+      "the clock of {} differs in rate from that of {} by {:+.1f} %, but leases allow for only 1 "
+      "%. Check the clock source of both hosts.",
+      name, reference, 100 * drift);
 }
 
 }  // namespace

@@ -3,7 +3,7 @@
 
 #include "cluster/advice/archive.hpp"
 
-#include <cstdio>
+#include <format>
 
 #include "base/text.hpp"
 #include "cluster/advice/situations.hpp"
@@ -13,11 +13,10 @@ namespace primgr {
 // A promotion also archives the segment in which it left the previous timeline, as a .partial file.
 // The next promotion needs the same name if the primary has not completed that segment.
 std::string describe_archive_cleanup(const std::string& history, int timeline_of_primary) {
-  char partial[32];
-  std::snprintf(partial, sizeof partial, "%08X*.partial",
-                static_cast<unsigned>(timeline_of_primary));
-  return history + ", any later history file, the WAL of these timelines, and " + partial +
-         " out of the archive. Then delete those history files in pg_wal on each standby";
+  return std::format(
+      "{}, any later history file, the WAL of these timelines, and {:08X}*.partial out of the "
+      "archive. Then delete those history files in pg_wal on each standby",
+      history, static_cast<unsigned>(timeline_of_primary));
 }
 
 }  // namespace primgr

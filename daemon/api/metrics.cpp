@@ -2,8 +2,9 @@
 
 #include <openssl/crypto.h>
 
-#include <cstdio>
 #include <nlohmann/json.hpp>
+
+#include <format>
 
 #include "node/database/conninfo.hpp"
 #include "node/rules/voting.hpp"
@@ -224,9 +225,7 @@ Metrics& Metrics::sample(Value value, const Labels& labels, const char* suffix) 
     separator = ",";
   }
   if (!labels.empty()) text += "}";
-  char number[48];
-  std::snprintf(number, sizeof number, " %.15g\n", value.number);
-  text += number;
+  text += std::format(" {:.15g}\n", value.number);
   return *this;
 }
 

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 #include <bit>
-#include <cstdio>
+#include <format>
 
 #include "base/text.hpp"
 #include "ops/host/actions/diverged_wal.hpp"
@@ -20,11 +20,8 @@ struct Segment_Part {
   Lsn begin = 0, size = 0, length = 0;
 
   std::string name_on(int timeline) const {
-    char name[32];
-    std::snprintf(name, sizeof name, "%08X%08X%08X", static_cast<unsigned>(timeline),
-                  static_cast<unsigned>(begin >> 32),
-                  static_cast<unsigned>((begin & 0xFFFFFFFF) / size));
-    return name;
+    return std::format("{:08X}{:08X}{:08X}", static_cast<unsigned>(timeline), begin >> 32,
+                       (begin & 0xFFFFFFFF) / size);
   }
 };
 

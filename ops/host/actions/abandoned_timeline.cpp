@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <filesystem>
+#include <format>
 
 #include "ops/host/actions/auto_conf.hpp"
 #include "ops/host/actions/diverged_wal.hpp"
@@ -37,9 +38,7 @@ void edit_auto_conf(const Postgres& postgres, const Edit& edit) {
 }  // namespace
 
 std::string history_file_name(int timeline) {
-  char name[32];
-  std::snprintf(name, sizeof name, "%08X.history", static_cast<unsigned>(timeline));
-  return name;
+  return std::format("{:08X}.history", static_cast<unsigned>(timeline));
 }
 
 std::optional<std::vector<Timeline_End>> fetch_history(const Host& host,

@@ -1,7 +1,7 @@
 #include "ops/host/actions/diverged_wal.hpp"
 
 #include <algorithm>
-#include <cstdio>
+#include <format>
 
 #include "base/text.hpp"
 #include "ops/host/actions/perform.hpp"
@@ -86,10 +86,7 @@ std::optional<Program_Result> dump_wal(const Host& host, const Wal_Segments& seg
 
 // As pg_waldump prints the position of a record.
 std::string position_field(Lsn position) {
-  char field[32];
-  std::snprintf(field, sizeof field, "lsn: %X/%08X,", static_cast<unsigned>(position >> 32),
-                static_cast<unsigned>(position));
-  return field;
+  return std::format("lsn: {:X}/{:08X},", position >> 32, position & 0xffffffff);
 }
 
 std::string record_path_of(const Host& host) {

@@ -2,6 +2,7 @@
 
 #include <cstdio>
 #include <filesystem>
+#include <format>
 
 #include "base/text.hpp"
 #include "ops/host/actions/diverged_wal.hpp"
@@ -39,9 +40,7 @@ bool remove_future_two_phase_files(const Host& host) {
   if (names.empty()) return true;
   const std::optional<std::uint64_t> next = find_next_transaction(host, *checkpoint);
   if (!next) return false;
-  char first_future[17];
-  std::snprintf(first_future, sizeof first_future, "%016llX",
-                static_cast<unsigned long long>(*next));
+  const std::string first_future = std::format("{:016X}", *next);
   do_as(postgres.owner, [&] {
     for (const std::string& name : names) {
       if (name >= first_future) fs::remove(directory / name);
