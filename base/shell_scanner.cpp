@@ -7,17 +7,15 @@ namespace primgr {
 
 namespace {
 
-bool is_one_of(char c, std::string_view characters) {
-  return characters.contains(c);
-}
+using namespace std::string_view_literals;
 
 // The character that ends the quotation or substitution which `text` begins. 0: it begins none.
 // `closer` ends the construct that contains the text, and is 0 outside of any.
 char find_shell_closer(std::string_view text, char closer) {
-  if (is_one_of(closer, "'`")) return 0;
+  if ("'`"sv.contains(closer)) return 0;
   if (text.starts_with("$(") || (text.front() == '(' && closer == ')')) return ')';
   if (text.starts_with("${")) return '}';
-  return is_one_of(text.front(), closer == '"' ? "`" : "`'\"") ? text.front() : '\0';
+  return (closer == '"' ? "`"sv : "`'\""sv).contains(text.front()) ? text.front() : '\0';
 }
 
 struct Shell_Token {
@@ -49,7 +47,7 @@ Shell_Token scan_shell_token(std::string_view text) {
   if (text.front() == '#') return {comment, text.substr(0, text.find('\n'))};
   // The number of a descriptor is part of its redirection.
   const std::size_t digits = text.find_first_not_of("0123456789");
-  const std::size_t start = digits != text.npos && is_one_of(text[digits], "<>") ? digits : 0;
+  const std::size_t start = digits != text.npos && "<>"sv.contains(text[digits]) ? digits : 0;
   for (const auto& [name, kind] : operators) {
     if (text.substr(start).starts_with(name)) return {kind, text.substr(0, start + name.size())};
   }
@@ -60,7 +58,7 @@ Shell_Token scan_shell_token(std::string_view text) {
 std::vector<Shell_Token> scan_shell_tokens(std::string_view line) {
   std::vector<Shell_Token> tokens;
   while (!line.empty()) {
-    if (is_one_of(line.front(), " \t")) {
+    if (" \t"sv.contains(line.front())) {
       line.remove_prefix(1);
     } else if (line.starts_with("\\\n")) {
       line.remove_prefix(2);
@@ -79,10 +77,10 @@ Shell_Word scan_shell_word(std::string_view text) {
   std::string closers;  // of all that is open, the innermost last
   bool needs_shell = false;
   std::string_view rest = text;
-  while (!rest.empty() && !(closers.empty() && is_one_of(rest.front(), " \t\n;&|<>()"))) {
+  while (!rest.empty() && !(closers.empty() && " \t\n;&|<>()"sv.contains(rest.front()))) {
     const char c = rest.front(), closer = closers.empty() ? '\0' : closers.back();
     const bool is_escape = c == '\\' && rest.size() > 1 && closer != '\'' &&
-                           (closer != '"' || is_one_of(rest[1], "$`\"\\\n"));
+                           (closer != '"' || "$`\"\\\n"sv.contains(rest[1]));
     std::size_t size = 1;
     if (closers.ends_with(c)) {
       closers.pop_back();
@@ -91,7 +89,7 @@ Shell_Word scan_shell_word(std::string_view text) {
       size = 2;
     } else {
       // Outside of quotes, bash expands braces too.
-      if (closer != '\'' && is_one_of(c, closer == '"' ? "$`" : "$`{}")) needs_shell = true;
+      if (closer != '\'' && (closer == '"' ? "$`"sv : "$`{}"sv).contains(c)) needs_shell = true;
       if (const char inner = find_shell_closer(rest, closer)) {
         closers += inner;
         if (c == '$') size = 2;

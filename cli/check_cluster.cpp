@@ -211,7 +211,7 @@ int run_check_cluster(const Config& config, const Options& options) {
       std::ranges::any_of(of_host, warns_of_fallback)) {
     std::erase_if(findings, warns_of_fallback);
   }
-  findings.insert(findings.end(), of_host.begin(), of_host.end());
+  findings.append_range(of_host);
   note_other_hosts(after, is_own_host, findings);
   return print_result(options, findings, after, find_terminal(STDOUT_FILENO));
 }

@@ -120,12 +120,12 @@ Advices diagnose(const Cluster_View& view) {
   Advices advices, retries;
   for (const Advice& advice : with_cause_first(most_urgent(view))) {
     const Advices shown = has_just_failed(advice) ? report_failure(advice) : Advices{advice};
-    advices.insert(advices.end(), shown.begin(), shown.end());
+    advices.append_range(shown);
     if (has_just_failed(advice) && !advice.on->failed_repair->needs_yes)
       retries.push_back(as_retry(advice));
   }
   // These come last, so that the first command is one that can help now.
-  advices.insert(advices.end(), retries.begin(), retries.end());
+  advices.append_range(retries);
   return situations::with_deadline_of_veto(view, advices);
 }
 

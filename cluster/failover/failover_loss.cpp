@@ -265,13 +265,13 @@ Loss_Forecast foresee_loss(const std::vector<Node_Status>& nodes, const Node_Sta
 
 std::optional<Lost_Wal> find_unresolved_loss(const std::vector<Node_Status>& nodes,
                                              const Node_Status& primary) {
-  const auto& history = primary.history;
-  const auto change = std::ranges::find_if(history.rbegin(), history.rend(), [](const auto& each) {
-    return each.lost || each.from == State::standby;
+  const auto last = std::ranges::find_last_if(primary.history, [](const Reported_Change& change) {
+    return change.lost || change.from == State::standby;
   });
-  if (change == history.rend() || !change->lost) return std::nullopt;
-  const Node_Status* former = find_status(nodes, change->lost->primary);
-  return former && former->row.type == "primary" ? change->lost : std::nullopt;
+  if (last.empty() || !last.front().lost) return std::nullopt;
+  const std::optional<Lost_Wal>& lost = last.front().lost;
+  const Node_Status* former = find_status(nodes, lost->primary);
+  return former && former->row.type == "primary" ? lost : std::nullopt;
 }
 
 std::vector<std::string> describe_unresolved_losses(const std::vector<Node_Status>& nodes,

@@ -151,7 +151,7 @@ std::vector<Follow_Obstacle> find_decisive_obstacles(const std::vector<Node_Stat
     if (!winner.lag.streaming || !is_electable(winner)) continue;
     const std::vector<Follow_Obstacle> obstacles = find_obstacles(nodes, winner);
     if (obstacles.size() > winner.failover.value_or(Failover_Votes()).spare())
-      decisive.insert(decisive.end(), obstacles.begin(), obstacles.end());
+      decisive.append_range(obstacles);
   }
   return decisive;
 }

@@ -29,7 +29,7 @@ bool is_name(std::string_view text) {
 
 // Two load balancers may have the same name, so a node may report a section twice.
 bool add_once(std::vector<std::string>& values, const std::string& value) {
-  if (std::find(values.begin(), values.end(), value) != values.end()) return false;
+  if (std::ranges::contains(values, value)) return false;
   values.push_back(value);
   return true;
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <format>
+#include <ranges>
 #include <tuple>
 #include <utility>
 
@@ -96,28 +97,28 @@ bool Node_Status::is_unused(bool for_writes, bool others) const {
 }
 
 bool Node_Status::wrote() const {
-  const auto last = std::ranges::find_if(history.rbegin(), history.rend(), [](const auto& change) {
-    return change.from && change.from != State::down;
-  });
-  return last != history.rend() && last->from != State::standby;
+  const auto last = std::ranges::find_last_if(
+      history, [](const auto& change) { return change.from && change.from != State::down; });
+  return !last.empty() && last.front().from != State::standby;
 }
 
 std::optional<double> Node_Status::reigned() const {
-  for (auto change = history.rbegin(); change != history.rend(); ++change) {
-    if (change->from == State::primary)
-      return change->ago < 0s ? std::nullopt : std::optional(in_seconds(change->ago));
+  for (const Reported_Change& change : std::views::reverse(history)) {
+    if (change.from == State::primary)
+      return change.ago < 0s ? std::nullopt : std::optional(in_seconds(change.ago));
     // Without votes it still is the one that was Primary.
-    const bool went_on = change->from == State::unknown && change->to != State::standby;
-    if (change->from && change->from != State::down && !went_on) return std::nullopt;
+    const bool went_on = change.from == State::unknown && change.to != State::standby;
+    if (change.from && change.from != State::down && !went_on) return std::nullopt;
   }
   return std::nullopt;
 }
 
 std::optional<double> Node_Status::took_over() const {
   std::optional<double> first;
-  for (auto change = history.rbegin(); change != history.rend() && change->ago >= 0s; ++change) {
-    if (change->to == State::primary) first = in_seconds(change->ago);
-    if (change->from == State::standby) return first;
+  for (const Reported_Change& change : std::views::reverse(history)) {
+    if (change.ago < 0s) break;
+    if (change.to == State::primary) first = in_seconds(change.ago);
+    if (change.from == State::standby) return first;
   }
   return std::nullopt;
 }

@@ -1,5 +1,7 @@
 #include "cluster/reports/promotion_times.hpp"
 
+#include <ranges>
+
 namespace primgr {
 
 namespace {
@@ -8,11 +10,11 @@ namespace {
 // its history does not go back that far.
 std::optional<Time> time_since_promotion(const Node_Status& node) {
   std::optional<Time> ago;
-  for (auto change = node.history.rbegin(); change != node.history.rend(); ++change) {
-    if (change->to == State::standby) return ago;
-    const bool runs = change->to == State::unknown || change->to == State::primary;
-    if (runs && change->ago >= 0s) ago = change->ago;
-    if (change->from == State::standby) return ago;
+  for (const Reported_Change& change : std::views::reverse(node.history)) {
+    if (change.to == State::standby) return ago;
+    const bool runs = change.to == State::unknown || change.to == State::primary;
+    if (runs && change.ago >= 0s) ago = change.ago;
+    if (change.from == State::standby) return ago;
   }
   return std::nullopt;
 }

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <nlohmann/json.hpp>
+#include <ranges>
 #include <system_error>
 #include <utility>
 
@@ -160,14 +161,14 @@ std::vector<Reported_Change> last_changes(const History& history, std::size_t mo
   const Wall_Time now = std::chrono::system_clock::now();
   std::vector<Reported_Change> changes;
   std::size_t size = 0;
-  for (auto change = history.rbegin(); change != history.rend() && changes.size() < most;
-       ++change) {
-    changes.push_back({*change, std::max<Time>(now - change->at, 0s)});
+  for (const auto& change : std::views::reverse(history)) {
+    if (changes.size() == most) break;
+    changes.push_back({change, std::max<Time>(now - change.at, 0s)});
     constexpr std::size_t keys = 200;  // with the numbers
-    size += keys + dump(change->reason).size() + dump(change->primary).size();
+    size += keys + dump(change.reason).size() + dump(change.primary).size();
     if (size > max_history_size) break;
   }
-  std::reverse(changes.begin(), changes.end());
+  std::ranges::reverse(changes);
   return changes;
 }
 

@@ -91,8 +91,8 @@ void Tls::configure_client(SSL_CTX* client, const std::string& host) const {
 void Tls::reload(bool force, const std::vector<std::string>& hosts) {
   if (!enabled()) return;
   const Stamps now = stamps();
-  const bool moved = !lost_host_.empty() && !hosts.empty() &&
-                     std::find(hosts.begin(), hosts.end(), lost_host_) == hosts.end();
+  const bool moved =
+      !lost_host_.empty() && !hosts.empty() && !std::ranges::contains(hosts, lost_host_);
   if (force || moved || now != loaded_) {
     loaded_ = now;
     try {

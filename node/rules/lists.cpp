@@ -217,7 +217,7 @@ Heard heard(Participant node, int from, const Statement& says, Members votes) {
 Members to_ask(const Participant& node, Members wished) {
   Members all = std::move(wished);
   for (const List* list : {&node.held.current, &node.held.pending, &node.campaign.found}) {
-    all.insert(all.end(), list->members.begin(), list->members.end());
+    all.append_range(list->members);
   }
   std::ranges::sort(all);
   all.erase(std::unique(all.begin(), all.end()), all.end());

@@ -214,7 +214,7 @@ Problems find_problems(const Report& report) {
     problems.push_back(name + " answers at " + at + ", and not at " +
                        (listed.empty() ? "any host" : listed) + " as repmgr.nodes says");
   }
-  problems.insert(problems.end(), report.answering_lost.begin(), report.answering_lost.end());
+  problems.append_range(report.answering_lost);
   if (!report.nodes_problem.empty() && state != State::down) {
     problems.push_back(
         describe_old_list(report.nodes_problem, report.nodes_age.value_or(Time::zero())));

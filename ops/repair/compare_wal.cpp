@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <bit>
 #include <format>
+#include <ranges>
 
 #include "base/text.hpp"
 #include "ops/host/actions/diverged_wal.hpp"
@@ -69,7 +70,7 @@ std::optional<Lsn> read_first_link(const Host& host, const Login& login, const s
   const auto bytes = rows.empty() ? std::nullopt : whole_number<Lsn>(rows[0].at(0), 16);
   // Physical replication needs the same byte order on both hosts.
   if (!bytes || std::endian::native == std::endian::big) return bytes;
-  return __builtin_bswap64(*bytes);
+  return std::byteswap(*bytes);
 }
 
 }  // namespace
@@ -133,9 +134,9 @@ std::optional<Timeline_End> find_last_common_segment(const Repair_Context& conte
                                                      const Timeline_End& fork,
                                                      const std::string& restore_command) {
   const Lsn end = end_of_common_wal(context.evidence, fork);
-  for (auto segment = segments.rbegin(); segment != segments.rend(); ++segment) {
-    if (segment->timeline != fork.timeline || segment->begin >= end) continue;
-    const Timeline_End border{fork.timeline, segment->begin};
+  for (const Wal_Segment& segment : std::views::reverse(segments)) {
+    if (segment.timeline != fork.timeline || segment.begin >= end) continue;
+    const Timeline_End border{fork.timeline, segment.begin};
     const Wal_Comparison wal = compare_wal(context, segments, border, restore_command);
     if (!wal.is_different()) return wal.is_same() ? std::optional(border) : std::nullopt;
   }

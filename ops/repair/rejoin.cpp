@@ -73,7 +73,7 @@ void check_wal_for_recovery(const Standby_Goal& goal, const Wal_Keeping& own,
   if (redo == 0)
     return plan.add(Unchecked{"the WAL since the last common checkpoint, which was not found"});
   Wal_Segments both = *source.wal;
-  both.insert(both.end(), own.segments().begin(), own.segments().end());
+  both.append_range(own.segments());
   require_for_rewind(have_wal(both, redo, fork),
                      "neither " + name + " nor " + other +
                          " has the WAL since their last common checkpoint, which began at " +

@@ -89,9 +89,7 @@ Run_Program register_command(const Inputs& inputs) {
   const Host& host = inputs.host;
   const Database_Facts& database = inputs.database();
   Run_Program run{host.repmgr_command({"-q", "--force"}), database.superuser.environment};
-  const auto append = [&](const Strings& more) {
-    run.arguments.insert(run.arguments.end(), more.begin(), more.end());
-  };
+  const auto append = [&](const Strings& more) { run.arguments.append_range(more); };
   if (database.in_recovery) {
     append({"standby", "register"});
     // A delayed standby gets its row only after the delay.

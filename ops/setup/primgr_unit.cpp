@@ -62,8 +62,7 @@ std::string arguments_drop_in(const Agent& agent, const Strings& arguments) {
   for (const std::string& line : split(shipped_unit, '\n')) {
     if (!line.starts_with("Exec")) continue;
     Strings words = {with_config(line, agent.program, agent.config_path)};
-    if (line.starts_with("ExecStart="))
-      words.insert(words.end(), arguments.begin(), arguments.end());
+    if (line.starts_with("ExecStart=")) words.append_range(arguments);
     text += joined(words, " ") + "\n";
   }
   return text;

@@ -87,7 +87,7 @@ Daemon_Login probe_daemon_login(const Host& host) {
       found[0] =
           local_conninfo(found[0], place) + (config.file.empty() ? no_password_option() : "");
     }
-    found.insert(found.end(), config.node.other_users.begin(), config.node.other_users.end());
+    found.append_range(config.node.other_users);
     return found;
   };
   const Call_Result configured = call_all({{*user, read_logins}}).front();

@@ -49,7 +49,7 @@ const Requirements& requirements() {
     Requirements rows;
     for (const Requirements& part : {primgr_requirements(), postgres_requirements(),
                                      repmgr_requirements(), cluster_requirements()}) {
-      rows.insert(rows.end(), part.begin(), part.end());
+      rows.append_range(part);
     }
     return rows;
   }();

@@ -63,7 +63,7 @@ Sudo_Probe ask_sudo(const Host& host, const std::string& sudo, const Strings& co
                                         : sudo_refuses);
   }
   Strings question = {"-l"};
-  question.insert(question.end(), command.begin(), command.end());
+  question.append_range(command);
   const Program_Result allowed = ask(question);
   if (!allowed.succeeded()) return without_permission(sudo_refuses);
   // Warnings, such as that of a host name which does not resolve, come before the command.

@@ -35,7 +35,7 @@ std::optional<Daemon_Arguments> parse_daemon_arguments(const std::string& comman
     if (option.size() == 1 && ++i < words.size()) option.push_back(words[i]);
     if (option.size() != 2 || !std::ranges::contains(names, option[0])) return std::nullopt;
     if (option[0] != "--config" && option[0] != "-c") {
-      arguments.others.insert(arguments.others.end(), option.begin(), option.end());
+      arguments.others.append_range(option);
     } else if (is_safe_path(option[1])) {
       arguments.config = std::filesystem::path(option[1]).lexically_normal();
     } else {

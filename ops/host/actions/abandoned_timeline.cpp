@@ -52,7 +52,7 @@ std::optional<std::vector<Timeline_End>> fetch_history(const Host& host,
                      postgres.data_directory + "/" + copy};
   const Strings fetch =
       server_command(postgres, restore_command, copy, history_file_name(timeline));
-  command.insert(command.end(), fetch.begin(), fetch.end());
+  command.append_range(fetch);
   const Program_Result result =
       host.run(postgres.owner, command, postgres.environment, inspection_limit);
   if (result.has_timed_out) return std::nullopt;

@@ -109,7 +109,7 @@ void perform(const User& /*of the login*/, const Wait_For_Sql& wait) {
 
 void perform(const User& user, const Control_Unit& control) {
   Strings arguments = {"systemctl"};
-  arguments.insert(arguments.end(), control.verb.begin(), control.verb.end());
+  arguments.append_range(control.verb);
   if (!control.unit.empty()) arguments.push_back(full_unit_name(control.unit));
   ops::perform(user, Run_Program{arguments, {}, unit_limit});
 }

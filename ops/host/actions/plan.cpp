@@ -77,7 +77,7 @@ void Plan::add(Task task) {
     return !other.nodes.empty() && !task.nodes.empty() && other.description == task.description;
   });
   if (on_other_nodes == tasks_.end()) return tasks_.push_back(std::move(task));
-  on_other_nodes->nodes.insert(on_other_nodes->nodes.end(), task.nodes.begin(), task.nodes.end());
+  on_other_nodes->nodes.append_range(task.nodes);
 }
 
 void Plan::add(Unchecked unchecked) {

@@ -94,14 +94,14 @@ const Registered_Node* Host::row() const {
 
 Strings Host::repmgr_command(const Strings& arguments) const {
   Strings command = {repmgr.program, "-f", repmgr.conf_path};
-  command.insert(command.end(), arguments.begin(), arguments.end());
+  command.append_range(arguments);
   return command;
 }
 
 Strings Host::primgr_command(const Strings& arguments, const std::string& program) const {
   Strings command = {program};
   if (agent.config_path != "/etc/primgr.conf") command = {program, "--config", agent.config_path};
-  command.insert(command.end(), arguments.begin(), arguments.end());
+  command.append_range(arguments);
   return command;
 }
 

@@ -7,7 +7,7 @@ namespace primgr::ops {
 Strings postgres_command(const Host& host, const Strings& arguments) {
   Strings command = {"sh", "-c", R"(ulimit -S -s $(ulimit -H -s); exec "$0" "$@")",
                      host.server_program("postgres")};
-  command.insert(command.end(), arguments.begin(), arguments.end());
+  command.append_range(arguments);
   return command;
 }
 
@@ -15,7 +15,7 @@ Program_Result show_setting(const Host& host, const std::string& name, const Str
   const Postgres& postgres = host.postgres;
   Strings command = postgres_command(host, {"-C", name, "-D", postgres.data_directory, "-c",
                                             "config_file=" + postgres.config_file});
-  command.insert(command.end(), options.begin(), options.end());
+  command.append_range(options);
   return host.run(postgres.owner, command, postgres.environment, inspection_limit);
 }
 

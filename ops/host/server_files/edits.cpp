@@ -1,6 +1,7 @@
 #include "ops/host/server_files/edits.hpp"
 
 #include <algorithm>
+#include <ranges>
 #include <stdexcept>
 #include <string_view>
 #include <vector>
@@ -155,12 +156,12 @@ std::optional<std::string> find_unquoted_setting(const std::string& text,
 std::string with_setting(const std::string& text, Syntax syntax, const std::string& key,
                          const std::string& value) {
   std::vector<std::string> lines = lines_of(text);
-  for (auto line = lines.rbegin(); line != lines.rend(); ++line) {
-    const auto old = find_value(*line, syntax, key);
+  for (std::string& line : std::views::reverse(lines)) {
+    const auto old = find_value(line, syntax, key);
     if (!old) continue;
-    const bool touches_comment = old->begin == old->end && (*line)[old->end] == '#';
-    line->replace(old->begin, old->end - old->begin,
-                  quote_value(syntax, value) + (touches_comment ? " " : ""));
+    const bool touches_comment = old->begin == old->end && line[old->end] == '#';
+    line.replace(old->begin, old->end - old->begin,
+                 quote_value(syntax, value) + (touches_comment ? " " : ""));
     return joined(lines, "");
   }
   return appended(text, print_setting(syntax, key, value));

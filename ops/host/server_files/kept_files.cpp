@@ -309,7 +309,7 @@ Area_Survey survey_areas(const User& owner, const Data_Areas& areas, const Keep_
     const Area_Survey survey = survey_files(areas, request);
     Strings found = {survey.unusable, survey.lack_beside, survey.lack_in_place,
                      survey.needs_spare_home ? "yes" : ""};
-    found.insert(found.end(), survey.old_places.begin(), survey.old_places.end());
+    found.append_range(survey.old_places);
     for (const auto& [name, place] : survey.wal_places) found.push_back(place);
     return found;
   };

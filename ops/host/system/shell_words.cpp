@@ -10,14 +10,12 @@ namespace primgr::ops {
 
 namespace {
 
-bool is_among(char c, std::string_view characters) {
-  return characters.contains(c);
-}
+using namespace std::string_view_literals;
 
 // Whether the name at the end of the text is that of a secret, as PGPASSWORD and --api-token are.
 bool ends_with_secret_name(std::string_view text) {
   std::string name;
-  for (; !text.empty() && !is_among(text.back(), " \t;&|'\"=?/"); text.remove_suffix(1))
+  for (; !text.empty() && !" \t;&|'\"=?/"sv.contains(text.back()); text.remove_suffix(1))
     name.insert(name.begin(), static_cast<char>(std::tolower(text.back() & 0xff)));
   const auto has = [&](std::string_view part) { return name.contains(part); };
   if (name.ends_with("file") || name.starts_with("--no-")) return false;
@@ -28,7 +26,7 @@ bool ends_with_secret_name(std::string_view text) {
 // because a password in a connection string or in a log may contain `<`, `>` or a parenthesis.
 std::size_t measure_value(std::string_view text) {
   std::size_t size = 0;
-  while (size < text.size() && !is_among(text[size], " \t;&|"))
+  while (size < text.size() && !" \t;&|"sv.contains(text[size]))
     size += std::max<std::size_t>(scan_shell_word(text.substr(size)).size, 1);
   return size;
 }
@@ -64,10 +62,10 @@ std::string mask_secrets(const std::string& line) {
 
 std::string quote_word(const std::string& text) {
   const auto is_plain = [](char c) {
-    return std::isalnum(static_cast<unsigned char>(c)) || is_among(c, "/._=:,@%+-");
+    return std::isalnum(static_cast<unsigned char>(c)) || "/._=:,@%+-"sv.contains(c);
   };
   if (!text.empty() && std::ranges::all_of(text, is_plain)) return text;
-  if (is_among('\'', text) && text.find_first_of("\"$`\\!") == text.npos) return '"' + text + '"';
+  if (text.contains('\'') && text.find_first_of("\"$`\\!") == text.npos) return '"' + text + '"';
   return "'" + joined(split(text, '\''), "'\\''") + "'";
 }
 

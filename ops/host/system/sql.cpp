@@ -25,7 +25,7 @@ Strings answer_query(const Query& query, Time limit) {
     return {error.what(), "0"};
   }
   Strings answer = {"", std::to_string(rows.empty() ? 0 : rows.front().size())};
-  for (const Strings& row : rows) answer.insert(answer.end(), row.begin(), row.end());
+  for (const Strings& row : rows) answer.append_range(row);
   return answer;
 }
 
