@@ -180,8 +180,7 @@ bool is_left_to_operator(const Prerequisite& prerequisite, const Node_Pointers& 
 
 // The problem of all these nodes.
 std::string describe_problem(const Prerequisite& prerequisite, const Node_Pointers& found) {
-  std::vector<std::string> names;
-  for (const Node_Status* node : found) names.push_back(node->row.name);
+  const std::vector<std::string> names = names_of(found);
   Node_Status all;
   all.row.name = listed(names);
   return Advice(prerequisite.repair, all, "").fill(prerequisite.problem);

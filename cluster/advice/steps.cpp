@@ -1,5 +1,7 @@
 #include "cluster/advice/steps.hpp"
 
+#include <ranges>
+
 #include "base/text.hpp"
 #include "node/database/conninfo.hpp"
 
@@ -97,9 +99,7 @@ Step make_step(const Advice& advice) {
 }
 
 std::vector<Step> make_steps(const Advices& advices) {
-  std::vector<Step> steps;
-  for (const Advice& advice : advices) steps.push_back(make_step(advice));
-  return steps;
+  return advices | std::views::transform(make_step) | std::ranges::to<std::vector>();
 }
 
 void rebuild_command(Step& step) {

@@ -146,8 +146,7 @@ std::optional<std::size_t> spare_child_nodes(const std::vector<Node_Status>& nod
 const Node_Status* find_elected(const std::vector<Node_Status>& nodes,
                                 const std::vector<const Node_Status*>& candidates) {
   if (candidates.empty()) return nullptr;
-  std::vector<std::string> names;
-  for (const Node_Status* candidate : candidates) names.push_back(candidate->row.name);
+  const std::vector<std::string> names = names_of(candidates);
   const Wal_Account account = reported_account(nodes, *candidates.front());
   const Standby_Wal* winner = find_winner(account, names);
   return winner ? find_status(nodes, winner->name) : candidates.front();

@@ -129,6 +129,11 @@ const Node_Status* find_status(const std::vector<Node_Status>& nodes, const std:
   return found == nodes.end() ? nullptr : &*found;
 }
 
+std::vector<std::string> names_of(const std::vector<const Node_Status*>& nodes) {
+  return nodes | std::views::transform([](const Node_Status* node) { return node->row.name; }) |
+         std::ranges::to<std::vector>();
+}
+
 std::string describe_too_old(const std::vector<const Node_Status*>& nodes) {
   std::vector<std::string> names;
   for (const Node_Status* node : nodes)

@@ -220,6 +220,8 @@ constexpr Lsn negligible_wal = 16 << 20;
 // The node of that name; null: there is none.
 const Node_Status* find_status(const std::vector<Node_Status>& nodes, const std::string& name);
 
+std::vector<std::string> names_of(const std::vector<const Node_Status*>& nodes);
+
 // Names these nodes, which are too old, and says how to upgrade them.
 std::string describe_too_old(const std::vector<const Node_Status*>& nodes);
 

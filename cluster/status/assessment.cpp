@@ -261,7 +261,7 @@ Cluster_Status assess_cluster(const std::string& from, std::vector<Cluster_Node>
   if (view.primary) {
     cluster.real_primary = view.primary->row.name;
   } else {
-    for (const Node_Status* node : view.primaries) cluster.claimants.push_back(node->row.name);
+    cluster.claimants = names_of(view.primaries);
   }
   cluster.verdict = find_verdict(assessment);
   cluster.old_primaries = find_old_primaries(view);

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <functional>
 #include <map>
+#include <ranges>
 #include <utility>
 
 #include "base/text.hpp"
@@ -29,8 +30,8 @@ std::string describe_lack_of_votes(const std::string& standby, const Failover_Vo
 }
 
 std::string describe_remedy_for_votes(const std::string& standby, const Failover_Votes& votes) {
-  std::vector<std::string> voters;
-  for (const Missing_Vote& vote : votes.missing) voters.push_back(vote.name);
+  const auto voters =
+      votes.missing | std::views::transform(&Missing_Vote::name) | std::ranges::to<std::vector>();
   if (voters.empty()) return "Add a standby or a witness in the location of " + standby + ".";
   return "Make sure that " + standby + " reaches primgr on " + listed(voters) +
          ", and that PostgreSQL and repmgrd there follow the primary without delay. Otherwise add "
@@ -45,8 +46,7 @@ void describe_waits(const Promotion& promotion, const std::string& primary, Prob
     problems.push_back("if " + joined(promotion.indispensable, " or ") +
                        " is lost, commits will hang on " + primary + cure);
   }
-  std::vector<std::string> waiting;
-  for (const Node_Status* standby : promotion.would_wait) waiting.push_back(standby->row.name);
+  const std::vector<std::string> waiting = names_of(promotion.would_wait);
   if (waiting.empty()) return;
   problems.push_back("if " + primary + " is lost, commits will hang on " + joined(waiting, " or ") +
                      ", waiting for a synchronous standby that is gone" + cure);

@@ -1,5 +1,6 @@
 #include "node/rules/model.hpp"
 
+#include <ranges>
 #include <utility>
 
 namespace primgr {
@@ -37,8 +38,8 @@ std::optional<State> parse_state(std::string_view word) {
 }
 
 std::string targets_of(const Node& node) {
-  std::vector<std::string> targets;
-  for (const Node_Host& host : hosts_of(node)) targets.push_back(host.at);
+  const auto targets =
+      hosts_of(node) | std::views::transform(&Node_Host::at) | std::ranges::to<std::vector>();
   return joined(targets, ",");
 }
 
@@ -97,9 +98,7 @@ std::string digest(const lists::Members& members) {
 }
 
 std::string names_of(const Voter_List& voters) {
-  std::vector<std::string> names;
-  for (const Node& voter : voters) names.push_back(voter.name);
-  return joined(names);
+  return joined(voters | std::views::transform(&Node::name) | std::ranges::to<std::vector>());
 }
 
 // ---- history ------------------------------------------------------------------------------------

@@ -1,6 +1,7 @@
 #include "ops/repair/upstream.hpp"
 
 #include <filesystem>
+#include <ranges>
 
 #include "base/text.hpp"
 #include "cluster/advice/steps.hpp"
@@ -158,8 +159,8 @@ Area_Survey check_data_areas(const Host& host, const Upstream& upstream, const D
         {},
         Run_Program{{"install", "-d", "-m", "700", "-o", std::to_string(owner.uid), spare}}});
   }
-  Strings names;
-  for (const Data_Area& area : areas) names.push_back(area.directory);
+  const auto names =
+      areas | std::views::transform(&Data_Area::directory) | std::ranges::to<Strings>();
   plan.checks.push_back(host.postgres.owner.name + " can write to " + joined(names));
   return survey;
 }

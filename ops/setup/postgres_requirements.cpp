@@ -1,6 +1,7 @@
 // What a failover, and the return of the old primary, need of PostgreSQL.
 
 #include <algorithm>
+#include <ranges>
 
 #include "base/text.hpp"
 #include "ops/host/actions/abandoned_timeline.hpp"
@@ -175,8 +176,8 @@ void compare_restart_settings(const Inputs& inputs, Plan& plan) {
   const auto require = [&](const std::string& name, const Strings& values, const char* reason) {
     reasons.emplace_back(reason);
     task.lines.push_back(print_setting(Syntax::repmgr, name, joined(values, ",")));
-    Strings literals;
-    for (const std::string& value : values) literals.push_back(quote_literal(value));
+    const auto literals =
+        values | std::views::transform(quote_literal) | std::ranges::to<Strings>();
     if (!database.allows_alter_system()) return;
     task.commands.push_back(
         psql_command(host, "ALTER SYSTEM SET " + name + " = " + joined(literals)));

@@ -4,6 +4,7 @@
 #include <filesystem>
 #include <fstream>
 #include <map>
+#include <ranges>
 #include <utility>
 
 #include "base/text.hpp"
@@ -63,9 +64,7 @@ std::vector<int> children_of(int pid) {
 }
 
 Strings read_titles_of_children(int postmaster) {
-  Strings titles;
-  for (const int child : children_of(postmaster)) titles.push_back(read_title(child));
-  return titles;
+  return children_of(postmaster) | std::views::transform(read_title) | std::ranges::to<Strings>();
 }
 
 std::string stop_mark_of(const Host& host) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <ranges>
 
 #include "base/shell_scanner.hpp"
 #include "base/text.hpp"
@@ -70,8 +71,7 @@ std::string quote_word(const std::string& text) {
 }
 
 std::string quote_command(const std::vector<std::string>& arguments) {
-  std::vector<std::string> words;
-  for (const std::string& argument : arguments) words.push_back(quote_word(argument));
+  const auto words = arguments | std::views::transform(quote_word) | std::ranges::to<std::vector>();
   return joined(words, " ");
 }
 

@@ -1,5 +1,6 @@
 #include "ops/host/system/sql.hpp"
 
+#include <ranges>
 #include <stdexcept>
 
 #include "base/text.hpp"
@@ -62,9 +63,8 @@ std::vector<Query_Result> run_queries(const std::vector<Query>& queries, Time li
     calls.push_back({query.login.user, [&query, limit] { return answer_query(query, limit); },
                      query.login.environment});
   }
-  std::vector<Query_Result> results;
-  for (const Call_Result& answer : call_all(calls, limit)) results.push_back(read_answer(answer));
-  return results;
+  return call_all(calls, limit) | std::views::transform(read_answer) |
+         std::ranges::to<std::vector>();
 }
 
 Rows run_query(const Query& query, Time limit) {
@@ -74,8 +74,7 @@ Rows run_query(const Query& query, Time limit) {
 }
 
 std::vector<bool> ping_servers(const std::vector<Login>& logins) {
-  std::vector<Call> calls;
-  for (const Login& login : logins) calls.push_back(ping_call(login));
+  const auto calls = logins | std::views::transform(ping_call) | std::ranges::to<std::vector>();
   std::vector<bool> answers;
   for (const Call_Result& result : call_all(calls))
     answers.push_back(read_ping(result) == Ping::accepts);
