@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <format>
 
 #include "base/error.hpp"
 #include "base/file.hpp"
@@ -14,8 +15,7 @@ namespace primgr {
 int parse_integer(const std::string& text, int low, int high) {
   const auto number = whole_number(text);
   if (number && *number >= low && *number <= high) return *number;
-  throw Input_Error("\"" + text + "\" is not a whole number from " + std::to_string(low) + " to " +
-                    std::to_string(high));
+  throw Input_Error(std::format("\"{}\" is not a whole number from {} to {}", text, low, high));
 }
 
 Address parse_address(const std::string& text, bool port_needed) {

@@ -103,8 +103,8 @@ Time parse_duration(const std::string& text, Time low, Time high) {
   }
   const double length = *number * static_cast<double>(unit->length.count());
   if (length < static_cast<double>(low.count()) || length > static_cast<double>(high.count())) {
-    throw Input_Error("\"" + text + "\" is not between " + print_duration(low) + " and " +
-                      print_duration(high));
+    throw Input_Error(std::format("\"{}\" is not between {} and {}", text, print_duration(low),
+                                  print_duration(high)));
   }
   return Time(std::llround(length));
 }

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <format>
 #include <functional>
 #include <iostream>
 #include <nlohmann/json.hpp>
@@ -65,7 +66,7 @@ Findings check_own_host(Host_Inspection& own, const Cluster_Status& cluster) {
   }
   if (own.error.empty()) return {};
   return {{Level::unchecked, "host",
-           cluster.from + ": could not check " + host_checks + ": " + own.error}};
+           std::format("{}: could not check {}: {}", cluster.from, host_checks, own.error)}};
 }
 
 void note_other_hosts(const Cluster_Status& cluster, bool is_own_host, Findings& findings) {
@@ -167,10 +168,11 @@ Findings check_requirements(const ops::Inputs& inputs) {
   if (const std::string other = inputs.host.describe_other_conf(); !other.empty()) {
     // What has passed proves nothing, and the changes to make would be for the wrong file.
     std::erase_if(findings, [](const Finding& finding) { return finding.level != Level::problem; });
-    findings.push_back({Level::warning, "configuration",
-                        inputs.host.name() + ": " + other + ". Then run `primgr " +
-                            (inputs.lacks_setup ? "--install" : "--setup") +
-                            "` again. Until then, this host cannot be checked in full."});
+    findings.push_back(
+        {Level::warning, "configuration",
+         std::format(
+             "{}: {}. Then run `primgr {}` again. Until then, this host cannot be checked in full.",
+             inputs.host.name(), other, inputs.lacks_setup ? "--install" : "--setup")});
   }
   if (inputs.lacks_setup) {
     findings.push_back({Level::skipped, "setup",

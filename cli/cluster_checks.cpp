@@ -1,5 +1,6 @@
 #include "cli/cluster_checks.hpp"
 
+#include <format>
 #include <iterator>
 #include <set>
 
@@ -90,9 +91,10 @@ void check_nodes(const Cluster_Status& cluster, Findings& findings) {
     const std::string& name = node->row.name;
     for (const std::string& problem : node->problems) nodes.add(name, problem);
     for (const Missing_Vote& peer : node->unanswered) {
-      paths.push_back(name + " does not reach " + peer.name + " (" + peer.why +
-                      "). Check the firewall between them, and that primgr is running on " +
-                      peer.name + ".");
+      paths.push_back(
+          std::format("{} does not reach {} ({}). Check the firewall between them, and that primgr "
+                      "is running on {}.",
+                      name, peer.name, peer.why, peer.name));
     }
     if (!node->answered) continue;
     for (const auto& [path, setting] : {std::pair(node->state_file, "state_file"),

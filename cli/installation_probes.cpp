@@ -1,6 +1,7 @@
 #include "cli/installation_probes.hpp"
 
 #include <filesystem>
+#include <format>
 #include <future>
 #include <nlohmann/json.hpp>
 
@@ -163,10 +164,10 @@ void require_daemon_can_start(const ops::Host& host) {
   // Without systemd, nothing tells this cluster's daemon from another process.
   const bool may_be_own = agent.unit.active || agent.unit.main_pid != 0 || !host.has_systemd;
   if (may_be_own || find_listeners(port).empty()) return;
-  throw std::runtime_error("another process listens on port " + std::to_string(port) +
-                           ". Find it with `ss -ltnp 'sport = :" + std::to_string(port) +
-                           "'` and stop it, or set listen and peer_port in " + agent.config_path +
-                           " on every node");
+  throw std::runtime_error(
+      std::format("another process listens on port {}. Find it with `ss -ltnp 'sport = :{}'` and "
+                  "stop it, or set listen and peer_port in {} on every node",
+                  port, port, agent.config_path));
 }
 
 void report_own_daemon(const ops::Host& host, ops::Plan& plan) {

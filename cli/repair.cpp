@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <format>
 #include <memory>
 
 #include "base/text.hpp"
@@ -239,9 +240,10 @@ class Repair_Command : Reporter {
     refusal.cause = trimmed(fallback_cause_ + " " + joined(plan.warnings, " "));
     refusal.needs_yes = true;
     record_failed_repair(record_path(), refusal);
-    return report_.finish(Outcome::refused, "--repair " + refusal.name +
-                                                " was refused, because it needs consent: " +
-                                                refusal.cause + " To accept that, run: " + command);
+    return report_.finish(
+        Outcome::refused,
+        std::format("--repair {} was refused, because it needs consent: {} To accept that, run: {}",
+                    refusal.name, refusal.cause, command));
   }
 
   bool operator_agrees_to(const ops::Plan& plan) override {

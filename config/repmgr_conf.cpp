@@ -10,6 +10,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
+#include <format>
 #include <fstream>
 #include <utility>
 
@@ -138,8 +139,9 @@ class Reader {
     lines_ += lines;
     bytes_ += bytes;
     if (lines_ <= max_lines && bytes_ <= max_bytes) return;
-    throw Input_Error(path + ": repmgr.conf and the files that it includes have more than " +
-                      std::to_string(max_lines) + " lines or " + describe_size(max_bytes));
+    throw Input_Error(
+        std::format("{}: repmgr.conf and the files that it includes have more than {} lines or {}",
+                    path, max_lines, describe_size(max_bytes)));
   }
 
   void take_setting(const std::string& file, const std::string& key, std::string_view rest,

@@ -376,9 +376,9 @@ std::string describe_downtime(const Repmgrd_Times& times, bool uses_setup) {
     text += "Writes stop for about " + crash + ", and " +
             (lost ? "for " + whole_seconds(*lost) : no_limit) + " if the host is lost.";
   } else {
-    text += "Writes stop for at least " + crash + ", and " +
-            (lost ? "for at least " + whole_seconds(*lost) : no_limit) +
-            " after the loss of the host." + describe_unknowns(unknowns);
+    text += std::format("Writes stop for at least {}, and {} after the loss of the host.{}", crash,
+                        lost ? "for at least " + whole_seconds(*lost) : no_limit,
+                        describe_unknowns(unknowns));
   }
   if (lost && times.addresses > 1) {
     text += " That includes a timeout for each of the primary's " +
@@ -399,8 +399,8 @@ std::string describe_downtime(const Repmgrd_Times& times, bool uses_setup) {
       std::max<Time>(suggested_outage, std::chrono::ceil<std::chrono::seconds>(times.vote_lease));
   constexpr Time small_gain = 5s;
   if (!uses_setup || times.addresses > 1 || (lost && *lost <= outage + small_gain)) return text;
-  return text + " `primgr --setup --outage " + print_duration(outage) +
-         "` on each node reduces that to " + whole_seconds(outage) + ".";
+  return std::format("{} `primgr --setup --outage {}` on each node reduces that to {}.", text,
+                     print_duration(outage), whole_seconds(outage));
 }
 
 std::string describe_failover(const Repmgrd_Times& times, bool is_witness) {

@@ -1,5 +1,7 @@
 #include "config/timing.hpp"
 
+#include <format>
+
 #include "base/error.hpp"
 #include "base/time.hpp"
 
@@ -23,9 +25,10 @@ std::string timing_name(const Timing& timing) {
 
 std::string describe_timing(const Timing& timing) {
   if (const std::string name = timing_name(timing); !name.empty()) return "the " + name + " timing";
-  return "a timing of its own (vote_lease = " + print_duration(timing.vote_lease) +
-         ", check_delay = " + print_duration(timing.check_delay) +
-         ", switchover_delay = " + print_duration(timing.switchover_delay) + ")";
+  return std::format(
+      "a timing of its own (vote_lease = {}, check_delay = {}, switchover_delay = {})",
+      print_duration(timing.vote_lease), print_duration(timing.check_delay),
+      print_duration(timing.switchover_delay));
 }
 
 }  // namespace primgr

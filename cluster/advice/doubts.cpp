@@ -1,6 +1,7 @@
 #include "cluster/advice/doubts.hpp"
 
 #include <algorithm>
+#include <format>
 #include <map>
 #include <set>
 
@@ -138,7 +139,8 @@ std::string find_failover_doubt(const std::vector<Node_Status>& nodes, const Nod
   const Follow_Obstacle& first = obstacles.front();
   if (first.kind == Follow_Obstacle::Kind::short_lease)
     return "the vote of " + first.voter->row.name + " would not count: " + first.why;
-  return first.voter->row.name + " would not follow " + first.winner->row.name + ": " + first.why;
+  return std::format("{} would not follow {}: {}", first.voter->row.name, first.winner->row.name,
+                     first.why);
 }
 
 std::string describe_needed_fallbacks(const std::vector<Node_Status>& nodes) {

@@ -1,6 +1,7 @@
 #include "cluster/failover/failover_loss.hpp"
 
 #include <algorithm>
+#include <format>
 
 #include "base/text.hpp"
 #include "cluster/reports/promotion_times.hpp"
@@ -181,13 +182,14 @@ std::string describe_possible_veto(const Wal_Account& account) {
 std::string describe_late_loss(const Node_Status& old, const Node_Status& primary) {
   if (old.is_standby() || !old.reigned()) return {};
   if (const std::optional<Time> time = time_past_promotion(old, primary)) {
-    return "the failover lost the WAL that " + old.row.name + " wrote as the primary until " +
-           describe_duration(*time) + " after the promotion of " + primary.row.name;
+    return std::format(
+        "the failover lost the WAL that {} wrote as the primary until {} after the promotion of {}",
+        old.row.name, describe_duration(*time), primary.row.name);
   }
   const Lsn lost = count_lost_wal(primary.notes, old.last_position);
   if (lost == 0) return {};
-  return "the failover may have lost commits: " + old.row.name + " has " +
-         describe_size(static_cast<double>(lost)) + " of WAL that " + primary.row.name + " lacks";
+  return std::format("the failover may have lost commits: {} has {} of WAL that {} lacks",
+                     old.row.name, describe_size(static_cast<double>(lost)), primary.row.name);
 }
 
 }  // namespace

@@ -41,8 +41,8 @@ std::string veto_by_setting(const Wal_Account& account, const Standby_Wal& candi
   const Holders holders = find_holders(account, synchronous, candidate);
   if (!holders.ahead.empty()) {
     const Standby_Wal& furthest = *std::ranges::max(holders.ahead, {}, &Standby_Wal::end);
-    return candidate.name + " lacks " + describe_wal(furthest.end() - candidate.end()) +
-           " of WAL that " + furthest.name + " has";
+    return std::format("{} lacks {} of WAL that {} has", candidate.name,
+                       describe_wal(furthest.end() - candidate.end()), furthest.name);
   }
   if (!holders.hearing.empty())
     return holders.hearing.front() + " still receives WAL from " + candidate.primary;
@@ -57,8 +57,9 @@ std::string veto_for_zero(const Wal_Account& account, const Standby_Wal& candida
     std::string veto = veto_by_setting(account, candidate, *primary.waited_for, candidate.primary);
     if (!veto.empty()) return veto;
     if (candidate.end() < primary.waited_since) {
-      return candidate.name + " lacks " + describe_wal(primary.waited_since - candidate.end()) +
-             " of WAL from before commits on " + candidate.primary + " were known to wait";
+      return std::format("{} lacks {} of WAL from before commits on {} were known to wait",
+                         candidate.name, describe_wal(primary.waited_since - candidate.end()),
+                         candidate.primary);
     }
   }
   return veto_by_setting(account, candidate, account.configured, candidate.name);

@@ -1,6 +1,7 @@
 #include "cluster/guards/guards.hpp"
 
 #include <algorithm>
+#include <format>
 
 #include "cluster/advice/diagnosis.hpp"
 #include "cluster/advice/steps.hpp"
@@ -107,8 +108,9 @@ Verdict judge_repair(const Cluster_View& view, const Node_Status& self, Repair r
   if (!other && is_due_for_time_limits(view, self, repair)) {
     if (repair == Repair::restart_repmgrd) return {apply_time_limits(repair, self), {}};
     if (const Node_Status* upstream = find_upstream_without_time_limits(view, self)) {
-      return refuse(upstream->row.name + " needs the timeouts first, because repmgrd on " +
-                    self.row.name + " reads them only when it starts. " + describe_next_step(view));
+      return refuse(std::format(
+          "{} needs the timeouts first, because repmgrd on {} reads them only when it starts. {}",
+          upstream->row.name, self.row.name, describe_next_step(view)));
     }
   }
   if (other && makes_standby(repair) && has_unfinished_attachment(view, self, *other)) {

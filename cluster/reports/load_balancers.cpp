@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <format>
 #include <iterator>
 #include <set>
 
@@ -126,9 +127,10 @@ std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>
           ", which returns 200 on standbys too: check /leader for writes, and /replica for reads");
     }
     if (const std::string delay = find_delay_below_interval(balancer, timing); !delay.empty()) {
-      problems.push_back(name + " checks this node every " + describe_duration(*balancer.interval) +
-                         ": after a failover it may send writes here for longer than " + delay +
-                         ". " + cure);
+      problems.push_back(
+          std::format("{} checks this node every {}: after a failover it may send writes here for "
+                      "longer than {}. {}",
+                      name, describe_duration(*balancer.interval), delay, cure));
     }
     if (!balancer.state || !balancer.for_writes) continue;
     const auto stopped = balancer.stopped_at;
@@ -146,10 +148,11 @@ std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>
           ". That is longer than check_delay (" + print_duration(check_delay) +
           "): two nodes may have accepted writes (split brain). " + cure);
     } else if (is_recent_use && obeys_late) {
-      problems.push_back(name + " still used this standby for writes " +
-                         describe_duration(*balancer.used_for) +
-                         " after its last 200. That is longer than switchover_delay (" +
-                         print_duration(timing.switchover_delay) + "). " + cure);
+      problems.push_back(
+          std::format("{} still used this standby for writes {} after its last 200. That is longer "
+                      "than switchover_delay ({}). {}",
+                      name, describe_duration(*balancer.used_for),
+                      print_duration(timing.switchover_delay), cure));
     }
     const bool down_long = balancer.down_since && now - *balancer.down_since > time_to_end_sessions;
     if (down_long && balancer.state->sessions > 0 && balancer.status != 200 && !server_hangs) {

@@ -1,6 +1,7 @@
 #include "cluster/status/outlook.hpp"
 
 #include <algorithm>
+#include <format>
 #include <functional>
 #include <map>
 #include <ranges>
@@ -43,13 +44,14 @@ void describe_waits(const Promotion& promotion, const std::string& primary, Prob
   const std::string cure =
       ": on each node, set synchronous_standby_names to '" + promotion.anybody + "'";
   if (!promotion.indispensable.empty()) {
-    problems.push_back("if " + joined(promotion.indispensable, " or ") +
-                       " is lost, commits will hang on " + primary + cure);
+    problems.push_back(std::format("if {} is lost, commits will hang on {}{}",
+                                   joined(promotion.indispensable, " or "), primary, cure));
   }
   const std::vector<std::string> waiting = names_of(promotion.would_wait);
   if (waiting.empty()) return;
-  problems.push_back("if " + primary + " is lost, commits will hang on " + joined(waiting, " or ") +
-                     ", waiting for a synchronous standby that is gone" + cure);
+  problems.push_back(std::format(
+      "if {} is lost, commits will hang on {}, waiting for a synchronous standby that is gone{}",
+      primary, joined(waiting, " or "), cure));
 }
 
 // `spare`: the votes that the Primary has and does not need. `candidate`: another node can take
@@ -93,9 +95,10 @@ std::string describe_lack_of_successor(const std::vector<Node_Status>& nodes,
   if (cut_off && cut_off->row.priority > 0) {
     const bool has_veto =
         std::ranges::any_of(nodes, [](const Node_Status& node) { return node.conf.has_veto(); });
-    return cut_off->row.name + " may take over, although " + primary->row.name +
-           " cannot reach it. That failover would lose every commit since the link broke" +
-           (has_veto ? ", unless primgr vetoes it." : ".");
+    return std::format(
+        "{} may take over, although {} cannot reach it. That failover would lose every commit "
+        "since the link broke{}",
+        cut_off->row.name, primary->row.name, has_veto ? ", unless primgr vetoes it." : ".");
   }
   const bool has_silent_standby = std::ranges::any_of(
       nodes, [](const Node_Status& node) { return !node.answered && node.row.type == "standby"; });

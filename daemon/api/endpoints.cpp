@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <format>
 #include <iterator>
 #include <nlohmann/json.hpp>
 #include <optional>
@@ -223,12 +224,13 @@ void Endpoints::note_check(const Request& request, Check_For purpose, int status
   const Report report = node_.get_report();
   const Time since = report.time_in_state - (boottime() - balancer->last_check);
   const std::string name = "load balancer " + describe_balancer(*balancer);
-  log_(Log_Level::info,
-       balancer->state->is_used()
-           ? name + " sends writes here, " + print_milliseconds(std::max(since, Time::zero())) +
-                 " ms after this node became " + to_string(report.decision.state)
-           : name + " stopped sending writes here, " + print_milliseconds(*balancer->used_for) +
-                 " ms after the last 200 of this node");
+  log_(Log_Level::info, balancer->state->is_used()
+                            ? std::format("{} sends writes here, {} ms after this node became {}",
+                                          name, print_milliseconds(std::max(since, Time::zero())),
+                                          to_string(report.decision.state))
+                            : name + " stopped sending writes here, " +
+                                  print_milliseconds(*balancer->used_for) +
+                                  " ms after the last 200 of this node");
 }
 
 // The page for a browser, else the body of /state. The status is that of /state in both cases,

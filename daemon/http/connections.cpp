@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <format>
 #include <new>
 
 namespace primgr {
@@ -29,10 +30,9 @@ Connection_Limits::Connection_Limits(std::size_t wanted, const Stderr_Log& log) 
   max = std::min(wanted, descriptors / 2);
   max_closing = std::clamp<std::size_t>(max / 4, 2, 64);
   if (max == wanted) return;
-  log(Log_Level::warning, "max_clients is " + std::to_string(max) + " instead of " +
-                              std::to_string(wanted) + ", because primgr has only " +
-                              std::to_string(descriptors) +
-                              " file descriptors (raise LimitNOFILE)");
+  log(Log_Level::warning, std::format("max_clients is {} instead of {}, because primgr has only {} "
+                                      "file descriptors (raise LimitNOFILE)",
+                                      max, wanted, descriptors));
 }
 
 Connections::Connections(const Connection_Limits& limits, const Stderr_Log& log)

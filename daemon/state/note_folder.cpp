@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
+#include <format>
 
 #include "daemon/state/state_directory.hpp"
 
@@ -51,9 +52,10 @@ std::expected<std::string, std::string> find_note_folder(const Config& config,
       why = "the daemon at " + daemon.address +
             " has no state_directory: set it, and restart the daemon";
     } else if (!own.empty() && folder != own && !std::filesystem::equivalent(folder, own, error)) {
-      why = "the daemon at " + daemon.address + " uses the state_directory " + folder +
-            ", but the configuration has " + own + ": restart the daemon, or set " +
-            "--config to its configuration";
+      why = std::format(
+          "the daemon at {} uses the state_directory {}, but the configuration has {}: restart the "
+          "daemon, or set --config to its configuration",
+          daemon.address, folder, own);
     } else if (own.empty() && folder != usual && !has_a_daemon(folder)) {
       why = "the daemon at " + daemon.address + " reports the state_directory " + folder +
             ", but no daemon has written there";
@@ -65,8 +67,8 @@ std::expected<std::string, std::string> find_note_folder(const Config& config,
     why = "no daemon answers at " + daemon.address + ", and " + config.file +
           " does not set state_directory: start the daemon first";
   } else if (is_in_use(folder)) {
-    why = "a daemon uses " + folder + ", but none answers at " + daemon.address + " (" +
-          daemon.why + "): check --config and --listen";
+    why = std::format("a daemon uses {}, but none answers at {} ({}): check --config and --listen",
+                      folder, daemon.address, daemon.why);
   }
   if (!why.empty()) return std::unexpected(why);
   return folder;

@@ -3,6 +3,7 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <format>
 #include <iterator>
 #include <new>
 #include <set>
@@ -462,8 +463,9 @@ void Database::check(Exchange& exchange) {
   was_terminated_ = was_shut_down_ = false;
   const std::string user = PQuser(exchange.connection);
   if (!settings_.other_users.empty() && log_ && std::exchange(let_in_, user) != user) {
-    log_(Log_Level::info, std::string("logged in to PostgreSQL at ") + PQhost(exchange.connection) +
-                              ", port " + PQport(exchange.connection) + ", as " + user);
+    log_(Log_Level::info,
+         std::format("logged in to PostgreSQL at {}, port {}, as {}", PQhost(exchange.connection),
+                     PQport(exchange.connection), user));
   }
   if (!exchange.elsewhere) {
     own_database_ = PQdb(exchange.connection);

@@ -5,6 +5,7 @@
 
 #pragma once
 
+#include <format>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -95,3 +96,7 @@ std::string_view what_to_check(Cause cause);
 std::string with_advice(const Reason& reason, const std::string& node);
 
 }  // namespace primgr
+
+// Without this, std::format would print a Reason as a range: ['n', 'o'].
+template <>
+struct std::formatter<primgr::Reason> : std::formatter<std::string_view> {};

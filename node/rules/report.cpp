@@ -1,6 +1,7 @@
 #include "node/rules/report.hpp"
 
 #include <algorithm>
+#include <format>
 #include <utility>
 
 #include "base/text.hpp"
@@ -211,8 +212,8 @@ Problems find_problems(const Report& report) {
                        " of them");
   }
   for (const auto& [name, at, listed] : report.elsewhere) {
-    problems.push_back(name + " answers at " + at + ", and not at " +
-                       (listed.empty() ? "any host" : listed) + " as repmgr.nodes says");
+    problems.push_back(std::format("{} answers at {}, and not at {} as repmgr.nodes says", name, at,
+                                   listed.empty() ? "any host" : listed));
   }
   problems.append_range(report.answering_lost);
   if (!report.nodes_problem.empty() && state != State::down) {

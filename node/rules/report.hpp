@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <format>
 #include <functional>
 #include <optional>
 #include <string>
@@ -256,3 +257,7 @@ std::string describe_loss(const Lost_Wal& lost);
 Problems find_problems(const Report& report);
 
 }  // namespace primgr
+
+// Without this, std::format would print a Problem as a range: ['n', 'o'].
+template <>
+struct std::formatter<primgr::Problem> : std::formatter<std::string_view> {};

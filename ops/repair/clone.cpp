@@ -5,6 +5,7 @@
 // directory, and then fail on any tablespace or WAL directory that is not empty.
 
 #include <algorithm>
+#include <format>
 
 #include "base/text.hpp"
 #include "ops/host/inspection/logins.hpp"
@@ -54,9 +55,8 @@ void check_version(const Host& host, const Upstream& upstream) {
       std::string_view(result.output).substr(std::min(digit, result.output.size()));
   const int major = static_cast<int>(take_number(version).value_or(0));
   if (major == upstream.version) return;
-  throw Plan_Error(upstream.name + " runs PostgreSQL " + std::to_string(upstream.version) +
-                   ", and " + host.server_program("postgres") + " is version " +
-                   std::to_string(major) + ".");
+  throw Plan_Error(std::format("{} runs PostgreSQL {}, and {} is version {}.", upstream.name,
+                               upstream.version, host.server_program("postgres"), major));
 }
 
 void add_sizes(const Host& host, const Upstream& upstream, Data_Areas& areas, Plan& plan) {

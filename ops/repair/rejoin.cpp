@@ -4,6 +4,8 @@
 // primgr runs pg_rewind itself rather than through `repmgr node rejoin`, which starts the server
 // with the other node's configuration and certificates, and cannot resume after an interruption.
 
+#include <format>
+
 #include "base/text.hpp"
 #include "cluster/guards/objections.hpp"
 #include "ops/host/actions/diverged_wal.hpp"
@@ -74,10 +76,11 @@ void check_wal_for_recovery(const Standby_Goal& goal, const Wal_Keeping& own,
     return plan.add(Unchecked{"the WAL since the last common checkpoint, which was not found"});
   Wal_Segments both = *source.wal;
   both.append_range(own.segments());
-  require_for_rewind(have_wal(both, redo, fork),
-                     "neither " + name + " nor " + other +
-                         " has the WAL since their last common checkpoint, which began at " +
-                         print_lsn(redo));
+  require_for_rewind(
+      have_wal(both, redo, fork),
+      std::format(
+          "neither {} nor {} has the WAL since their last common checkpoint, which began at {}",
+          name, other, print_lsn(redo)));
 }
 
 void check_common_wal(const Repair_Context& context, const Wal_Comparison& wal,

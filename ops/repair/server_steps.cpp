@@ -1,5 +1,7 @@
 #include "ops/repair/server_steps.hpp"
 
+#include <format>
+
 #include "base/text.hpp"
 #include "ops/host/actions/abandoned_timeline.hpp"
 #include "ops/host/inspection/logins.hpp"
@@ -49,10 +51,10 @@ void check_data_directory(const Host& host, Plan& plan) {
   // The server's owner chooses this path, and may replace any part of it with a link. So root does
   // not change its owner, and no command is suggested that would.
   if (!postgres.data.foreign_file.empty()) {
-    throw Plan_Error(postgres.data.foreign_file + " belongs to " + postgres.data.foreign_owner +
-                     ", so PostgreSQL, which runs as " + owner +
-                     ", cannot use it. If these really are the server's files, make " + owner +
-                     " their owner.");
+    throw Plan_Error(
+        std::format("{} belongs to {}, so PostgreSQL, which runs as {}, cannot use it. If these "
+                    "really are the server's files, make {} their owner.",
+                    postgres.data.foreign_file, postgres.data.foreign_owner, owner, owner));
   }
   host.server_program("pg_controldata");  // without it, any directory would seem to be empty
   plan.checks.push_back(postgres.data_directory + " belongs to " + owner);

@@ -1,5 +1,7 @@
 #include "ops/repair/wal_keeping.hpp"
 
+#include <format>
+
 #include "base/text.hpp"
 #include "cluster/advice/archive.hpp"
 #include "cluster/guards/objections.hpp"
@@ -21,13 +23,12 @@ void note_abandoned_timeline(const Repair_Context& context, Plan& plan) {
   const int own = context.evidence.self.timeline;
   const int primarys = context.evidence.find(context.advice.other->row.name)->timeline;
   if (own <= primarys || read_archive_command(context.host).empty()) return;
-  plan.note("The archive may have the abandoned timeline " + std::to_string(own) +
-            ", which a restore follows by default, and which can stop the next primary's archiver. "
-            "First rejoin any other node on that timeline. "
-            "Before the next promotion, but never after it, move " +
-            describe_archive_cleanup(history_file_name(primarys + 1), primarys) +
-            " that has them. Until then, restore with recovery_target_timeline = " +
-            std::to_string(primarys) + ".");
+  plan.note(std::format(
+      "The archive may have the abandoned timeline {}, which a restore follows by default, and "
+      "which can stop the next primary's archiver. First rejoin any other node on that timeline. "
+      "Before the next promotion, but never after it, move {} that has them. Until then, restore "
+      "with recovery_target_timeline = {}.",
+      own, describe_archive_cleanup(history_file_name(primarys + 1), primarys), primarys));
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 // report.
 
 #include <algorithm>
+#include <format>
 
 #include "base/text.hpp"
 #include "ops/setup/conninfo_limits.hpp"
@@ -123,12 +124,11 @@ void warn_of_trust(const Inputs& inputs, Plan& plan, const std::string& node, co
     const std::optional<Trusted_Superuser> trusted = find_trusted_superuser(hba, address);
     if (!trusted) continue;
     plan.add(
-        Task{.description = trusted->rule->place() + " trusts the superuser " + trusted->role +
-                            " from addresses that " + (trusted->is_certain ? "" : "may ") +
-                            "include the load balancer at " + address +
-                            ". Every client of the load balancer can then log in as a superuser "
-                            "without a password. Require a password, or limit the rule to the "
-                            "addresses of the nodes.",
+        Task{.description = std::format(
+                 "{} trusts the superuser {} from addresses that {}include the load balancer at "
+                 "{}. Every client of the load balancer can then log in as a superuser without a "
+                 "password. Require a password, or limit the rule to the addresses of the nodes.",
+                 trusted->rule->place(), trusted->role, trusted->is_certain ? "" : "may ", address),
              .nodes = {node}});
     return;
   }
@@ -184,14 +184,14 @@ void compare_client_rules(const Inputs& inputs, Plan& plan) {
     for (const std::string& address : inputs.balancer_addresses) {
       const std::optional<Refused_Client> refused = find_refused_client(*before, *after, address);
       if (!refused) continue;
-      plan.add(Task{.description =
-                        "pg_hba.conf does not admit a client from the load balancer at " + address +
-                        ", which would be refused after a failover. Copy the rule from " +
-                        refused->rule->place() + " on " + primary->name +
-                        ", and reload PostgreSQL.",
-                    .nodes = {node.name},
-                    .output = "no rule admits the role " + refused->role + " to the database " +
-                              refused->database});
+      plan.add(Task{
+          .description = std::format(
+              "pg_hba.conf does not admit a client from the load balancer at {}, which would be "
+              "refused after a failover. Copy the rule from {} on {}, and reload PostgreSQL.",
+              address, refused->rule->place(), primary->name),
+          .nodes = {node.name},
+          .output = "no rule admits the role " + refused->role + " to the database " +
+                    refused->database});
       break;
     }
   }
@@ -252,12 +252,12 @@ void compare_logical_slots(const Inputs& inputs, Plan& plan) {
           : "Synchronize it with an extension such as pg_failover_slots, or plan to resynchronize "
             "the subscriber after a failover.";
   for (const auto& [slot, standbys] : missing_on) {
-    plan.add(Task{.description = "The logical replication slot " + slot + " does not exist on " +
-                                 joined(standbys) +
-                                 ", so a failover or a switchover would lose it, and its "
-                                 "subscriber would stop receiving changes. " +
-                                 advice,
-                  .nodes = {primary->name}});
+    plan.add(
+        Task{.description = std::format(
+                 "The logical replication slot {} does not exist on {}, so a failover or a "
+                 "switchover would lose it, and its subscriber would stop receiving changes. {}",
+                 slot, joined(standbys), advice),
+             .nodes = {primary->name}});
   }
 }
 

@@ -1,6 +1,7 @@
 #include "ops/setup/max_loss.hpp"
 
 #include <algorithm>
+#include <format>
 
 #include "base/error.hpp"
 #include "cluster/failover/veto.hpp"
@@ -95,8 +96,8 @@ void compare_synchronous_replication(const Inputs& inputs, Plan& plan) {
     const std::string value = database.setting(name);
     // With remote_write, a standby that loses power forgets commits that it has confirmed.
     if (value == "on" || value == "remote_apply") continue;
-    return refuse_limit(
-        inputs, std::string(name) + " is " + value + " on " + host.name() + ". Turn it on", plan);
+    return refuse_limit(inputs, std::format("{} is {} on {}. Turn it on", name, value, host.name()),
+                        plan);
   }
   note_opt_outs(inputs, plan);
   if (!quorum.is_met_by(parse_synchronous(present))) {

@@ -1,6 +1,7 @@
 // What a failover, and the return of the old primary, need of PostgreSQL.
 
 #include <algorithm>
+#include <format>
 #include <ranges>
 
 #include "base/text.hpp"
@@ -98,9 +99,10 @@ void compare_kept_files(const Inputs& inputs, Plan& plan) {
                               "overwritten, and cannot be replayed or archived: " +
                               joined(damaged) + ".");
     }
-    plan.note("A repair has kept " + describe_kept(std::filesystem::path(path).filename()) +
-              " in " + path + " (" + describe_size(static_cast<double>(size)) +
-              "). Delete that directory when it is no longer needed.");
+    plan.note(std::format(
+        "A repair has kept {} in {} ({}). Delete that directory when it is no longer needed.",
+        describe_kept(std::filesystem::path(path).filename()), path,
+        describe_size(static_cast<double>(size))));
   }
 }
 
@@ -133,10 +135,10 @@ void compare_auto_conf(const Inputs& inputs, Plan& plan) {
   const File_State file = host.file(host.postgres.owner, path);
   if (!file.error.empty()) plan.add(Unchecked{file.error});
   for (const auto& [name, value] : find_quoted_settings(file.text.value_or(""))) {
-    plan.add(Task{.description = "The value of " + name + " in " + path +
-                                 " has a quote or a backslash, which repmgr corrupts in a "
-                                 "failover. Copy that line to " +
-                                 host.postgres.config_file + ", and then reset it.",
+    plan.add(Task{.description = std::format(
+                      "The value of {} in {} has a quote or a backslash, which repmgr corrupts in "
+                      "a failover. Copy that line to {}, and then reset it.",
+                      name, path, host.postgres.config_file),
                   .commands = {psql_command(host, "ALTER SYSTEM RESET " + name)}});
   }
 }
@@ -216,9 +218,10 @@ void report_low_limits(const Inputs& inputs, Plan& plan) {
     const auto next = inputs.probes.next_settings.find(name);
     if (next == inputs.probes.next_settings.end()) continue;
     if (whole_number(next->second).value_or(needed) >= needed) continue;
-    plan.add(Task{"PostgreSQL would not start again, because its configuration has " + name +
-                  " = " + next->second + ", and a standby needs the " + std::to_string(needed) +
-                  " of " + primary->name + ". Raise it."});
+    plan.add(
+        Task{std::format("PostgreSQL would not start again, because its configuration has {} = {}, "
+                         "and a standby needs the {} of {}. Raise it.",
+                         name, next->second, needed, primary->name)});
   }
 }
 

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <format>
 #include <map>
 
 #include "base/shell_scanner.hpp"
@@ -185,8 +186,9 @@ void leave_fallback_to_operator(const Host& host, const std::string& command, bo
       "failover.md shows.";
   const std::string& path = host.repmgr.conf_path;
   if (!host.installs_health_check) {
-    return plan.note(why + "To continue then, give the follow_command in " + path + " the form `" +
-                     with_follow_fallback(host, "YOUR_COMMAND") + "`." + for_script);
+    return plan.note(
+        std::format("{}To continue then, give the follow_command in {} the form `{}`.{}", why, path,
+                    with_follow_fallback(host, "YOUR_COMMAND"), for_script));
   }
   const std::string line = with_follow_fallback(host, is_single ? command : "YOUR_COMMAND");
   plan.add(
@@ -333,13 +335,14 @@ void compare_repmgrd_boot(const Inputs& inputs, Plan& plan) {
 Task describe_failed_commands(const Inputs& inputs, const Strings& keys,
                               const std::string& reason) {
   const Host& host = inputs.host;
-  const std::string failure = "The user " + host.postgres.owner.name + " cannot run " +
-                              joined(keys) + " of " + host.repmgr.conf_path + ": " + reason + ".";
+  const std::string failure =
+      std::format("The user {} cannot run {} of {}: {}.", host.postgres.owner.name, joined(keys),
+                  host.repmgr.conf_path, reason);
   if (inputs.lacks_setup) return {failure + " Correct that."};
   if (std::ranges::any_of(keys, [&](const std::string& key) { return is_outdated(inputs, key); }))
     return {.description = failure, .commands = {setup_command(inputs)}};
-  return {failure + " Correct that, or remove the " + (keys.size() == 1 ? "setting" : "settings") +
-          " and run `" + setup_command(inputs).text + "`."};
+  return {std::format("{} Correct that, or remove the {} and run `{}`.", failure,
+                      keys.size() == 1 ? "setting" : "settings", setup_command(inputs).text)};
 }
 
 void compare_commands(const Inputs& inputs, Plan& plan) {

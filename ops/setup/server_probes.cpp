@@ -9,6 +9,7 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
+#include <format>
 
 #include "base/file.hpp"
 #include "base/text.hpp"
@@ -72,8 +73,9 @@ std::string try_file(const std::string& directory, std::size_t size) {
 std::string find_write_error(const std::string& directory, std::uintmax_t size) {
   const std::uintmax_t available = std::filesystem::space(directory).available;
   if (available < size) {
-    return directory + " has room for " + describe_size(static_cast<double>(available)) + ", and " +
-           describe_size(static_cast<double>(size)) + " are needed";
+    return std::format("{} has room for {}, and {} are needed", directory,
+                       describe_size(static_cast<double>(available)),
+                       describe_size(static_cast<double>(size)));
   }
   constexpr std::size_t block = 4096;
   const std::string error = try_file(directory, block);

@@ -1,6 +1,7 @@
 #include "ops/setup/timing_choice.hpp"
 
 #include <algorithm>
+#include <format>
 #include <stdexcept>
 
 #include "base/error.hpp"
@@ -70,13 +71,14 @@ Timing_Choice find_timing_of_cluster(const Inputs& inputs) {
     if (peer.kind != Peer_Daemon::Kind::member) continue;
     if (!first) first = peer;
     if (is_same_timing(peer.timing, first->timing)) continue;
-    return unknown(first->name + " has " + describe_timing(first->timing) + ", but " + peer.name +
-                   " has " + describe_timing(peer.timing));
+    return unknown(std::format("{} has {}, but {} has {}", first->name,
+                               describe_timing(first->timing), peer.name,
+                               describe_timing(peer.timing)));
   }
   if (!first) return choose_for_new_cluster(inputs.host);
   if (is_accepted(inputs.host, first->timing)) return {first->timing, Timing_Source::cluster};
-  return unknown(first->name + " has " + describe_timing(first->timing) + ", which " +
-                 inputs.host.agent.config_path + " cannot have");
+  return unknown(std::format("{} has {}, which {} cannot have", first->name,
+                             describe_timing(first->timing), inputs.host.agent.config_path));
 }
 
 // A node whose daemon does not answer may be a member with another timing. Empty: all answer.
@@ -166,9 +168,9 @@ std::string describe_silence(const Inputs& inputs) {
     return peer.kind == Peer_Daemon::Kind::silent;
   };
   if (peers.empty() || !std::ranges::all_of(peers, is_silent)) return {};
-  return "no other node answers (" + peers.front().name + ": " + peers.front().why +
-         "); a firewall may block TCP port " +
-         std::to_string(planned_peer_port(inputs.host.agent)) + " between the nodes";
+  return std::format(
+      "no other node answers ({}: {}); a firewall may block TCP port {} between the nodes",
+      peers.front().name, peers.front().why, planned_peer_port(inputs.host.agent));
 }
 
 }  // namespace primgr::ops

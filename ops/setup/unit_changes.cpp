@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <format>
 #include <map>
 #include <optional>
 
@@ -122,17 +123,18 @@ bool plan_unit_arguments(const Host& host, bool is_replaced, Plan& plan) {
   if (reads_config && (file != unit_file || !is_replaced)) return true;
 
   if (!file.empty() && file != unit_file && file != own_file) {
-    throw Input_Error("ExecStart in " + file + " does not name " + agent.config_path +
-                      ". Give it the argument --config " + agent.config_path);
+    throw Input_Error(
+        std::format("ExecStart in {} does not name {}. Give it the argument --config {}", file,
+                    agent.config_path, agent.config_path));
   }
   // The unit of several clusters passes its arguments to all of them.
   const bool is_shared = file == unit_file && !agent.instance.empty();
   if (!arguments || (is_shared && !arguments->others.empty())) {
-    throw Input_Error(
-        "the arguments of ExecStart in " + file + " would be lost, so nothing was changed. Run " +
-        "`systemctl edit " + (is_shared ? "primgr@" : agent.unit.name) +
-        "`, and put an empty `ExecStart=` and then that line into the section [Service], with " +
-        agent.program + " as the program. Or delete the file, if you do not need it");
+    throw Input_Error(std::format(
+        "the arguments of ExecStart in {} would be lost, so nothing was changed. Run `systemctl "
+        "edit {}`, and put an empty `ExecStart=` and then that line into the section [Service], "
+        "with {} as the program. Or delete the file, if you do not need it",
+        file, is_shared ? "primgr@" : agent.unit.name, agent.program));
   }
   if (has_usual_config(agent) && arguments->others.empty()) return true;
   return plan.add(Action{arguments->others.empty()
@@ -157,10 +159,9 @@ void require_no_lost_variables(const Host& host, const Plan& plan) {
     });
     if (lost == settings.end()) continue;
     throw Input_Error(
-        path + " has " + lost->first +
-        "=, which would be lost, so nothing was changed. Move each such line into the "
-        "section [Service] of a drop-in, with `systemctl edit " +
-        unit.filename().string() + "`");
+        std::format("{} has {}=, which would be lost, so nothing was changed. Move each such line "
+                    "into the section [Service] of a drop-in, with `systemctl edit {}`",
+                    path, lost->first, unit.filename().string()));
   }
 }
 
@@ -181,10 +182,10 @@ void note_lost_unit_settings(const Host& host, Plan& plan) {
   for (const Unit_Setting& setting : present) {
     if (!std::ranges::contains(shipped, setting)) lost.push_back(print_unit_setting(setting));
   }
-  plan.note(
-      "Warning: " + path + " has been edited, or is that of another version, and is replaced" +
-      (lost.empty() ? "" : " by a unit without " + listed(lost)) +
-      ". Put your own changes into a drop-in, with `systemctl edit " + host.agent.unit.name + "`.");
+  plan.note(std::format(
+      "Warning: {} has been edited, or is that of another version, and is replaced{}. Put your own "
+      "changes into a drop-in, with `systemctl edit {}`.",
+      path, lost.empty() ? "" : " by a unit without " + listed(lost), host.agent.unit.name));
 }
 
 }  // namespace primgr::ops

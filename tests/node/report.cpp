@@ -1,5 +1,7 @@
 #include <doctest/doctest.h>
 
+#include <format>
+
 #include "node/rules/report.hpp"
 #include "tests/world.hpp"
 
@@ -257,6 +259,10 @@ TEST_CASE("the last sight of repmgrd is remembered across a restart of the serve
   world.pass(1s);
   world.look(facts);  // the notes are read later than the pulse
   CHECK(world.node.get_report().repmgrd_seen == 2s);
+}
+
+TEST_CASE("std::format prints a reason and a problem as text") {
+  CHECK(std::format("{}, {}", Reason("no"), Problem(std::string("yes"))) == "no, yes");
 }
 
 TEST_SUITE_END();

@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
+#include <format>
 #include <stdexcept>
 
 #include "base/file.hpp"
@@ -45,8 +46,8 @@ void perform(const User& user, const Allow_Unit_Control& allow) {
     const Program_Result check = run_program(user, {"visudo", "-c", "-f", copy});
     unlink(copy.c_str());
     if (check.succeeded()) return edited;
-    throw std::runtime_error("visudo refuses the new " + allow.path + ": " + check.error + ": " +
-                             one_line(check.output));
+    throw std::runtime_error(std::format("visudo refuses the new {}: {}: {}", allow.path,
+                                         check.error, one_line(check.output)));
   };
   replace_file(user, allow.path, edit_and_check, mode);
 }
@@ -118,8 +119,7 @@ void perform(const User& user, const Control_Unit& control) {
 void send_signal(const User& user, int pid, int signal, const std::string& verb) {
   do_as(user, [&] {
     if (pid > 1 && (kill(pid, signal) == 0 || errno == ESRCH)) return;
-    throw std::runtime_error("the user " + user.name + " cannot " + verb + " process " +
-                             std::to_string(pid));
+    throw std::runtime_error(std::format("the user {} cannot {} process {}", user.name, verb, pid));
   });
 }
 

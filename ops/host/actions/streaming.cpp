@@ -1,5 +1,7 @@
 // Waits until a standby streams, and explains why it does not.
 
+#include <format>
+
 #include "base/text.hpp"
 #include "ops/host/actions/partial_record.hpp"
 #include "ops/host/actions/perform.hpp"
@@ -83,10 +85,10 @@ void end_misdirected_receiver(const Host& host, const Login& upstream, int pid) 
 }
 
 [[noreturn]] void fail_as_diverged(const Host& host, const std::string& upstream, Lsn replayed) {
-  Plan_Error error(host.name() + " has replayed WAL up to " + print_lsn(replayed) +
-                   ", and the WAL of " + upstream + " does not continue from there. " + upstream +
-                   " has lost its last WAL, as after a power failure or a " +
-                   "restore from a snapshot.");
+  Plan_Error error(std::format(
+      "{} has replayed WAL up to {}, and the WAL of {} does not continue from there. {} has lost "
+      "its last WAL, as after a power failure or a restore from a snapshot.",
+      host.name(), print_lsn(replayed), upstream, upstream));
   error.log = server_log(host);
   error.wal_diverged = true;
   throw Plan_Error(error);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <format>
 
 #include "base/address.hpp"
 #include "base/text.hpp"
@@ -53,9 +54,10 @@ bool Host::is_hidden_from_service(const std::string& path) const {
 
 std::string Host::describe_other_conf() const {
   if (repmgrd.other_conf.empty()) return {};
-  return "repmgrd reads " + quote_word(repmgrd.other_conf) + ", but primgr uses " +
-         repmgr.conf_path + ". Set repmgr_conf in " + agent.config_path +
-         " to the file of repmgrd and restart primgr, or restart repmgrd with " + repmgr.conf_path;
+  return std::format(
+      "repmgrd reads {}, but primgr uses {}. Set repmgr_conf in {} to the file of repmgrd and "
+      "restart primgr, or restart repmgrd with {}",
+      quote_word(repmgrd.other_conf), repmgr.conf_path, agent.config_path, repmgr.conf_path);
 }
 
 int count_addresses_as(const User& user, const Node& node) {

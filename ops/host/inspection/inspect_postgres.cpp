@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <format>
 
 #include "base/text.hpp"
 #include "ops/host/inspection/inspect.hpp"
@@ -113,9 +114,9 @@ Login find_superuser(const Host& host) {
     }
     if (why.empty()) why = result.error.empty() ? "the role is not a superuser" : result.error;
   }
-  throw std::runtime_error("the user " + host.postgres.owner.name +
-                           " cannot log in to the database " + host.repmgr.database +
-                           " as a superuser: " + why);
+  throw std::runtime_error(
+      std::format("the user {} cannot log in to the database {} as a superuser: {}",
+                  host.postgres.owner.name, host.repmgr.database, why));
 }
 
 // In the order of the daemon, and last as repmgr itself logs in.
@@ -127,9 +128,9 @@ Login find_reader_of_nodes(const Host& host) {
     why = host.try_query({login, "SELECT count(*) FROM repmgr.nodes"}).error;
     if (why.empty()) return login;
   }
-  throw Login_Error("the user " + host.postgres.owner.name +
-                    " cannot read repmgr.nodes, not even with the conninfo of " +
-                    host.repmgr.conf_path + ": " + why);
+  throw Login_Error(
+      std::format("the user {} cannot read repmgr.nodes, not even with the conninfo of {}: {}",
+                  host.postgres.owner.name, host.repmgr.conf_path, why));
 }
 
 Hba read_server_hba(const Host& host, const Database_Facts& facts) {

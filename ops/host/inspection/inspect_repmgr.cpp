@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <format>
 
 #include "base/error.hpp"
 #include "base/text.hpp"
@@ -60,8 +61,10 @@ void check_control(const Host& host) {
   const uid_t data_owner = control_of(host.repmgr.conf.data_directory).owner;
   if (data_owner != 0 && data_owner != owner.uid) {
     const std::string name = user_with_id(data_owner).name;
-    throw Input_Error(path + " is controlled by " + owner.name + ", but its data_directory by " +
-                      name + ": give the file and its directory to root or to " + name);
+    throw Input_Error(
+        std::format("{} is controlled by {}, but its data_directory by {}: give the file and its "
+                    "directory to root or to {}",
+                    path, owner.name, name, name));
   }
   const uid_t config_owner = control_of(host.agent.config_path).owner;
   if (config_owner != 0 && config_owner != owner.uid &&

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <ctime>
+#include <format>
 #include <tuple>
 
 #include "base/text.hpp"
@@ -96,9 +97,10 @@ class Room {
   std::string find_lack() const {
     for (const auto& [device, balance] : balances_) {
       if (balance.needed <= balance.available) continue;
-      return "the file system of " + balance.directory.string() + " has room for " +
-             describe_size(static_cast<double>(balance.available)) + ", and " +
-             describe_size(static_cast<double>(balance.needed)) + " are needed";
+      return std::format("the file system of {} has room for {}, and {} are needed",
+                         balance.directory.string(),
+                         describe_size(static_cast<double>(balance.available)),
+                         describe_size(static_cast<double>(balance.needed)));
     }
     return {};
   }
