@@ -71,7 +71,7 @@ else ifeq ($(LINKAGE)$(TRIPLE),shared)
 LIBPQ_INCLUDES   = $(call system-includes,libpq)
 LIBPQ            = $(shell $(PKG_CONFIG) --libs libpq)
 OPENSSL          = $(shell $(PKG_CONFIG) --libs openssl)
-report-libraries = echo "primgr: ./$@ needs this system's libpq and OpenSSL. For a self-contained binary: make LINKAGE=static"
+report-libraries = echo "primgr: ./$@ needs this system's libpq and OpenSSL, and the libstdc++ of GCC 16. For a self-contained binary: make LINKAGE=static"
 else
 $(error LINKAGE=$(LINKAGE): it must be static or shared, and static in a cross build)
 endif
