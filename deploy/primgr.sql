@@ -185,7 +185,7 @@ BEGIN
     -- After the file, because the startup process may wake up and remove it in between.
     SELECT wait_event_type AS type, coalesce(wait_event, '') AS event INTO startup
     FROM pg_stat_activity WHERE backend_type = 'startup';
-    IF NOT is_pending AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver)
+    IF NOT is_pending AND NOT EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status <> 'connecting')
        AND startup.event !~ '^Recovery(WalStream|RetrieveRetryInterval|ApplyDelay|Pause)$'
        AND NOT EXISTS (SELECT FROM pg_settings
                        WHERE name ~ '^recovery_target(_lsn|_name|_time|_xid)?$' AND setting <> '') THEN

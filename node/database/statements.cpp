@@ -313,7 +313,8 @@ const Database::Statement Database::statements[] = {
      " CASE WHEN w.pid IS NOT NULL THEN pg_last_wal_receive_lsn() END)"
      " ELSE pg_current_wal_flush_lsn() END,"
      " pg_snapshot_xmin(pg_current_snapshot()), pg_snapshot_xmax(pg_current_snapshot())"
-     " FROM pg_is_in_recovery() AS r LEFT JOIN pg_stat_wal_receiver AS w ON true",
+     " FROM pg_is_in_recovery() AS r LEFT JOIN pg_stat_wal_receiver AS w"
+     " ON w.status IS DISTINCT FROM 'connecting'",  // a status of PostgreSQL 19
      [](Database& database, Result& result) {
        Replication& known = database.facts_.replication;
        Replication read;

@@ -57,6 +57,32 @@ TEST_CASE("--max-loss 0 vetoes the wrong standby after a restart of the right on
   lab.run("psql n2 -d postgres -c 'INSERT INTO kept SELECT 1 / count(*) FROM kept'");
 }
 
+TEST_CASE("a WAL receiver that is only connecting does not keep a standby from taking over") {
+  if (!hosts_possible("--max-loss 0")) return;
+  const Repair_Lab cluster(hosts_with_quick_failover);
+  const Lab& lab = cluster.lab;
+  follow_manual(cluster.hosts, "doc/synchronous.md", "## Set a limit");
+  await_status(cluster, "A failover would lose no acknowledged commit");
+  // The row of PostgreSQL 19, on any version: its last message is the start of the attempt.
+  lab.sql("n1", R"(SET allow_system_table_mods = on;
+    CREATE OR REPLACE VIEW pg_catalog.pg_stat_wal_receiver AS
+    SELECT shown.* FROM pg_stat_get_wal_receiver() AS w, jsonb_populate_record(w,
+      CASE WHEN w.pid IS NULL THEN jsonb_build_object($$pid$$, 1, $$status$$, $$connecting$$,
+        $$last_msg_receipt_time$$, now()) ELSE jsonb_build_object() END) AS shown
+    WHERE pg_is_in_recovery())");
+  for (const char* node : {"n2", "n3"}) {
+    REQUIRE(eventually(30, [&] {
+      return mentions(lab.sql(node, "SELECT pg_get_viewdef('pg_stat_wal_receiver')"), "connecting");
+    }));
+  }
+  cluster.await_health();
+  lab.run("kill n1");
+  const auto is_replaced = [&] {
+    return lab.ask("n2").status == 200 || lab.ask("n3").status == 200;
+  };
+  REQUIRE_MESSAGE(eventually(60, is_replaced), cluster.status().output);
+}
+
 TEST_CASE("a veto that lasts leaves neither descriptors nor notices behind in repmgrd" *
           doctest::test_suite("lab-long")) {
   if (!hosts_possible("a veto that lasts")) return;

@@ -20,7 +20,8 @@ constexpr Time standby_limit = 2s;
 
 // A WAL receiver remains for up to wal_receiver_timeout after the primary's host is lost, and an
 // idle primary sends it nothing. So repmgrd's last sight of the primary counts as a sign of life
-// too. `recent`: the number of seconds for which such a sign counts.
+// too. `recent`: the number of seconds for which such a sign counts. PostgreSQL 19 also shows a
+// receiver that is only connecting, with the start of that attempt as its last message.
 //
 // The timeline is that of the newest file with the last byte of its WAL. repmgr's role may lack the
 // privilege to list these files.
@@ -40,7 +41,8 @@ SELECT pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn(),
          std::to_string(recent) + R"( AND pid IS NOT NULL,
   sender_host, sender_port, current_setting('primgr.timeline', true),
   current_setting('synchronous_standby_names')
-FROM pg_is_in_recovery() AS is_standby LEFT JOIN pg_stat_wal_receiver ON true WHERE is_standby)";
+FROM pg_is_in_recovery() AS is_standby
+LEFT JOIN pg_stat_wal_receiver ON status IS DISTINCT FROM 'connecting' WHERE is_standby)";
 }
 
 constexpr std::size_t standby_wal_columns = 8;

@@ -13,6 +13,7 @@ constexpr Time memory_query_limit = 2s;
 // $1: the node_id. An election skips a node only if its repmgrd was stopped cleanly. After the
 // crash of a backend, the postmaster creates the shared memory and the checkpointer anew. A role
 // without pg_read_all_stats sees neither the checkpointer nor the status of the WAL receiver.
+// Its mere row proves a connection only before PostgreSQL 19.
 constexpr const char* repmgrd_state_sql = R"(
 SELECT n.node_name, p.node_name, pg_is_in_recovery(), n.type = 'witness',
   n.type = 'standby' AND n.upstream_node_id IN
@@ -20,7 +21,8 @@ SELECT n.node_name, p.node_name, pg_is_in_recovery(), n.type = 'witness',
   pg_is_in_recovery() AND n.priority > 0 AND n.upstream_node_id = p.node_id
     AND repmgr.get_repmgrd_pid() > 0,
   repmgr.repmgrd_is_running(), repmgr.repmgrd_is_paused(),
-  EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming' OR status IS NULL),
+  EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming'
+    OR status IS NULL AND current_setting('server_version_num')::int < 190000),
   nullif(repmgr.get_new_primary(), -1), nullif(repmgr.get_upstream_last_seen(), -1),
   extract(epoch FROM now() - greatest(pg_postmaster_start_time(),
     (SELECT max(backend_start) FROM pg_stat_activity WHERE backend_type = 'checkpointer')))::int,
