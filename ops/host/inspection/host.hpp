@@ -145,7 +145,7 @@ struct Repmgrd {
 // primgr itself.
 struct Agent {
   std::string config_path = {};  // which need not exist
-  Config config = {};            // as the file has it
+  Config config = Config();      // as the file has it; with {}, g++ -O2 warns without cause
   User config_editor = {};
   std::string instance = {};  // the NAME of primgr@NAME; empty: primgr.service
   Unit unit = {};
