@@ -21,7 +21,6 @@
 
 #include <optional>
 #include <system_error>
-#include <type_traits>
 
 #include "base/address.hpp"
 #include "base/error.hpp"
@@ -40,16 +39,6 @@ namespace primgr {
 // ---- adapting cpp-httplib -----------------------------------------------------------------------
 
 namespace {
-
-// The parameters of the query. Newer versions keep them in a container of their own, which is
-// copied.
-decltype(auto) params_of(const auto& request) {
-  if constexpr (std::is_same_v<decltype(request.params), Params>) {
-    return (request.params);
-  } else {
-    return Params(request.params.begin(), request.params.end());
-  }
-}
 
 // A stream whose read() and write() block, so that nobody has to wait before calling them.
 class Blocking_Stream : public httplib::Stream {
@@ -194,8 +183,9 @@ constexpr std::size_t client_stack = 1024 * 1024;
 constexpr std::size_t max_client_threads = 2048;  // more requests wait for a thread
 
 // Ends requests whose time is over: it shuts their sockets down. It is needed because cpp-httplib's
-// timeouts apply to a server that is silent. They do not apply to a server that sends a byte from
-// time to time and never ends. Thread-safe; nothing blocks while the mutex is held.
+// timeouts apply to a server that is silent. Only set_max_timeout() ends a server that sends a byte
+// from time to time, and not during a TLS handshake. Thread-safe; nothing blocks while the mutex is
+// held.
 class Watchdog {
  public:
   // A request. It is watched while this object exists.
@@ -511,12 +501,14 @@ class Stream : public Blocking_Stream {
     correct_reason_phrase(out_, begin);
     return static_cast<ssize_t>(size);
   }
-  // Sends what was written. False: the client is gone.
-  bool flush() {
+  // Sends what was written. False: the client is gone. `is_last`: the end of the answer waits for
+  // finish(), which sends it in one packet with the FIN.
+  bool flush(bool is_last) {
+    const int flags = MSG_NOSIGNAL | (is_last ? MSG_MORE : 0);
     for (std::string_view rest = out_; !rest.empty();) {
       const ssize_t n = retry([&]() -> ssize_t {
         return ssl_ ? SSL_write(ssl_.get(), rest.data(), static_cast<int>(rest.size()))
-                    : ::send(socket_, rest.data(), rest.size(), MSG_NOSIGNAL);
+                    : ::send(socket_, rest.data(), rest.size(), flags);
       });
       if (n <= 0) return false;
       rest.remove_prefix(static_cast<std::size_t>(n));
@@ -528,7 +520,7 @@ class Stream : public Blocking_Stream {
   // socket with unread data sends a RST, which can destroy the answer (RFC 9112 9.6).
   void finish(bool unread) {
     if (ssl_) SSL_shutdown(ssl_.get());
-    if (unread) ::shutdown(socket_, SHUT_WR);
+    ::shutdown(socket_, SHUT_WR);
     while (unread && retry([&] { return ::recv(socket_, in_.data(), in_.size(), 0); }) > 0) {
     }
   }
@@ -602,7 +594,6 @@ class Httplib_Server : public Http_Server, private httplib::Server {
       setsockopt(socket, SOL_SOCKET, SO_SNDBUF, &size, sizeof size);
       setsockopt(socket, SOL_SOCKET, SO_RCVBUF, &size, sizeof size);
     });
-    set_tcp_nodelay(true);
     set_default_headers({{"Cache-Control", "no-store"}});
     set_keep_alive_timeout(Connections::request_time.count());  // for its Keep-Alive headers
     set_keep_alive_max_count(max_requests_per_connection);
@@ -636,6 +627,8 @@ class Httplib_Server : public Http_Server, private httplib::Server {
   // cpp-httplib ends its loop, and closes the socket, when the kernel has no memory or no file for
   // a connection. So it gets a duplicate, and begins again.
   void run() override {
+    constexpr int on = 1;  // connections inherit this, which saves a system call for each
+    setsockopt(listening_.get(), IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     for (;; std::this_thread::sleep_for(10ms)) {
       Descriptor accepting(fcntl(listening_.get(), F_DUPFD_CLOEXEC, 0));
       svr_sock_ = accepting.get();
@@ -694,9 +687,9 @@ class Httplib_Server : public Http_Server, private httplib::Server {
 
   void answer(const httplib::Request& request, httplib::Response& to) {
     const std::string state = request.get_header_value("X-Haproxy-Server-State");
-    Answer answer = handler_({request.method, path_of(request), params_of(request),
-                              request.remote_addr, wants_page(request.get_header_value("Accept")),
-                              state, !state.empty() && request.is_connection_closed(),
+    Answer answer = handler_({request.method, path_of(request), request.params, request.remote_addr,
+                              wants_page(request.get_header_value("Accept")), state,
+                              !state.empty() && request.is_connection_closed(),
                               request.get_header_value(authentication_header),
                               request.get_header_value("User-Agent"),
                               request.get_header_value("Host"), is_forwarded(request)});
@@ -742,7 +735,8 @@ class Httplib_Server : public Http_Server, private httplib::Server {
       last = --left == 0;
       closed = false;
       const bool answered = process_request(stream, from, 0, {}, 0, last, closed, begin);
-      last = !answered || !stream.flush() || unclear || last;
+      last = last || unclear;
+      last = !answered || !stream.flush(last) || last;
     }
     stream.finish(unclear);
     return true;

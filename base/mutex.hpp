@@ -55,14 +55,23 @@ auto unlocked(Mutex& mutex, const auto& work) REQUIRES(mutex) {
 
 // A condition variable. While it waits, the mutex is released. Waiting may end without a reason, so
 // wait in a loop.
-class Condition : std::condition_variable_any {
+//
+// std::condition_variable_any has a second mutex, for which a thread that is woken has to wait.
+class Condition : std::condition_variable {
  public:
-  using condition_variable_any::notify_all;
-  using condition_variable_any::notify_one;
-  void wait(Mutex& mutex) REQUIRES(mutex) { condition_variable_any::wait(mutex); }
+  using condition_variable::notify_all;
+  using condition_variable::notify_one;
+  void wait(Mutex& mutex) REQUIRES(mutex) {
+    std::unique_lock<std::mutex> lock(mutex, std::adopt_lock);
+    condition_variable::wait(lock);
+    lock.release();
+  }
   // Returns false if the time is over.
   bool wait_until(Mutex& mutex, std::chrono::steady_clock::time_point until) REQUIRES(mutex) {
-    return condition_variable_any::wait_until(mutex, until) == std::cv_status::no_timeout;
+    std::unique_lock<std::mutex> lock(mutex, std::adopt_lock);
+    const std::cv_status status = condition_variable::wait_until(lock, until);
+    lock.release();
+    return status == std::cv_status::no_timeout;
   }
 };
 

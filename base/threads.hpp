@@ -25,8 +25,8 @@ namespace primgr {
 // The other threads end after 5 s without a job, since threads may be scarce and other pools need
 // them.
 //
-// Not cpp-httplib's pool, which has a fixed number of threads: with few of them, idle connections
-// keep a health check waiting; with many, they take address space from the start.
+// Not cpp-httplib's pool, which grows too, but queues a job when it cannot: idle connections would
+// then keep a health check waiting.
 //
 // Thread-safe. No job runs while the mutex is held.
 class Thread_Pool {

@@ -350,9 +350,10 @@ Answer state_answer(const State_Report& report) {
 }
 
 Answer state_answer(State state, int id, const std::string& name) {
-  Json body = {{"state", to_string(state)}};
-  if (id) body["id"] = id;
-  if (id && !name.empty() && dump(name).size() <= max_reply_size / 2) body["name"] = name;
+  // Every health check comes here, so it gets its answer without a JSON document.
+  if (!id) return {status_of(state), R"({"state":")" + std::string(to_string(state)) + R"("})"};
+  Json body = {{"state", to_string(state)}, {"id", id}};
+  if (!name.empty() && dump(name).size() <= max_reply_size / 2) body["name"] = name;
   return {status_of(state), dump(body)};
 }
 
