@@ -11,8 +11,11 @@ namespace {
 // the kernel kills one backend, from which PostgreSQL would recover by itself.
 std::string list_missing_settings(const Crash_Policy& policy) {
   std::string lines;
-  if (policy.restart == Crash_Policy::Restart::unset)
+  if (policy.restart == Crash_Policy::Restart::unset) {
     lines += "RestartForceExitStatus=SIGKILL SIGSEGV SIGBUS SIGABRT\n";
+    // The default is 100 ms, and systemd may defer such a timer by another 250 ms.
+    if (!policy.sets_delay) lines += "RestartSec=0\n";
+  }
   if (!policy.sets_oom_policy) lines += "OOMPolicy=continue\n";
   return lines;
 }

@@ -17,6 +17,7 @@ namespace {
 constexpr const char* crash_drop_in =
     "/etc/systemd/system/postgresql@15-main.service.d/00-primgr-crash.conf";
 constexpr const char* restart_line = "RestartForceExitStatus=SIGKILL SIGSEGV SIGBUS SIGABRT\n";
+constexpr const char* delay_line = "RestartSec=0\n";
 constexpr const char* oom_line = "OOMPolicy=continue\n";
 
 void override_server_unit(Example_Host& example, const std::string& lines) {
@@ -32,15 +33,17 @@ TEST_CASE("the drop-in for crashes has what the operator has not decided") {
     std::string lines, added;
     bool restarts;
   };
-  const std::string both = std::string(restart_line) + oom_line;
+  const std::string restart_lines = std::string(restart_line) + delay_line;
+  const std::string all = restart_lines + oom_line;
   for (const auto& [lines, added, restarts] : std::vector<Own_Settings>{
-           {"#Restart=on-failure", both, true},
-           {"Restart=on-abort", both, true},
+           {"#Restart=on-failure", all, true},
+           {"Restart=on-abort", all, true},
+           {"RestartSec=5", std::string(restart_line) + oom_line, true},
            {"RestartForceExitStatus=KILL\nRestartForceExitStatus=1", oom_line, true},
            {"Restart=no\nRestart=always", oom_line, true},
            {"Restart = no", oom_line, false},
            {"RestartPreventExitStatus=SIGKILL", oom_line, false},
-           {"OOMPolicy=stop", restart_line, true},
+           {"OOMPolicy=stop", restart_lines, true},
            {"Restart=on-failure\nOOMPolicy=kill", "", true}}) {
     INFO("the operator has ", std::string(lines));
     Example_Host example;

@@ -20,6 +20,7 @@ Crash_Policy read_crash_policy(const Host& host, const Strings& paths) {
       if (key == "RestartForceExitStatus") is_forced = lists_kill(is_forced);
       if (key == "RestartPreventExitStatus") is_prevented = lists_kill(is_prevented);
       if (key == "Restart") restart = value;
+      if (key == "RestartSec") policy.sets_delay = true;
       if (key == "OOMPolicy") policy.sets_oom_policy = true;
     }
   }

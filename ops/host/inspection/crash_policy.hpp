@@ -14,6 +14,7 @@ struct Crash_Policy {
     never,
     after_crash,
   } restart = Restart::unset;
+  bool sets_delay = false;
   bool sets_oom_policy = false;
 };
 
