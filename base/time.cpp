@@ -119,7 +119,10 @@ std::string print_duration(Time duration) {
 }
 
 std::string describe_duration(Time duration) {
-  if (duration < 1min) return std::format("{:.1f} s", in_seconds(std::max(duration, Time::zero())));
+  if (duration < 1min) {
+    return std::format("{:.1f} s",
+                       std::chrono::duration<double>(std::max(duration, Time::zero())).count());
+  }
   const Time_Unit* unit = std::end(time_units) - 1;
   while (duration < unit->length) --unit;
   const auto part = [](Time time, const Time_Unit& in) {
