@@ -72,7 +72,7 @@ TEST_CASE("a WAL receiver that is only connecting does not keep a standby from t
     WHERE pg_is_in_recovery())");
   for (const char* node : {"n2", "n3"}) {
     REQUIRE(eventually(30, [&] {
-      return mentions(lab.sql(node, "SELECT pg_get_viewdef('pg_stat_wal_receiver')"), "connecting");
+      return lab.sql(node, "SELECT pg_get_viewdef('pg_stat_wal_receiver')").contains("connecting");
     }));
   }
   cluster.await_health();
