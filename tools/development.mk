@@ -85,7 +85,7 @@ MAX_BYTES  = 16000000
 check: need-root primgr $(B)/tests test-deps $(PROMTOOL) ## run the tests: units, endpoints, and a real cluster; LONG=yes adds check-long
 	@tools/check-rooms $(B)/obj
 	@size=$$(wc -c <primgr); [ $$size -lt $(MAX_BYTES) ] || { echo "primgr has $$size bytes, and must stay below $(MAX_BYTES)" >&2; exit 1; }
-	PROMTOOL=$(PROMTOOL) $(if $(TESTS),$(B)/tests $(TESTS),tools/run-tests $(B)/tests $(if $(LONG),all))
+	$(if $(LONG),LAB_REQUIRED=1) PROMTOOL=$(PROMTOOL) $(if $(TESTS),$(B)/tests $(TESTS),tools/run-tests $(B)/tests $(if $(LONG),all))
 
 check-long: need-root primgr $(B)/tests test-deps ## run the cluster tests that `make check` leaves out because of their length
 	LAB_REQUIRED=1 tools/run-tests $(B)/tests long
