@@ -65,10 +65,11 @@ TEST_CASE("a WAL receiver that is only connecting does not keep a standby from t
   await_status(cluster, "A failover would lose no acknowledged commit");
   // The row of PostgreSQL 19, on any version: its last message is the start of the attempt.
   lab.sql("n1", R"(SET allow_system_table_mods = on;
+    CREATE TABLE public.receiver (LIKE pg_stat_wal_receiver);
     CREATE OR REPLACE VIEW pg_catalog.pg_stat_wal_receiver AS
-    SELECT shown.* FROM pg_stat_get_wal_receiver() AS w, jsonb_populate_record(w,
+    SELECT shown.* FROM pg_stat_get_wal_receiver() AS w, jsonb_populate_record(NULL::receiver,
       CASE WHEN w.pid IS NULL THEN jsonb_build_object($$pid$$, 1, $$status$$, $$connecting$$,
-        $$last_msg_receipt_time$$, now()) ELSE jsonb_build_object() END) AS shown
+        $$last_msg_receipt_time$$, now()) ELSE to_jsonb(w) END) AS shown
     WHERE pg_is_in_recovery())");
   for (const char* node : {"n2", "n3"}) {
     REQUIRE(eventually(30, [&] {
