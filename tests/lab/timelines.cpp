@@ -92,11 +92,16 @@ TEST_CASE("a primary that returns waits for a pending promotion, and then overta
   if (!lab_possible("one history")) return;
   const Lab lab("--nodes 2 --witness --no-repmgrd --no-haproxy --state-file");
   REQUIRE(lab.answers("n1", 200));
-  // The daemon on n2 is a superuser, and has no function that shows a promotion.
-  lab.sql("n1", "DROP FUNCTION primgr.faults(), primgr.pending_promotion()");
-  const std::string conninfo = lab.setting("n2", "primgr_conf", "conninfo");
-  lab.configure("n2", "primgr_conf", "conninfo", conninfo + " user=repmgr");
-  lab.run("primgr n2 restart");
+  // The daemons are superusers that do without the schema, and its function that shows a promotion.
+  lab.sql("n1", "DROP FUNCTION primgr.nodes(), primgr.faults(), primgr.pending_promotion()");
+  REQUIRE(
+      eventually(20, [&] { return lab.sql("n2", "SELECT to_regproc('primgr.nodes')").empty(); }));
+  for (const std::string node : {"n1", "n2"}) {
+    const std::string conninfo = lab.setting(node, "primgr_conf", "conninfo");
+    lab.configure(node, "primgr_conf", "conninfo", conninfo + " user=repmgr");
+    lab.run("primgr " + node + " restart");
+  }
+  REQUIRE(lab.answers("n1", 200));
   lab.run("stop n1");
   const std::string startup =
       lab.sql("n2", "SELECT pid FROM pg_stat_activity WHERE backend_type = 'startup'");
