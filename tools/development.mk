@@ -255,8 +255,9 @@ lint: check-style tidy ## run clang-format, shellcheck, clang-tidy and the lock 
 check-style:
 	@tools/install-packages clang-format shellcheck
 	@tools/check-style $(FILES)
-tidy: $(HEADERS) $(EMBEDDED) $(TOP)/clang.stamp ## run only clang-tidy and the lock analysis
-	@tools/tidy $(FILES) -- $(GCC_LIBRARY) $(STD) $(INCLUDES)
+# The tests' precompiled header saves a third of the time.
+tidy: $(PCH) $(EMBEDDED) ## run only clang-tidy and the lock analysis
+	@tools/tidy $(FILES) -- $(GCC_LIBRARY) $(STD) $(INCLUDES) -D_GLIBCXX_ASSERTIONS -include-pch $(PCH)
 
 docs: $(B)/tests ## write the keys of the man page and the manual from primgr.conf.example, and the fields of doc/http.md from the answers
 	WRITE_DOCUMENTS=yes $(B)/tests --test-case='documents:*'
