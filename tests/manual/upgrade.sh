@@ -81,13 +81,11 @@ remove() {
   expect_no_errors
   must lb root "psql -X -h lb -p 5001 -U app -d postgres -c 'SELECT 1'"
   count_commits
-  if is_managed; then
-    step 'the failover is turned on again'
-    for node in "${nodes[@]}"; do
-      must "$node" root "grep \"^failover *= *'manual'\" $conf && printf '%s\\n' failover=automatic reconnect_interval=1 >>$conf && systemctl restart repmgrd"
-    done
-    for node in "${standbys[@]}"; do await "repmgrd on $node watches the primary" watches_primary "$node"; done
-  fi
+  step 'the failover is turned on again'
+  for node in "${nodes[@]}"; do
+    must "$node" root "grep \"^failover *= *'manual'\" $conf && printf '%s\\n' failover=automatic reconnect_interval=1 >>$conf && systemctl restart repmgrd"
+  done
+  for node in "${standbys[@]}"; do await "repmgrd on $node watches the primary" watches_primary "$node"; done
   step 'repmgrd fails over'
   lab/lab kill "$primary"
   await 'a standby is promoted' has_promoted_standby
