@@ -30,11 +30,13 @@ fill() {
 
 # set_lines NODE LINE…: the lines with %n, %d and %b filled in.
 set_lines() {
-  local name=$1 line
+  local name=$1 line bin=$PGBIN
   shift
+  # Hosts have LAB_PGBIN there too. The daemon's sandbox hides /var/tmp.
+  ! is_hosts || [[ -z ${LAB_PGBIN:-} ]] || bin=/usr/lib/postgresql/$(version)/bin
   for line in "$@"; do
     line=${line//%n/"$name"}
-    line=${line//%b/"$PGBIN"}
+    line=${line//%b/"$bin"}
     customized "${line//%d/"$DIR/$name"}"
   done
 }
