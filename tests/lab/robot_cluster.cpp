@@ -43,6 +43,15 @@ std::string level_options(Level level) {
          Failover_Watch::repmgrd_log + "'\"";
 }
 
+// repmgrd passes over a standby with priority = 0 even if it has more WAL. The winner then lacks
+// its vote until it has been rewound.
+bool awaits_rewind_of_excluded_standby(const primgr::Cluster_Status& cluster) {
+  if (cluster.steps.empty() || cluster.steps.front().repair != "rejoin") return false;
+  const std::vector<primgr::Node_Status> nodes = cluster.diagnosed_nodes();
+  const primgr::Node_Status* node = primgr::find_status(nodes, cluster.steps.front().node);
+  return node != nullptr && node->is_standby() && node->row.priority <= 0;
+}
+
 // Gives both kinds of host the same single rule for local logins, which scenes can edit.
 constexpr const char* unify_local_logins = R"sh(
   file=$(echo /etc/postgresql/*/main/pg_hba.conf)
@@ -408,9 +417,14 @@ Ran Scene_Cluster::fail_over(const std::string& verb, const std::string& success
     }
     return !winner.empty();
   });
-  has_no_successor_ = winner.empty() && !failover_in(read_status()).veto.empty();
-  if (has_no_successor_) return may_be_vetoed ? Ran{"", 0} : wrong("the failover is vetoed");
-  if (winner.empty()) return wrong("no node has taken over in time");
+  has_no_successor_ = winner.empty();
+  if (has_no_successor_) {
+    const primgr::Cluster_Status after = read_status();
+    if (!failover_in(after).veto.empty())
+      return may_be_vetoed ? Ran{"", 0} : wrong("the failover is vetoed");
+    return awaits_rewind_of_excluded_standby(after) ? Ran{"", 0}
+                                                    : wrong("no node has taken over in time");
+  }
   const bool is_expected =
       successor.empty() ? std::ranges::count(estimate.candidates, winner) > 0 : winner == successor;
   if (!estimate.works || !is_expected) return wrong(winner + " has taken over");

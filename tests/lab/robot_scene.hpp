@@ -48,7 +48,7 @@
 //   haproxy-file         installs haproxy.cfg again, as doc/loadbalancer.md does
 //   blackout             all hosts lose power at once
 //   write-off NODE       the audits no longer expect its kept WAL, or a count of its last commits
-//   then ACTION          is left out if the last failover was vetoed, or `ready` has waited in vain
+//   then ACTION          is left out if the last failover needs an operator, or `ready` has failed
 //   VERB                 any other verb of lab/lab
 
 #pragma once
