@@ -29,8 +29,11 @@ await_turn_for_tls
 LAB_TIMING=tolerant cluster_with_past "$1" --nodes 3 --witness --names n1,n2,n3,w
 start_client
 if is_managed; then
+  # The file names the node from which it was fetched.
+  instead[n1]=n1
   recipe doc/security.md 'A fetched haproxy.cfg'
   play
+  call_primary_n1
   rotate_key_in_database
 fi
 use_key_file
