@@ -422,8 +422,8 @@ Ran Scene_Cluster::fail_over(const std::string& verb, const std::string& success
     const primgr::Cluster_Status after = read_status();
     if (!failover_in(after).veto.empty())
       return may_be_vetoed ? Ran{"", 0} : wrong("the failover is vetoed");
-    return awaits_rewind_of_excluded_standby(after) ? Ran{"", 0}
-                                                    : wrong("no node has taken over in time");
+    if (successor.empty() && awaits_rewind_of_excluded_standby(after)) return {"", 0};
+    return wrong("no node has taken over in time");
   }
   const bool is_expected =
       successor.empty() ? std::ranges::count(estimate.candidates, winner) > 0 : winner == successor;
