@@ -39,8 +39,8 @@ says() { [[ $(on "$1" root "$2" 2>&1) == *"$3"* ]]; }
 # answers NODE STATUS: whether /state has that status.
 answers() { [[ $(lab/lab http "$1" /state) == "HTTP/1.1 $2 "* ]]; }
 
-# sql NODE STATEMENT [DATABASE]: as the superuser. If it is given a port, Debian's psql no longer looks up the socket of the cluster.
-sql() { on "$1" postgres "psql -XAtq -v ON_ERROR_STOP=1 -h /run/postgresql,/tmp -p ${pgport:-5432} -d ${3:-postgres} -c ${2@Q}"; }
+# sql NODE STATEMENT [DATABASE]: as the superuser. Debian's /usr/bin/psql is a Perl program, which costs more than the session.
+sql() { on "$1" postgres "${pgbin:+$pgbin/}psql -XAtq -v ON_ERROR_STOP=1 -h /run/postgresql,/tmp -p ${pgport:-5432} -d ${3:-postgres} -c ${2@Q}"; }
 
 address_of() { lab/lab conf "$1" | sed -n 's/^address=//p'; }
 
