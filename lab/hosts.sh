@@ -49,8 +49,9 @@ start_host() {
 
 # Before that there may be children that only work out its arguments.
 has_child() {
-  local child
-  for child in $(pgrep -P "$1"); do
+  local child children=()
+  { read -r -a children <"/proc/$1/task/$1/children"; } 2>/dev/null || true
+  for child in "${children[@]}"; do
     [[ ! /proc/$child/ns/pid -ef /proc/self/ns/pid && -e /proc/$child/ns/pid ]] || continue
     say "$child" >"$DIR/hosts/$2.pid"
     return
@@ -89,9 +90,25 @@ remove_group() {
   [[ ! -e $(group_of "$1") ]]
 }
 
-# pids_on HOST NAME [--oldest]: of the processes there that have this name. The lowest need not be the oldest: pids begin
-# anew several times in a run of the tests.
-pids_on() { pgrep --ns "$(first_pid "$1")" --nslist pid -x "${@:2}"; }
+# pids_on HOST NAME: of the processes there that have this name, or nothing. pgrep takes five times as long.
+pids_on() {
+  local first pid
+  first=$(first_pid "$1") || return 0
+  while IFS=/ read -r _ _ pid _; do
+    [[ ! /proc/$pid/ns/pid -ef /proc/$first/ns/pid ]] || say "$pid"
+  done < <(grep -slxF "$2" /proc/[0-9]*/comm)
+}
+
+# oldest_on HOST NAME: the pid of that one of them. It need not be the lowest: pids begin anew several times in a run of the tests.
+# Errors: status 1 if there is none.
+oldest_on() {
+  local pid stat oldest='' start
+  for pid in $(pids_on "$@"); do
+    { read -r -a stat <"/proc/$pid/stat"; } 2>/dev/null || continue
+    if [[ -z $oldest ]] || ((stat[21] < start || (stat[21] == start && pid < oldest))); then oldest=$pid start=${stat[21]}; fi
+  done
+  [[ $oldest ]] && say "$oldest"
+}
 
 # ---- repmgr's quickstart --------------------------------------------------------------------------
 

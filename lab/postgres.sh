@@ -23,7 +23,7 @@ postgres_pids() {
 
 postmaster_pid() {
   local pid
-  if is_hosts; then pids_on "$1" postgres --oldest; return; fi
+  if is_hosts; then oldest_on "$1" postgres; return; fi
   { read -r pid <"$DIR/$1/data/postmaster.pid"; } 2>/dev/null || return 1
   [[ $(readlink "/proc/$pid/cwd" 2>/dev/null) == "$DIR/$1/data" ]] && say "$pid"
 }

@@ -70,7 +70,7 @@ live_pid() {
   local pid start now
   if is_hosts; then
     [[ $1 == */* ]] || set -- "lb/$1"
-    pids_on "${1%/*}" "${1#*/}" --oldest
+    oldest_on "${1%/*}" "${1#*/}"
     return
   fi
   { read -r pid start <"$DIR/$1.pid"; } 2>/dev/null || return 1
