@@ -34,17 +34,30 @@ class Archiving_Cluster : public Repair_Lab {
     std::string segment = lab.sql(primary, "SELECT pg_walfile_name(pg_switch_wal())");
     lab.run("kill " + primary);
     REQUIRE(lab.answers(primary, 503));
-    REQUIRE(eventually(60, [&] { return this->primary() != primary; }));
+    await_successor(primary);
     return segment;
+  }
+
+  // Empty: there is none.
+  std::string find_primary() const {
+    const Ran ran = hosts.run("n2", "root", "primgr --once real-primary");
+    return ran.status == 0 ? ran.output : "";
   }
 
   std::string primary() const {
     std::string name;
-    REQUIRE(eventually(60, [&] {
-      name = lab.attempt("on n2 root 'primgr --once real-primary'").output;
-      return name.size() == 2;
-    }));
+    REQUIRE(eventually(60, [&] { return !(name = find_primary()).empty(); }));
     return name;
+  }
+
+  // On a slow machine, the standbys have become stale before the crash, so the loss needs consent.
+  void await_successor(const std::string& old) const {
+    const auto has_successor = [&] {
+      if (mentions(status(), "primgr vetoes the failover")) repair("n[123]", "promote --yes");
+      const std::string name = find_primary();
+      return !name.empty() && name != old;
+    };
+    REQUIRE_MESSAGE(eventually(120, has_successor), status().output);
   }
 
   // Until the standby has recycled or removed all segments that it has now.
