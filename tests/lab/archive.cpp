@@ -53,7 +53,8 @@ class Archiving_Cluster : public Repair_Lab {
   // On a slow machine, the standbys have become stale before the crash, so the loss needs consent.
   void await_successor(const std::string& old) const {
     const auto has_successor = [&] {
-      if (mentions(status(), "primgr vetoes the failover")) repair("n[123]", "promote --yes");
+      if (std::regex_search(status().output, std::regex("vetoes the failover: n. lacks ")))
+        repair("n[123]", "promote --yes");
       const std::string name = find_primary();
       return !name.empty() && name != old;
     };
