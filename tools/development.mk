@@ -191,14 +191,14 @@ fuzz: $(B)/fuzzer ## fuzz what reads bytes from outside, each for so long: SECON
 	@tools/run-fuzzers $(B)/fuzzer $(SECONDS) $(FUZZ_SEED) $(FUZZERS)
 
 # With few seeds where an emulator runs them, which is slow.
-check-alone: $(B)/tests ## run the tests that need no cluster: a minute on two cores
+check-alone: $(BIN) $(B)/tests ## run the tests that need no cluster: a minute on two cores
 	@$(if $(EMULATOR),tools/install-packages qemu-user)
 	$(if $(EMULATOR),SIM_SEEDS=50 $(EMULATOR) $(B)/tests -tse='lab*' --test-case-exclude='each rule*',tools/run-tests $(B)/tests alone)
 
 $(CROSS:%=check-%): check-%:
 	@$(MAKE) ARCH=$* all check-alone
 
-sanitize: $(B)/tests-asan $(B)/tests-tsan ## run the tests that need no cluster under the sanitizers
+sanitize: primgr $(B)/tests-asan $(B)/tests-tsan ## run the tests that need no cluster under the sanitizers
 	printf '%s\n' $(B)/tests-asan $(B)/tests-tsan | SIM_SEEDS=10 CURE_FAULTS=2 LOSS_EVENTS=5 xargs -I {} -P 2 env {} --test-suite-exclude='lab*,prove' --test-case-exclude='each rule*'
 
 sanitize-lab: $(B)/tests $(B)/primgr-asan $(B)/primgr-tsan test-deps ## run the cluster tests against a sanitized primgr
