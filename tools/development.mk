@@ -196,7 +196,7 @@ check-alone: $(BIN) $(B)/tests ## run the tests that need no cluster: a minute o
 	$(if $(EMULATOR),SIM_SEEDS=50 $(EMULATOR) $(B)/tests -tse='lab*' --test-case-exclude='each rule*',tools/run-tests $(B)/tests alone)
 
 $(CROSS:%=check-%): check-%:
-	@$(MAKE) ARCH=$* all check-alone
+	@$(MAKE) ARCH=$* check-alone
 
 sanitize: primgr $(B)/tests-asan $(B)/tests-tsan ## run the tests that need no cluster under the sanitizers
 	printf '%s\n' $(B)/tests-asan $(B)/tests-tsan | SIM_SEEDS=10 CURE_FAULTS=2 LOSS_EVENTS=5 xargs -I {} -P 2 env {} --test-suite-exclude='lab*,prove' --test-case-exclude='each rule*'
