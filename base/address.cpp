@@ -4,10 +4,10 @@
 #include <sys/socket.h>
 
 #include <algorithm>
-#include <format>
 
 #include "base/error.hpp"
 #include "base/file.hpp"
+#include "base/format.hpp"
 #include "base/text.hpp"
 
 namespace primgr {
@@ -15,7 +15,7 @@ namespace primgr {
 int parse_integer(const std::string& text, int low, int high) {
   const auto number = whole_number(text);
   if (number && *number >= low && *number <= high) return *number;
-  throw Input_Error(std::format("\"{}\" is not a whole number from {} to {}", text, low, high));
+  throw Input_Error(formatted("\"{}\" is not a whole number from {} to {}", text, low, high));
 }
 
 Address parse_address(const std::string& text, bool port_needed) {

@@ -8,13 +8,13 @@
 #include <cstdint>
 #include <cstring>
 #include <filesystem>
-#include <format>
 #include <fstream>
 #include <sstream>
 #include <system_error>
 #include <thread>
 
 #include "base/error.hpp"
+#include "base/format.hpp"
 
 namespace primgr {
 
@@ -98,7 +98,7 @@ File_Lock find_lock(const Descriptor& fd) {
   struct stat file {};
   fstat(fd.get(), &file);
   const std::string place =
-      std::format("{:02x}:{:02x}:{}", major(file.st_dev), minor(file.st_dev), file.st_ino);
+      formatted("{:02x}:{:02x}:{}", major(file.st_dev), minor(file.st_dev), file.st_ino);
   std::ifstream locks("/proc/locks");
   for (std::string line; std::getline(locks, line);) {
     std::istringstream words(line);

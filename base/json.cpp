@@ -2,8 +2,9 @@
 
 #include <algorithm>
 #include <cmath>
-#include <format>
 #include <nlohmann/json.hpp>
+
+#include "base/format.hpp"
 
 namespace primgr {
 
@@ -47,8 +48,8 @@ std::string escaped(std::string_view text, bool is_json) {
     if (c.shown || (is_json && c.code < 0x7f)) continue;
     safe.append(text, done, at - done);
     safe += is_json || c.code >= 0x80
-                ? std::format("\\u{:04x}", static_cast<unsigned>(c.code))
-                : std::format("\\x{:02x}", static_cast<unsigned char>(text[at]));
+                ? formatted("\\u{:04x}", static_cast<unsigned>(c.code))
+                : formatted("\\x{:02x}", static_cast<unsigned char>(text[at]));
     done = at + length;
   }
   return safe.append(text, done);

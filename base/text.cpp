@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <cctype>
 #include <cmath>
-#include <format>
 #include <iterator>
 #include <sstream>
 
 #include "base/error.hpp"
+#include "base/format.hpp"
 
 namespace primgr {
 
@@ -84,7 +84,7 @@ std::optional<Lsn> parse_lsn(std::string_view text) {
 }
 
 std::string print_lsn(Lsn lsn) {
-  return std::format("{:X}/{:X}", lsn >> 32, lsn & 0xffffffff);
+  return formatted("{:X}/{:X}", lsn >> 32, lsn & 0xffffffff);
 }
 
 std::string hexadecimal(std::string_view bytes) {

@@ -7,13 +7,13 @@
 #include <algorithm>
 #include <cmath>
 #include <cstdint>
-#include <format>
 #include <fstream>
 #include <iterator>
 #include <string_view>
 #include <utility>
 
 #include "base/error.hpp"
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "base/unslewed_clock.hpp"
 
@@ -89,7 +89,7 @@ std::vector<Clock> other_clocks([[maybe_unused]] const char* sources) {
 
 std::string print_time(Time ago) {
   const std::chrono::sys_time<Time> then(read_clock(CLOCK_REALTIME) - ago);
-  return std::format("{:%FT%T}Z", std::chrono::floor<std::chrono::milliseconds>(then));
+  return formatted("{:%FT%T}Z", std::chrono::floor<std::chrono::milliseconds>(then));
 }
 
 Time parse_duration(const std::string& text, Time low, Time high) {
@@ -103,8 +103,8 @@ Time parse_duration(const std::string& text, Time low, Time high) {
   }
   const double length = *number * static_cast<double>(unit->length.count());
   if (length < static_cast<double>(low.count()) || length > static_cast<double>(high.count())) {
-    throw Input_Error(std::format("\"{}\" is not between {} and {}", text, print_duration(low),
-                                  print_duration(high)));
+    throw Input_Error(formatted("\"{}\" is not between {} and {}", text, print_duration(low),
+                                print_duration(high)));
   }
   return Time(std::llround(length));
 }
@@ -120,8 +120,8 @@ std::string print_duration(Time duration) {
 
 std::string describe_duration(Time duration) {
   if (duration < 1min) {
-    return std::format("{:.1f} s",
-                       std::chrono::duration<double>(std::max(duration, Time::zero())).count());
+    return formatted("{:.1f} s",
+                     std::chrono::duration<double>(std::max(duration, Time::zero())).count());
   }
   const Time_Unit* unit = std::end(time_units) - 1;
   while (duration < unit->length) --unit;

@@ -3,12 +3,12 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <format>
 #include <functional>
 #include <iostream>
 #include <nlohmann/json.hpp>
 #include <thread>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "cli/client.hpp"
 #include "cli/cluster_checks.hpp"
@@ -66,7 +66,7 @@ Findings check_own_host(Host_Inspection& own, const Cluster_Status& cluster) {
   }
   if (own.error.empty()) return {};
   return {{Level::unchecked, "host",
-           std::format("{}: could not check {}: {}", cluster.from, host_checks, own.error)}};
+           formatted("{}: could not check {}: {}", cluster.from, host_checks, own.error)}};
 }
 
 void note_other_hosts(const Cluster_Status& cluster, bool is_own_host, Findings& findings) {
@@ -170,7 +170,7 @@ Findings check_requirements(const ops::Inputs& inputs) {
     std::erase_if(findings, [](const Finding& finding) { return finding.level != Level::problem; });
     findings.push_back(
         {Level::warning, "configuration",
-         std::format(
+         formatted(
              "{}: {}. Then run `primgr {}` again. Until then, this host cannot be checked in full.",
              inputs.host.name(), other, inputs.lacks_setup ? "--install" : "--setup")});
   }

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <cmath>
-#include <format>
 #include <map>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 
 namespace primgr::checks {
@@ -34,7 +34,7 @@ std::map<std::string, double> measure_intervals(const Cluster_Status& before,
 }
 
 std::string describe_drift(const std::string& name, const std::string& reference, double drift) {
-  return std::format(
+  return formatted(
       "the clock of {} differs in rate from that of {} by {:+.1f} %, but leases allow for only 1 "
       "%. Check the clock source of both hosts.",
       name, reference, 100 * drift);

@@ -1,9 +1,9 @@
 #include "cli/cluster_checks.hpp"
 
-#include <format>
 #include <iterator>
 #include <set>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "cli/clock_check.hpp"
 #include "cluster/advice/diagnosis.hpp"
@@ -92,9 +92,9 @@ void check_nodes(const Cluster_Status& cluster, Findings& findings) {
     for (const std::string& problem : node->problems) nodes.add(name, problem);
     for (const Missing_Vote& peer : node->unanswered) {
       paths.push_back(
-          std::format("{} does not reach {} ({}). Check the firewall between them, and that primgr "
-                      "is running on {}.",
-                      name, peer.name, peer.why, peer.name));
+          formatted("{} does not reach {} ({}). Check the firewall between them, and that primgr "
+                    "is running on {}.",
+                    name, peer.name, peer.why, peer.name));
     }
     if (!node->answered) continue;
     for (const auto& [path, setting] : {std::pair(node->state_file, "state_file"),

@@ -1,10 +1,10 @@
 #include "cli/installation_probes.hpp"
 
 #include <filesystem>
-#include <format>
 #include <future>
 #include <nlohmann/json.hpp>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "cli/check_config.hpp"
 #include "cli/client.hpp"
@@ -165,9 +165,9 @@ void require_daemon_can_start(const ops::Host& host) {
   const bool may_be_own = agent.unit.active || agent.unit.main_pid != 0 || !host.has_systemd;
   if (may_be_own || find_listeners(port).empty()) return;
   throw std::runtime_error(
-      std::format("another process listens on port {}. Find it with `ss -ltnp 'sport = :{}'` and "
-                  "stop it, or set listen and peer_port in {} on every node",
-                  port, port, agent.config_path));
+      formatted("another process listens on port {}. Find it with `ss -ltnp 'sport = :{}'` and "
+                "stop it, or set listen and peer_port in {} on every node",
+                port, port, agent.config_path));
 }
 
 void report_own_daemon(const ops::Host& host, ops::Plan& plan) {

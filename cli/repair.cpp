@@ -3,9 +3,9 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <format>
 #include <memory>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "cli/audit.hpp"
 #include "cli/cluster_source.hpp"
@@ -242,8 +242,8 @@ class Repair_Command : Reporter {
     record_failed_repair(record_path(), refusal);
     return report_.finish(
         Outcome::refused,
-        std::format("--repair {} was refused, because it needs consent: {} To accept that, run: {}",
-                    refusal.name, refusal.cause, command));
+        formatted("--repair {} was refused, because it needs consent: {} To accept that, run: {}",
+                  refusal.name, refusal.cause, command));
   }
 
   bool operator_agrees_to(const ops::Plan& plan) override {

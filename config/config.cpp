@@ -4,12 +4,12 @@
 #include <unistd.h>
 
 #include <cstdlib>
-#include <format>
 #include <initializer_list>
 #include <map>
 #include <tuple>
 
 #include "base/file.hpp"
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "config/repmgr_conf.hpp"
 #include "node/database/conninfo.hpp"
@@ -139,16 +139,16 @@ void check_combinations(Config& config, const Places& places) {
   lengthen_lease(config, places);
   if (node.switchover_delay > node.check_delay) {
     throw Input_Error(
-        std::format("{}switchover_delay ({}) must not be longer than check_delay ({}): lower it, "
-                    "or remove the line",
-                    place_of(places, {"switchover_delay"}), print_duration(*node.switchover_delay),
-                    print_duration(node.check_delay)));
+        formatted("{}switchover_delay ({}) must not be longer than check_delay ({}): lower it, "
+                  "or remove the line",
+                  place_of(places, {"switchover_delay"}), print_duration(*node.switchover_delay),
+                  print_duration(node.check_delay)));
   }
   if (node.cache_ttl <= node.refresh_interval) {
-    throw Input_Error(std::format("{}cache_ttl ({}) must be longer than refresh_interval ({})",
-                                  place_of(places, {"cache_ttl", "refresh_interval"}),
-                                  print_duration(node.cache_ttl),
-                                  print_duration(node.refresh_interval)));
+    throw Input_Error(formatted("{}cache_ttl ({}) must be longer than refresh_interval ({})",
+                                place_of(places, {"cache_ttl", "refresh_interval"}),
+                                print_duration(node.cache_ttl),
+                                print_duration(node.refresh_interval)));
   }
   if (config.tls.cert.empty() != config.tls.key.empty()) {
     throw Input_Error(place_of(places, {"tls_cert", "tls_key"}) +

@@ -2,9 +2,8 @@
 
 #include <strings.h>
 
-#include <format>
-
 #include "base/error.hpp"
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "config/config.hpp"
 #include "node/database/conninfo.hpp"
@@ -19,7 +18,7 @@ int parse_choice(const std::string& text, std::span<const char* const> names) {
     if (strcasecmp(names[i], text.c_str()) == 0) return i;
   }
   const std::vector<std::string> words(names.begin(), names.end() - 1);
-  throw Input_Error(std::format("\"{}\" is not {} or {}", text, joined(words), names.back()));
+  throw Input_Error(formatted("\"{}\" is not {} or {}", text, joined(words), names.back()));
 }
 
 // The functions below return a type of value. `member` returns a pointer to the member of a Config

@@ -10,12 +10,12 @@
 #include <cstdlib>
 #include <cstring>
 #include <filesystem>
-#include <format>
 #include <fstream>
 #include <utility>
 
 #include "base/error.hpp"
 #include "base/file.hpp"
+#include "base/format.hpp"
 #include "base/pid_file.hpp"
 #include "base/text.hpp"
 #include "config/repmgrd_times.hpp"
@@ -140,8 +140,8 @@ class Reader {
     bytes_ += bytes;
     if (lines_ <= max_lines && bytes_ <= max_bytes) return;
     throw Input_Error(
-        std::format("{}: repmgr.conf and the files that it includes have more than {} lines or {}",
-                    path, max_lines, describe_size(max_bytes)));
+        formatted("{}: repmgr.conf and the files that it includes have more than {} lines or {}",
+                  path, max_lines, describe_size(max_bytes)));
   }
 
   void take_setting(const std::string& file, const std::string& key, std::string_view rest,

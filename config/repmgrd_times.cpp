@@ -4,10 +4,10 @@
 
 #include <algorithm>
 #include <cmath>
-#include <format>
 #include <string_view>
 
 #include "base/error.hpp"
+#include "base/format.hpp"
 #include "base/json.hpp"
 #include "base/text.hpp"
 #include "config/loss_limit.hpp"
@@ -343,7 +343,7 @@ std::string describe_crash_recovery(const Repmgrd_Times& times) {
   if (!times.restarts_after_crash) return {};
   const Time limit = times.shortest_fatal_restart();
   if (limit < 1s) return "A crashed server is restarted, but repmgrd may replace it first. ";
-  return std::format(
+  return formatted(
       "A crashed server is restarted, which costs only its recovery and no commits if it is back "
       "within {}. ",
       whole_seconds(limit));
@@ -376,9 +376,9 @@ std::string describe_downtime(const Repmgrd_Times& times, bool uses_setup) {
     text += "Writes stop for about " + crash + ", and " +
             (lost ? "for " + whole_seconds(*lost) : no_limit) + " if the host is lost.";
   } else {
-    text += std::format("Writes stop for at least {}, and {} after the loss of the host.{}", crash,
-                        lost ? "for at least " + whole_seconds(*lost) : no_limit,
-                        describe_unknowns(unknowns));
+    text += formatted("Writes stop for at least {}, and {} after the loss of the host.{}", crash,
+                      lost ? "for at least " + whole_seconds(*lost) : no_limit,
+                      describe_unknowns(unknowns));
   }
   if (lost && times.addresses > 1) {
     text += " That includes a timeout for each of the primary's " +
@@ -399,8 +399,8 @@ std::string describe_downtime(const Repmgrd_Times& times, bool uses_setup) {
       std::max<Time>(suggested_outage, std::chrono::ceil<std::chrono::seconds>(times.vote_lease));
   constexpr Time small_gain = 5s;
   if (!uses_setup || times.addresses > 1 || (lost && *lost <= outage + small_gain)) return text;
-  return std::format("{} `primgr --setup --outage {}` on each node reduces that to {}.", text,
-                     print_duration(outage), whole_seconds(outage));
+  return formatted("{} `primgr --setup --outage {}` on each node reduces that to {}.", text,
+                   print_duration(outage), whole_seconds(outage));
 }
 
 std::string describe_failover(const Repmgrd_Times& times, bool is_witness) {

@@ -1,8 +1,7 @@
 #include "config/timing.hpp"
 
-#include <format>
-
 #include "base/error.hpp"
+#include "base/format.hpp"
 #include "base/time.hpp"
 
 namespace primgr {
@@ -25,10 +24,9 @@ std::string timing_name(const Timing& timing) {
 
 std::string describe_timing(const Timing& timing) {
   if (const std::string name = timing_name(timing); !name.empty()) return "the " + name + " timing";
-  return std::format(
-      "a timing of its own (vote_lease = {}, check_delay = {}, switchover_delay = {})",
-      print_duration(timing.vote_lease), print_duration(timing.check_delay),
-      print_duration(timing.switchover_delay));
+  return formatted("a timing of its own (vote_lease = {}, check_delay = {}, switchover_delay = {})",
+                   print_duration(timing.vote_lease), print_duration(timing.check_delay),
+                   print_duration(timing.switchover_delay));
 }
 
 }  // namespace primgr

@@ -3,8 +3,7 @@
 
 #include "cluster/advice/archive.hpp"
 
-#include <format>
-
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "cluster/advice/situations.hpp"
 
@@ -13,7 +12,7 @@ namespace primgr {
 // A promotion also archives the segment in which it left the previous timeline, as a .partial file.
 // The next promotion needs the same name if the primary has not completed that segment.
 std::string describe_archive_cleanup(const std::string& history, int timeline_of_primary) {
-  return std::format(
+  return formatted(
       "{}, any later history file, the WAL of these timelines, and {:08X}*.partial out of the "
       "archive. Then delete those history files in pg_wal on each standby",
       history, static_cast<unsigned>(timeline_of_primary));

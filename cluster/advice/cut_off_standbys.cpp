@@ -3,8 +3,8 @@
 // outlasts a restart of that primary.
 
 #include <algorithm>
-#include <format>
 
+#include "base/format.hpp"
 #include "base/time.hpp"
 #include "cluster/advice/situations.hpp"
 #include "cluster/failover/failover_loss.hpp"
@@ -72,7 +72,7 @@ std::string describe_tried_address(const Node_Status& node, const Node_Status& p
   const std::string tried = address_in(node.nodes, name), own = address_in(primary.nodes, name);
   if (tried.empty()) return "its registered address";
   if (own.empty() || own == tried) return tried;
-  return std::format("{}, although {} is registered with {}", tried, name, own);
+  return formatted("{}, although {} is registered with {}", tried, name, own);
 }
 
 // The repairs stop a primary with a quorum only if they can see that the standby does not stream.
@@ -166,8 +166,8 @@ std::string describe_veto_while_streaming(const Cluster_View& view) {
   if (!winner || !winner->lag.streaming || !view.last || !view.primaries.empty() ||
       !view.writers.empty())
     return {};
-  return std::format("primgr vetoed the promotion of {} {} ago, because {}.", winner->row.name,
-                     describe_duration(winner->veto->ago), winner->veto->reason);
+  return formatted("primgr vetoed the promotion of {} {} ago, because {}.", winner->row.name,
+                   describe_duration(winner->veto->ago), winner->veto->reason);
 }
 
 }  // namespace

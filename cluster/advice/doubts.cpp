@@ -1,10 +1,10 @@
 #include "cluster/advice/doubts.hpp"
 
 #include <algorithm>
-#include <format>
 #include <map>
 #include <set>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "cluster/advice/guesses.hpp"
 #include "cluster/advice/situations.hpp"
@@ -139,8 +139,8 @@ std::string find_failover_doubt(const std::vector<Node_Status>& nodes, const Nod
   const Follow_Obstacle& first = obstacles.front();
   if (first.kind == Follow_Obstacle::Kind::short_lease)
     return "the vote of " + first.voter->row.name + " would not count: " + first.why;
-  return std::format("{} would not follow {}: {}", first.voter->row.name, first.winner->row.name,
-                     first.why);
+  return formatted("{} would not follow {}: {}", first.voter->row.name, first.winner->row.name,
+                   first.why);
 }
 
 std::string describe_needed_fallbacks(const std::vector<Node_Status>& nodes) {

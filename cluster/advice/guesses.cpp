@@ -1,10 +1,10 @@
 #include "cluster/advice/guesses.hpp"
 
 #include <algorithm>
-#include <format>
 #include <functional>
 #include <map>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "cluster/advice/situations.hpp"
 
@@ -111,10 +111,10 @@ Advices name_login(const Node_Status& node) {
 Advice name_peer_port(const Node_Status& node) {
   const std::string port = std::to_string(node.guesses.peer_port);
   return advise_in_words(
-      node, std::format("Set peer_port in {} on {} to the port on which this cluster's other nodes "
-                        "listen, and reload primgr. That is usually the port of listen. If they do "
-                        "listen on {}, set `peer_port = {}`.",
-                        config_file_of(node), node.row.name, port, port));
+      node, formatted("Set peer_port in {} on {} to the port on which this cluster's other nodes "
+                      "listen, and reload primgr. That is usually the port of listen. If they do "
+                      "listen on {}, set `peer_port = {}`.",
+                      config_file_of(node), node.row.name, port, port));
 }
 
 // Its document was refused, because it has another name than its row.

@@ -1,9 +1,9 @@
 #include "cluster/advice/routing.hpp"
 
 #include <algorithm>
-#include <format>
 #include <set>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "cluster/advice/doubts.hpp"
 #include "node/peers/places.hpp"
@@ -23,7 +23,7 @@ Lack_Of_Checks find_lack_of_checks(const std::vector<Node_Status>& nodes) {
 }
 
 std::string print_runtime_command(const Url& daemon, const std::string& query) {
-  return std::format(
+  return formatted(
       "curl --noproxy '*' -fsS '{}/haproxy.cfg?{}' | socat - UNIX-CONNECT:/run/haproxy.sock",
       print_url(daemon), query);
 }

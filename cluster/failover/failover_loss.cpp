@@ -1,8 +1,8 @@
 #include "cluster/failover/failover_loss.hpp"
 
 #include <algorithm>
-#include <format>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "cluster/reports/promotion_times.hpp"
 #include "node/rules/voting.hpp"
@@ -182,14 +182,14 @@ std::string describe_possible_veto(const Wal_Account& account) {
 std::string describe_late_loss(const Node_Status& old, const Node_Status& primary) {
   if (old.is_standby() || !old.reigned()) return {};
   if (const std::optional<Time> time = time_past_promotion(old, primary)) {
-    return std::format(
+    return formatted(
         "the failover lost the WAL that {} wrote as the primary until {} after the promotion of {}",
         old.row.name, describe_duration(*time), primary.row.name);
   }
   const Lsn lost = count_lost_wal(primary.notes, old.last_position);
   if (lost == 0) return {};
-  return std::format("the failover may have lost commits: {} has {} of WAL that {} lacks",
-                     old.row.name, describe_size(static_cast<double>(lost)), primary.row.name);
+  return formatted("the failover may have lost commits: {} has {} of WAL that {} lacks",
+                   old.row.name, describe_size(static_cast<double>(lost)), primary.row.name);
 }
 
 }  // namespace

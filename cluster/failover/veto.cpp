@@ -1,8 +1,8 @@
 #include "cluster/failover/veto.hpp"
 
 #include <algorithm>
-#include <format>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 
 namespace primgr {
@@ -18,12 +18,12 @@ std::string veto_for_staleness(const Wal_Account& account, const Standby_Wal& ca
   const std::string lack = describe_wal(find_lacking_wal(account, candidate).value_or(0));
   const std::optional<Time> span = find_lost_span(account, candidate);
   if (!span) {
-    return std::format("{} lacks {} of WAL, and it is not known how far back those commits go",
-                       candidate.name, lack);
+    return formatted("{} lacks {} of WAL, and it is not known how far back those commits go",
+                     candidate.name, lack);
   }
-  return std::format("{} lacks {} of WAL, and would lose the commits of {}, more than {}",
-                     candidate.name, lack, describe_duration(*span),
-                     describe_duration(longest_lost_span(account)));
+  return formatted("{} lacks {} of WAL, and would lose the commits of {}, more than {}",
+                   candidate.name, lack, describe_duration(*span),
+                   describe_duration(longest_lost_span(account)));
 }
 
 std::string veto_for_size(Lsn limit, const Wal_Account& account, const Standby_Wal& candidate) {
@@ -41,8 +41,8 @@ std::string veto_by_setting(const Wal_Account& account, const Standby_Wal& candi
   const Holders holders = find_holders(account, synchronous, candidate);
   if (!holders.ahead.empty()) {
     const Standby_Wal& furthest = *std::ranges::max(holders.ahead, {}, &Standby_Wal::end);
-    return std::format("{} lacks {} of WAL that {} has", candidate.name,
-                       describe_wal(furthest.end() - candidate.end()), furthest.name);
+    return formatted("{} lacks {} of WAL that {} has", candidate.name,
+                     describe_wal(furthest.end() - candidate.end()), furthest.name);
   }
   if (!holders.hearing.empty())
     return holders.hearing.front() + " still receives WAL from " + candidate.primary;
@@ -57,9 +57,9 @@ std::string veto_for_zero(const Wal_Account& account, const Standby_Wal& candida
     std::string veto = veto_by_setting(account, candidate, *primary.waited_for, candidate.primary);
     if (!veto.empty()) return veto;
     if (candidate.end() < primary.waited_since) {
-      return std::format("{} lacks {} of WAL from before commits on {} were known to wait",
-                         candidate.name, describe_wal(primary.waited_since - candidate.end()),
-                         candidate.primary);
+      return formatted("{} lacks {} of WAL from before commits on {} were known to wait",
+                       candidate.name, describe_wal(primary.waited_since - candidate.end()),
+                       candidate.primary);
     }
   }
   return veto_by_setting(account, candidate, account.configured, candidate.name);

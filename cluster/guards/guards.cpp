@@ -1,8 +1,8 @@
 #include "cluster/guards/guards.hpp"
 
 #include <algorithm>
-#include <format>
 
+#include "base/format.hpp"
 #include "cluster/advice/diagnosis.hpp"
 #include "cluster/advice/steps.hpp"
 #include "cluster/advice/time_limits.hpp"
@@ -108,7 +108,7 @@ Verdict judge_repair(const Cluster_View& view, const Node_Status& self, Repair r
   if (!other && is_due_for_time_limits(view, self, repair)) {
     if (repair == Repair::restart_repmgrd) return {apply_time_limits(repair, self), {}};
     if (const Node_Status* upstream = find_upstream_without_time_limits(view, self)) {
-      return refuse(std::format(
+      return refuse(formatted(
           "{} needs the timeouts first, because repmgrd on {} reads them only when it starts. {}",
           upstream->row.name, self.row.name, describe_next_step(view)));
     }

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <charconv>
-#include <format>
 #include <iterator>
 #include <set>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 
 namespace primgr {
@@ -128,9 +128,9 @@ std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>
     }
     if (const std::string delay = find_delay_below_interval(balancer, timing); !delay.empty()) {
       problems.push_back(
-          std::format("{} checks this node every {}: after a failover it may send writes here for "
-                      "longer than {}. {}",
-                      name, describe_duration(*balancer.interval), delay, cure));
+          formatted("{} checks this node every {}: after a failover it may send writes here for "
+                    "longer than {}. {}",
+                    name, describe_duration(*balancer.interval), delay, cure));
     }
     if (!balancer.state || !balancer.for_writes) continue;
     const auto stopped = balancer.stopped_at;
@@ -149,10 +149,10 @@ std::vector<std::string> find_balancer_problems(const std::vector<Load_Balancer>
           "): two nodes may have accepted writes (split brain). " + cure);
     } else if (is_recent_use && obeys_late) {
       problems.push_back(
-          std::format("{} still used this standby for writes {} after its last 200. That is longer "
-                      "than switchover_delay ({}). {}",
-                      name, describe_duration(*balancer.used_for),
-                      print_duration(timing.switchover_delay), cure));
+          formatted("{} still used this standby for writes {} after its last 200. That is longer "
+                    "than switchover_delay ({}). {}",
+                    name, describe_duration(*balancer.used_for),
+                    print_duration(timing.switchover_delay), cure));
     }
     const bool down_long = balancer.down_since && now - *balancer.down_since > time_to_end_sessions;
     if (down_long && balancer.state->sessions > 0 && balancer.status != 200 && !server_hangs) {

@@ -1,10 +1,11 @@
 #include "cluster/reports/node_status.hpp"
 
 #include <algorithm>
-#include <format>
 #include <ranges>
 #include <tuple>
 #include <utility>
+
+#include "base/format.hpp"
 
 namespace primgr {
 
@@ -138,7 +139,7 @@ std::string describe_too_old(const std::vector<const Node_Status*>& nodes) {
   std::vector<std::string> names;
   for (const Node_Status* node : nodes)
     names.push_back(node->row.name + (node->version.empty() ? "" : " (" + node->version + ")"));
-  return std::format(
+  return formatted(
       "primgr is too old on {}. Upgrade it to {} first, by the manual of that release.",
       listed(names), previous_release);
 }

@@ -1,9 +1,9 @@
 #include "cluster/status/history.hpp"
 
 #include <algorithm>
-#include <format>
 #include <utility>
 
+#include "base/format.hpp"
 #include "cluster/status/cluster_status.hpp"
 
 namespace primgr {
@@ -15,8 +15,8 @@ using History_Entries = std::vector<History_Entry>;
 std::string describe_change(const Reported_Change& change) {
   std::vector<std::string> parts = {
       change.from
-          ? std::format("was {} for {}{}", to_string(*change.from),
-                        change.is_last_sign ? "at least " : "", describe_duration(change.lasted))
+          ? formatted("was {} for {}{}", to_string(*change.from),
+                      change.is_last_sign ? "at least " : "", describe_duration(change.lasted))
           : "primgr started",
       change.handover ? "took over in " + describe_duration(*change.handover) : "", change.reason};
   std::erase(parts, "");
@@ -25,12 +25,12 @@ std::string describe_change(const Reported_Change& change) {
 
 std::string describe_discarded(const Discarded_Commits& discarded) {
   std::string text =
-      std::format("a repair discarded {}, after {} on timeline {}", discarded.describe(),
-                  print_lsn(discarded.position.value_or(0)), discarded.timeline);
+      formatted("a repair discarded {}, after {} on timeline {}", discarded.describe(),
+                print_lsn(discarded.position.value_or(0)), discarded.timeline);
   if (discarded.kept_in.empty()) return text;
-  return std::format("{}; {} is in {}", text,
-                     discarded.is_partly_recycled ? "what was left of their WAL" : "their WAL",
-                     discarded.kept_in);
+  return formatted("{}; {} is in {}", text,
+                   discarded.is_partly_recycled ? "what was left of their WAL" : "their WAL",
+                   discarded.kept_in);
 }
 
 void add_node_entries(History_Entries& entries, const Site_Status& site, const Cluster_Node& node) {
@@ -51,10 +51,10 @@ void add_node_entries(History_Entries& entries, const Site_Status& site, const C
     if (!balancer.state || !balancer.stopped || !balancer.used_for || !balancer.for_writes)
       continue;
     add(print_time(*balancer.stopped), "",
-        std::format("load balancer {} ({}) stopped sending writes {} after the last successful "
-                    "health check",
-                    balancer.state->balancer, balancer.state->server,
-                    describe_interval(*balancer.used_for)));
+        formatted("load balancer {} ({}) stopped sending writes {} after the last successful "
+                  "health check",
+                  balancer.state->balancer, balancer.state->server,
+                  describe_interval(*balancer.used_for)));
   }
 }
 
@@ -70,9 +70,9 @@ std::string describe_outage(const Outage& outage) {
 }
 
 std::string describe_missing_history(const Cluster_Node& node) {
-  return std::format("The history of {}{} is missing{}.", node.row.name,
-                     node.past ? " after " + print_time(node.past->age) : "",
-                     node.is_reachable ? "" : ", because it is unreachable");
+  return formatted("The history of {}{} is missing{}.", node.row.name,
+                   node.past ? " after " + print_time(node.past->age) : "",
+                   node.is_reachable ? "" : ", because it is unreachable");
 }
 
 // Removes the oldest entries that fit the condition, until `most` are left.

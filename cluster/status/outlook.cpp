@@ -1,12 +1,12 @@
 #include "cluster/status/outlook.hpp"
 
 #include <algorithm>
-#include <format>
 #include <functional>
 #include <map>
 #include <ranges>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "cluster/advice/diagnosis.hpp"
 #include "cluster/advice/doubts.hpp"
@@ -44,12 +44,12 @@ void describe_waits(const Promotion& promotion, const std::string& primary, Prob
   const std::string cure =
       ": on each node, set synchronous_standby_names to '" + promotion.anybody + "'";
   if (!promotion.indispensable.empty()) {
-    problems.push_back(std::format("if {} is lost, commits will hang on {}{}",
-                                   joined(promotion.indispensable, " or "), primary, cure));
+    problems.push_back(formatted("if {} is lost, commits will hang on {}{}",
+                                 joined(promotion.indispensable, " or "), primary, cure));
   }
   const std::vector<std::string> waiting = names_of(promotion.would_wait);
   if (waiting.empty()) return;
-  problems.push_back(std::format(
+  problems.push_back(formatted(
       "if {} is lost, commits will hang on {}, waiting for a synchronous standby that is gone{}",
       primary, joined(waiting, " or "), cure));
 }
@@ -95,7 +95,7 @@ std::string describe_lack_of_successor(const std::vector<Node_Status>& nodes,
   if (cut_off && cut_off->row.priority > 0) {
     const bool has_veto =
         std::ranges::any_of(nodes, [](const Node_Status& node) { return node.conf.has_veto(); });
-    return std::format(
+    return formatted(
         "{} may take over, although {} cannot reach it. That failover would lose every commit "
         "since the link broke{}",
         cut_off->row.name, primary->row.name, has_veto ? ", unless primgr vetoes it." : ".");

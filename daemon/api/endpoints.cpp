@@ -5,13 +5,13 @@
 
 #include <algorithm>
 #include <charconv>
-#include <format>
 #include <iterator>
 #include <nlohmann/json.hpp>
 #include <optional>
 #include <string_view>
 
 #include "base/error.hpp"
+#include "base/format.hpp"
 #include "base/json.hpp"
 #include "base/text.hpp"
 #include "base/time.hpp"
@@ -225,9 +225,9 @@ void Endpoints::note_check(const Request& request, Check_For purpose, int status
   const Time since = report.time_in_state - (boottime() - balancer->last_check);
   const std::string name = "load balancer " + describe_balancer(*balancer);
   log_(Log_Level::info, balancer->state->is_used()
-                            ? std::format("{} sends writes here, {} ms after this node became {}",
-                                          name, print_milliseconds(std::max(since, Time::zero())),
-                                          to_string(report.decision.state))
+                            ? formatted("{} sends writes here, {} ms after this node became {}",
+                                        name, print_milliseconds(std::max(since, Time::zero())),
+                                        to_string(report.decision.state))
                             : name + " stopped sending writes here, " +
                                   print_milliseconds(*balancer->used_for) +
                                   " ms after the last 200 of this node");

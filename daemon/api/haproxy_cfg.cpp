@@ -8,12 +8,12 @@
 #include <array>
 #include <chrono>
 #include <cstdint>
-#include <format>
 #include <iterator>
 #include <map>
 #include <set>
 
 #include "base/file.hpp"
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "node/rules/reads.hpp"
 
@@ -332,7 +332,7 @@ Replacements generated_binds(const Haproxy_Request& request) {
   const bool covers_localhost = bind == localhost || bind == "*" || bind == "::";
   const auto lines = [&](int port) {
     return print_bind(request, port) +
-           (covers_localhost ? "" : std::format("\n    bind {}:{}", localhost, port));
+           (covers_localhost ? "" : formatted("\n    bind {}:{}", localhost, port));
   };
   Replacements binds = {{"bind 127.0.0.1:5000", lines(5000)}, {"bind 127.0.0.1:5001", lines(5001)}};
   if (bind.contains(':')) binds.emplace_back("bind :::", "#bind :::");
@@ -365,12 +365,12 @@ std::vector<std::string> addition_commands(const std::string& server, const Addr
                                            const std::string& settings) {
   const std::string set = "set server " + server;
   const std::string check = added.check_address.empty() ? "0.0.0.0" : added.check_address;
-  return {std::format("add server {} {} {}", server, print_address(database), settings),
+  return {formatted("add server {} {} {}", server, print_address(database), settings),
           "enable health " + server,
           set + " state drain",
-          std::format("{} addr {} port {}", set, database.host, database.port),
-          std::format("{} check-addr {}", set, check),
-          std::format("{} check-port {}", set, added.check_port),
+          formatted("{} addr {} port {}", set, database.host, database.port),
+          formatted("{} check-addr {}", set, check),
+          formatted("{} check-port {}", set, added.check_port),
           set + " health stopping",
           set + " state ready"};
 }

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <expected>
-#include <format>
 #include <optional>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "daemon/api/haproxy_cfg.hpp"
 
@@ -60,7 +60,7 @@ std::expected<Haproxy_Request, std::string> read_haproxy_request(const Request& 
   if (params.contains("bind")) {
     if (const auto bind = parse_bind_address(param(params, "bind")))
       return Haproxy_Request{.bind = *bind, .url = print_lines_url(requested, params, *bind)};
-    return std::unexpected(std::format(
+    return std::unexpected(formatted(
         "bind needs an IP address of the load balancer that is not link-local and has no port, or "
         "* for all of them: '{}'",
         with_bind));
@@ -76,9 +76,9 @@ std::expected<Haproxy_Request, std::string> read_haproxy_request(const Request& 
   const std::string direct =
       daemon ? print_url({.tls = !cluster.config.tls.cert.empty(), .address = *daemon}) : requested;
   return std::unexpected(
-      std::format("{}, so primgr cannot tell at which address HAProxy is to accept clients.\n"
-                  "# On HAProxy's host, fetch '{}' without a proxy, or name that address: '{}'",
-                  doubt, print_lines_url(direct, params), with_bind));
+      formatted("{}, so primgr cannot tell at which address HAProxy is to accept clients.\n"
+                "# On HAProxy's host, fetch '{}' without a proxy, or name that address: '{}'",
+                doubt, print_lines_url(direct, params), with_bind));
 }
 
 // Why clients must not be routed to these nodes by primgr's answers yet; empty: they may be. The

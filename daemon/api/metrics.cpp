@@ -4,8 +4,7 @@
 
 #include <nlohmann/json.hpp>
 
-#include <format>
-
+#include "base/format.hpp"
 #include "node/database/conninfo.hpp"
 #include "node/rules/voting.hpp"
 
@@ -225,7 +224,7 @@ Metrics& Metrics::sample(Value value, const Labels& labels, const char* suffix) 
     separator = ",";
   }
   if (!labels.empty()) text += "}";
-  text += std::format(" {:.15g}\n", value.number);
+  text += formatted(" {:.15g}\n", value.number);
   return *this;
 }
 

@@ -5,8 +5,9 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <format>
 #include <new>
+
+#include "base/format.hpp"
 
 namespace primgr {
 
@@ -30,9 +31,9 @@ Connection_Limits::Connection_Limits(std::size_t wanted, const Stderr_Log& log) 
   max = std::min(wanted, descriptors / 2);
   max_closing = std::clamp<std::size_t>(max / 4, 2, 64);
   if (max == wanted) return;
-  log(Log_Level::warning, std::format("max_clients is {} instead of {}, because primgr has only {} "
-                                      "file descriptors (raise LimitNOFILE)",
-                                      max, wanted, descriptors));
+  log(Log_Level::warning, formatted("max_clients is {} instead of {}, because primgr has only {} "
+                                    "file descriptors (raise LimitNOFILE)",
+                                    max, wanted, descriptors));
 }
 
 Connections::Connections(const Connection_Limits& limits, const Stderr_Log& log)

@@ -5,11 +5,11 @@
 #include <sys/stat.h>
 
 #include <algorithm>
-#include <format>
 #include <utility>
 
 #include "base/error.hpp"
 #include "base/file.hpp"
+#include "base/format.hpp"
 
 namespace primgr {
 
@@ -43,8 +43,8 @@ std::vector<std::shared_ptr<X509>> read_certificates(const std::string& key,
     found.emplace_back(cert, X509_free);
   }
   if (found.empty() || ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
-    throw_tls_error(std::format("{}: cannot read {} from {}", key,
-                                found.empty() ? "a certificate" : "all certificates", path));
+    throw_tls_error(formatted("{}: cannot read {} from {}", key,
+                              found.empty() ? "a certificate" : "all certificates", path));
   }
   ERR_clear_error();
   return found;
@@ -185,8 +185,8 @@ std::string Tls::why_rejected(SSL_CTX* of, int purpose) const {
   const int error = X509_STORE_CTX_get_error(check.get());
   const char* const hint =
       error == X509_V_ERR_INVALID_PURPOSE ? "; it must allow both serverAuth and clientAuth" : "";
-  return std::format("tls_cert: tls_ca does not verify {} ({}{})", files_.cert,
-                     X509_verify_cert_error_string(error), hint);
+  return formatted("tls_cert: tls_ca does not verify {} ({}{})", files_.cert,
+                   X509_verify_cert_error_string(error), hint);
 }
 
 void Tls::log_if_rejected(SSL_CTX* of) const {

@@ -7,8 +7,8 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
-#include <format>
 
+#include "base/format.hpp"
 #include "daemon/state/state_directory.hpp"
 
 namespace primgr {
@@ -52,7 +52,7 @@ std::expected<std::string, std::string> find_note_folder(const Config& config,
       why = "the daemon at " + daemon.address +
             " has no state_directory: set it, and restart the daemon";
     } else if (!own.empty() && folder != own && !std::filesystem::equivalent(folder, own, error)) {
-      why = std::format(
+      why = formatted(
           "the daemon at {} uses the state_directory {}, but the configuration has {}: restart the "
           "daemon, or set --config to its configuration",
           daemon.address, folder, own);
@@ -67,8 +67,8 @@ std::expected<std::string, std::string> find_note_folder(const Config& config,
     why = "no daemon answers at " + daemon.address + ", and " + config.file +
           " does not set state_directory: start the daemon first";
   } else if (is_in_use(folder)) {
-    why = std::format("a daemon uses {}, but none answers at {} ({}): check --config and --listen",
-                      folder, daemon.address, daemon.why);
+    why = formatted("a daemon uses {}, but none answers at {} ({}): check --config and --listen",
+                    folder, daemon.address, daemon.why);
   }
   if (!why.empty()) return std::unexpected(why);
   return folder;

@@ -2,9 +2,9 @@
 // the rules are those of that header.
 
 #include <algorithm>
-#include <format>
 #include <tuple>
 
+#include "base/format.hpp"
 #include "node/core/core_step.hpp"
 
 namespace primgr {
@@ -174,11 +174,10 @@ Reason Core_Step::why_it_yields() const {
   if (cause != Cause::none) {
     const std::string other = core_.node_of(standing.yields_to_node).name;
     if (!awaits_server(standing, core_.timeline)) return {cause, other};
-    return {
-        std::format("it has a quorum, but waits for the server of {}, which has been the primary "
-                    "on a newer timeline, and may have commits that this one lacks",
-                    other),
-        cause};
+    return {formatted("it has a quorum, but waits for the server of {}, which has been the primary "
+                      "on a newer timeline, and may have commits that this one lacks",
+                      other),
+            cause};
   }
   if (core_.settings.asks_for_votes) return {};
   const Node* awaited = find_unanswered_node(core_, now_.time);

@@ -3,12 +3,12 @@
 #include <sys/socket.h>
 
 #include <algorithm>
-#include <format>
 #include <iterator>
 #include <new>
 #include <set>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "node/database/conninfo.hpp"
 #include "node/database/server_socket.hpp"
@@ -464,8 +464,8 @@ void Database::check(Exchange& exchange) {
   const std::string user = PQuser(exchange.connection);
   if (!settings_.other_users.empty() && log_ && std::exchange(let_in_, user) != user) {
     log_(Log_Level::info,
-         std::format("logged in to PostgreSQL at {}, port {}, as {}", PQhost(exchange.connection),
-                     PQport(exchange.connection), user));
+         formatted("logged in to PostgreSQL at {}, port {}, as {}", PQhost(exchange.connection),
+                   PQport(exchange.connection), user));
   }
   if (!exchange.elsewhere) {
     own_database_ = PQdb(exchange.connection);

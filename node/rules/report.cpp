@@ -1,9 +1,9 @@
 #include "node/rules/report.hpp"
 
 #include <algorithm>
-#include <format>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "node/rules/voting.hpp"
 
@@ -212,8 +212,8 @@ Problems find_problems(const Report& report) {
                        " of them");
   }
   for (const auto& [name, at, listed] : report.elsewhere) {
-    problems.push_back(std::format("{} answers at {}, and not at {} as repmgr.nodes says", name, at,
-                                   listed.empty() ? "any host" : listed));
+    problems.push_back(formatted("{} answers at {}, and not at {} as repmgr.nodes says", name, at,
+                                 listed.empty() ? "any host" : listed));
   }
   problems.append_range(report.answering_lost);
   if (!report.nodes_problem.empty() && state != State::down) {

@@ -5,8 +5,8 @@
 // directory, and then fail on any tablespace or WAL directory that is not empty.
 
 #include <algorithm>
-#include <format>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "ops/host/inspection/logins.hpp"
 #include "ops/repair/basebackup_options.hpp"
@@ -55,8 +55,8 @@ void check_version(const Host& host, const Upstream& upstream) {
       std::string_view(result.output).substr(std::min(digit, result.output.size()));
   const int major = static_cast<int>(take_number(version).value_or(0));
   if (major == upstream.version) return;
-  throw Plan_Error(std::format("{} runs PostgreSQL {}, and {} is version {}.", upstream.name,
-                               upstream.version, host.server_program("postgres"), major));
+  throw Plan_Error(formatted("{} runs PostgreSQL {}, and {} is version {}.", upstream.name,
+                             upstream.version, host.server_program("postgres"), major));
 }
 
 void add_sizes(const Host& host, const Upstream& upstream, Data_Areas& areas, Plan& plan) {

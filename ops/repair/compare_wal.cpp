@@ -4,9 +4,9 @@
 
 #include <algorithm>
 #include <bit>
-#include <format>
 #include <ranges>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "ops/host/actions/diverged_wal.hpp"
 #include "ops/host/inspection/server_environment.hpp"
@@ -21,8 +21,8 @@ struct Segment_Part {
   Lsn begin = 0, size = 0, length = 0;
 
   std::string name_on(int timeline) const {
-    return std::format("{:08X}{:08X}{:08X}", static_cast<unsigned>(timeline), begin >> 32,
-                       (begin & 0xFFFFFFFF) / size);
+    return formatted("{:08X}{:08X}{:08X}", static_cast<unsigned>(timeline), begin >> 32,
+                     (begin & 0xFFFFFFFF) / size);
   }
 };
 

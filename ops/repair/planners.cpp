@@ -1,9 +1,9 @@
 #include "ops/repair/planners.hpp"
 
 #include <algorithm>
-#include <format>
 #include <utility>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "cluster/advice/situations.hpp"
 #include "cluster/failover/failover_loss.hpp"
@@ -389,7 +389,7 @@ void set_and_reload(const Host& host, const std::string& name, const std::string
   add_reload(host, plan);
   plan.note("The new " + name +
             " overrides postgresql.conf until you remove it from postgresql.auto.conf.");
-  plan.result = std::format("{} is now '{}' on {}", name, value, host.name());
+  plan.result = formatted("{} is now '{}' on {}", name, value, host.name());
 }
 
 void restart_with_new_settings(const Repair_Context& context, Plan& plan) {
@@ -533,7 +533,7 @@ void plan_drop_slots(const Repair_Context& context, Plan& plan) {
                   {slot, std::to_string(Replication_Slot::much_wal)}});
   if (rows.empty()) throw Plan_Error(slot + " is no inactive slot that retains much WAL.");
   add_sql(host,
-          std::format("Drop the {} slot {}, which retains {}", rows[0].at(0), slot, rows[0].at(1)),
+          formatted("Drop the {} slot {}, which retains {}", rows[0].at(0), slot, rows[0].at(1)),
           "SELECT pg_drop_replication_slot(" + quote_literal(slot) + ")", plan);
   plan.result = "The slot " + slot + " is dropped, and the next checkpoint removes its WAL";
 }

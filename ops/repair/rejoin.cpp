@@ -4,8 +4,7 @@
 // primgr runs pg_rewind itself rather than through `repmgr node rejoin`, which starts the server
 // with the other node's configuration and certificates, and cannot resume after an interruption.
 
-#include <format>
-
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "cluster/guards/objections.hpp"
 #include "ops/host/actions/diverged_wal.hpp"
@@ -78,7 +77,7 @@ void check_wal_for_recovery(const Standby_Goal& goal, const Wal_Keeping& own,
   both.append_range(own.segments());
   require_for_rewind(
       have_wal(both, redo, fork),
-      std::format(
+      formatted(
           "neither {} nor {} has the WAL since their last common checkpoint, which began at {}",
           name, other, print_lsn(redo)));
 }

@@ -1,7 +1,6 @@
 #include "ops/repair/server_steps.hpp"
 
-#include <format>
-
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "ops/host/actions/abandoned_timeline.hpp"
 #include "ops/host/inspection/logins.hpp"
@@ -52,9 +51,9 @@ void check_data_directory(const Host& host, Plan& plan) {
   // not change its owner, and no command is suggested that would.
   if (!postgres.data.foreign_file.empty()) {
     throw Plan_Error(
-        std::format("{} belongs to {}, so PostgreSQL, which runs as {}, cannot use it. If these "
-                    "really are the server's files, make {} their owner.",
-                    postgres.data.foreign_file, postgres.data.foreign_owner, owner, owner));
+        formatted("{} belongs to {}, so PostgreSQL, which runs as {}, cannot use it. If these "
+                  "really are the server's files, make {} their owner.",
+                  postgres.data.foreign_file, postgres.data.foreign_owner, owner, owner));
   }
   host.server_program("pg_controldata");  // without it, any directory would seem to be empty
   plan.checks.push_back(postgres.data_directory + " belongs to " + owner);

@@ -1,9 +1,9 @@
 #include "ops/repair/upstream.hpp"
 
 #include <filesystem>
-#include <format>
 #include <ranges>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "cluster/advice/steps.hpp"
 #include "ops/host/inspection/logins.hpp"
@@ -68,7 +68,7 @@ Login login_to(const Repair_Context& context, const Node_Status& node) {
   }
   const Advice& advice = context.advice;
   const bool can_be_typed = takes_address(advice.repair) && &node == advice.other;
-  throw Plan_Error(std::format(
+  throw Plan_Error(formatted(
       "No server that {} can reach lists {} in repmgr.nodes, so its address is not known.{}",
       host.name(), node.row.name, can_be_typed ? " " + ask_for_address(advice) : ""));
 }
@@ -84,9 +84,8 @@ Upstream connect_upstream(const Repair_Context& context, Plan& plan) {
   if (!role.error.empty()) {
     const bool is_guess = context.evidence.find(name)->node.host.empty() &&
                           !make_step(context.advice).address.empty();
-    throw Plan_Error(std::format("Cannot log in to {} as {}: {}.{}", name, user_of(upstream.login),
-                                 role.error,
-                                 is_guess ? " " + ask_for_address(context.advice) : ""));
+    throw Plan_Error(formatted("Cannot log in to {} as {}: {}.{}", name, user_of(upstream.login),
+                               role.error, is_guess ? " " + ask_for_address(context.advice) : ""));
   }
   if (role.rows != Rows{{"f"}}) throw Plan_Error("The server of " + name + " is a standby.");
   const Rows rows = host.query({upstream.login,
@@ -108,13 +107,13 @@ Upstream connect_upstream(const Repair_Context& context, Plan& plan) {
 
   const Query_Result replication = host.try_query({upstream.replication});
   if (!replication.logged_in) {
-    throw Plan_Error(std::format("Cannot log in to {} for replication as {}: {}.", name, row.at(2),
-                                 replication.error));
+    throw Plan_Error(formatted("Cannot log in to {} for replication as {}: {}.", name, row.at(2),
+                               replication.error));
   }
   plan.checks.push_back(name + (node.is_primary() ? " is the primary and has a quorum"
                                                   : " accepts writes, and needs this node's vote"));
-  plan.checks.push_back(std::format("login to {} as {}, and for replication as {}", name,
-                                    user_of(upstream.login), row.at(2)));
+  plan.checks.push_back(formatted("login to {} as {}, and for replication as {}", name,
+                                  user_of(upstream.login), row.at(2)));
   return upstream;
 }
 

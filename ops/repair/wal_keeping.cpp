@@ -1,7 +1,6 @@
 #include "ops/repair/wal_keeping.hpp"
 
-#include <format>
-
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "cluster/advice/archive.hpp"
 #include "cluster/guards/objections.hpp"
@@ -23,7 +22,7 @@ void note_abandoned_timeline(const Repair_Context& context, Plan& plan) {
   const int own = context.evidence.self.timeline;
   const int primarys = context.evidence.find(context.advice.other->row.name)->timeline;
   if (own <= primarys || read_archive_command(context.host).empty()) return;
-  plan.note(std::format(
+  plan.note(formatted(
       "The archive may have the abandoned timeline {}, which a restore follows by default, and "
       "which can stop the next primary's archiver. First rejoin any other node on that timeline. "
       "Before the next promotion, but never after it, move {} that has them. Until then, restore "

@@ -2,8 +2,8 @@
 // report.
 
 #include <algorithm>
-#include <format>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "ops/setup/conninfo_limits.hpp"
 #include "ops/setup/requirements.hpp"
@@ -124,7 +124,7 @@ void warn_of_trust(const Inputs& inputs, Plan& plan, const std::string& node, co
     const std::optional<Trusted_Superuser> trusted = find_trusted_superuser(hba, address);
     if (!trusted) continue;
     plan.add(
-        Task{.description = std::format(
+        Task{.description = formatted(
                  "{} trusts the superuser {} from addresses that {}include the load balancer at "
                  "{}. Every client of the load balancer can then log in as a superuser without a "
                  "password. Require a password, or limit the rule to the addresses of the nodes.",
@@ -185,7 +185,7 @@ void compare_client_rules(const Inputs& inputs, Plan& plan) {
       const std::optional<Refused_Client> refused = find_refused_client(*before, *after, address);
       if (!refused) continue;
       plan.add(Task{
-          .description = std::format(
+          .description = formatted(
               "pg_hba.conf does not admit a client from the load balancer at {}, which would be "
               "refused after a failover. Copy the rule from {} on {}, and reload PostgreSQL.",
               address, refused->rule->place(), primary->name),
@@ -253,7 +253,7 @@ void compare_logical_slots(const Inputs& inputs, Plan& plan) {
             "the subscriber after a failover.";
   for (const auto& [slot, standbys] : missing_on) {
     plan.add(
-        Task{.description = std::format(
+        Task{.description = formatted(
                  "The logical replication slot {} does not exist on {}, so a failover or a "
                  "switchover would lose it, and its subscriber would stop receiving changes. {}",
                  slot, joined(standbys), advice),

@@ -1,9 +1,9 @@
 #include "ops/setup/max_loss.hpp"
 
 #include <algorithm>
-#include <format>
 
 #include "base/error.hpp"
+#include "base/format.hpp"
 #include "cluster/failover/veto.hpp"
 #include "node/database/database.hpp"
 #include "ops/host/system/shell_words.hpp"
@@ -96,7 +96,7 @@ void compare_synchronous_replication(const Inputs& inputs, Plan& plan) {
     const std::string value = database.setting(name);
     // With remote_write, a standby that loses power forgets commits that it has confirmed.
     if (value == "on" || value == "remote_apply") continue;
-    return refuse_limit(inputs, std::format("{} is {} on {}. Turn it on", name, value, host.name()),
+    return refuse_limit(inputs, formatted("{} is {} on {}. Turn it on", name, value, host.name()),
                         plan);
   }
   note_opt_outs(inputs, plan);

@@ -1,9 +1,9 @@
 // What a failover, and the return of the old primary, need of PostgreSQL.
 
 #include <algorithm>
-#include <format>
 #include <ranges>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "ops/host/actions/abandoned_timeline.hpp"
 #include "ops/host/actions/auto_conf.hpp"
@@ -99,7 +99,7 @@ void compare_kept_files(const Inputs& inputs, Plan& plan) {
                               "overwritten, and cannot be replayed or archived: " +
                               joined(damaged) + ".");
     }
-    plan.note(std::format(
+    plan.note(formatted(
         "A repair has kept {} in {} ({}). Delete that directory when it is no longer needed.",
         describe_kept(std::filesystem::path(path).filename()), path,
         describe_size(static_cast<double>(size))));
@@ -135,7 +135,7 @@ void compare_auto_conf(const Inputs& inputs, Plan& plan) {
   const File_State file = host.file(host.postgres.owner, path);
   if (!file.error.empty()) plan.add(Unchecked{file.error});
   for (const auto& [name, value] : find_quoted_settings(file.text.value_or(""))) {
-    plan.add(Task{.description = std::format(
+    plan.add(Task{.description = formatted(
                       "The value of {} in {} has a quote or a backslash, which repmgr corrupts in "
                       "a failover. Copy that line to {}, and then reset it.",
                       name, path, host.postgres.config_file),
@@ -219,9 +219,9 @@ void report_low_limits(const Inputs& inputs, Plan& plan) {
     if (next == inputs.probes.next_settings.end()) continue;
     if (whole_number(next->second).value_or(needed) >= needed) continue;
     plan.add(
-        Task{std::format("PostgreSQL would not start again, because its configuration has {} = {}, "
-                         "and a standby needs the {} of {}. Raise it.",
-                         name, next->second, needed, primary->name)});
+        Task{formatted("PostgreSQL would not start again, because its configuration has {} = {}, "
+                       "and a standby needs the {} of {}. Raise it.",
+                       name, next->second, needed, primary->name)});
   }
 }
 

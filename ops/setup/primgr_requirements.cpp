@@ -1,8 +1,7 @@
 // What primgr itself needs on a node.
 
-#include <format>
-
 #include "base/error.hpp"
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "ops/host/inspection/saved_nodes.hpp"
 #include "ops/host/system/shell_words.hpp"
@@ -151,7 +150,7 @@ void check_shared_user(const Inputs& inputs, const std::string& user) {
   const bool suits = user == host.postgres.owner.name || agent.config.has_conninfo ||
                      (user == primgr_name && inputs.database().has_daemon_role);
   if (suits || agent.unit.active || agent.other_units.empty()) return;
-  throw Input_Error(std::format(
+  throw Input_Error(formatted(
       "the daemons of a host must share a user, and {} runs as {}, which is not the owner of this "
       "server. Install or disable that service first, or set a conninfo for that user in {}",
       agent.other_units.front(), user, agent.config_path));

@@ -3,9 +3,9 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <format>
 #include <map>
 
+#include "base/format.hpp"
 #include "base/shell_scanner.hpp"
 #include "base/text.hpp"
 #include "config/repmgr_commands.hpp"
@@ -186,9 +186,8 @@ void leave_fallback_to_operator(const Host& host, const std::string& command, bo
       "failover.md shows.";
   const std::string& path = host.repmgr.conf_path;
   if (!host.installs_health_check) {
-    return plan.note(
-        std::format("{}To continue then, give the follow_command in {} the form `{}`.{}", why, path,
-                    with_follow_fallback(host, "YOUR_COMMAND"), for_script));
+    return plan.note(formatted("{}To continue then, give the follow_command in {} the form `{}`.{}",
+                               why, path, with_follow_fallback(host, "YOUR_COMMAND"), for_script));
   }
   const std::string line = with_follow_fallback(host, is_single ? command : "YOUR_COMMAND");
   plan.add(
@@ -336,13 +335,13 @@ Task describe_failed_commands(const Inputs& inputs, const Strings& keys,
                               const std::string& reason) {
   const Host& host = inputs.host;
   const std::string failure =
-      std::format("The user {} cannot run {} of {}: {}.", host.postgres.owner.name, joined(keys),
-                  host.repmgr.conf_path, reason);
+      formatted("The user {} cannot run {} of {}: {}.", host.postgres.owner.name, joined(keys),
+                host.repmgr.conf_path, reason);
   if (inputs.lacks_setup) return {failure + " Correct that."};
   if (std::ranges::any_of(keys, [&](const std::string& key) { return is_outdated(inputs, key); }))
     return {.description = failure, .commands = {setup_command(inputs)}};
-  return {std::format("{} Correct that, or remove the {} and run `{}`.", failure,
-                      keys.size() == 1 ? "setting" : "settings", setup_command(inputs).text)};
+  return {formatted("{} Correct that, or remove the {} and run `{}`.", failure,
+                    keys.size() == 1 ? "setting" : "settings", setup_command(inputs).text)};
 }
 
 void compare_commands(const Inputs& inputs, Plan& plan) {

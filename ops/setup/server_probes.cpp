@@ -9,9 +9,9 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
-#include <format>
 
 #include "base/file.hpp"
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "ops/setup/database_needs.hpp"
 #include "ops/setup/probes.hpp"
@@ -73,9 +73,9 @@ std::string try_file(const std::string& directory, std::size_t size) {
 std::string find_write_error(const std::string& directory, std::uintmax_t size) {
   const std::uintmax_t available = std::filesystem::space(directory).available;
   if (available < size) {
-    return std::format("{} has room for {}, and {} are needed", directory,
-                       describe_size(static_cast<double>(available)),
-                       describe_size(static_cast<double>(size)));
+    return formatted("{} has room for {}, and {} are needed", directory,
+                     describe_size(static_cast<double>(available)),
+                     describe_size(static_cast<double>(size)));
   }
   constexpr std::size_t block = 4096;
   const std::string error = try_file(directory, block);

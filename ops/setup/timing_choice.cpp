@@ -1,10 +1,10 @@
 #include "ops/setup/timing_choice.hpp"
 
 #include <algorithm>
-#include <format>
 #include <stdexcept>
 
 #include "base/error.hpp"
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "config/timing.hpp"
 
@@ -71,14 +71,14 @@ Timing_Choice find_timing_of_cluster(const Inputs& inputs) {
     if (peer.kind != Peer_Daemon::Kind::member) continue;
     if (!first) first = peer;
     if (is_same_timing(peer.timing, first->timing)) continue;
-    return unknown(std::format("{} has {}, but {} has {}", first->name,
-                               describe_timing(first->timing), peer.name,
-                               describe_timing(peer.timing)));
+    return unknown(formatted("{} has {}, but {} has {}", first->name,
+                             describe_timing(first->timing), peer.name,
+                             describe_timing(peer.timing)));
   }
   if (!first) return choose_for_new_cluster(inputs.host);
   if (is_accepted(inputs.host, first->timing)) return {first->timing, Timing_Source::cluster};
-  return unknown(std::format("{} has {}, which {} cannot have", first->name,
-                             describe_timing(first->timing), inputs.host.agent.config_path));
+  return unknown(formatted("{} has {}, which {} cannot have", first->name,
+                           describe_timing(first->timing), inputs.host.agent.config_path));
 }
 
 // A node whose daemon does not answer may be a member with another timing. Empty: all answer.
@@ -168,7 +168,7 @@ std::string describe_silence(const Inputs& inputs) {
     return peer.kind == Peer_Daemon::Kind::silent;
   };
   if (peers.empty() || !std::ranges::all_of(peers, is_silent)) return {};
-  return std::format(
+  return formatted(
       "no other node answers ({}: {}); a firewall may block TCP port {} between the nodes",
       peers.front().name, peers.front().why, planned_peer_port(inputs.host.agent));
 }

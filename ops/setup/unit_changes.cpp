@@ -2,11 +2,11 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <format>
 #include <map>
 #include <optional>
 
 #include "base/error.hpp"
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "ops/host/system/shell_words.hpp"
 #include "ops/setup/primgr_unit.hpp"
@@ -124,13 +124,13 @@ bool plan_unit_arguments(const Host& host, bool is_replaced, Plan& plan) {
 
   if (!file.empty() && file != unit_file && file != own_file) {
     throw Input_Error(
-        std::format("ExecStart in {} does not name {}. Give it the argument --config {}", file,
-                    agent.config_path, agent.config_path));
+        formatted("ExecStart in {} does not name {}. Give it the argument --config {}", file,
+                  agent.config_path, agent.config_path));
   }
   // The unit of several clusters passes its arguments to all of them.
   const bool is_shared = file == unit_file && !agent.instance.empty();
   if (!arguments || (is_shared && !arguments->others.empty())) {
-    throw Input_Error(std::format(
+    throw Input_Error(formatted(
         "the arguments of ExecStart in {} would be lost, so nothing was changed. Run `systemctl "
         "edit {}`, and put an empty `ExecStart=` and then that line into the section [Service], "
         "with {} as the program. Or delete the file, if you do not need it",
@@ -159,9 +159,9 @@ void require_no_lost_variables(const Host& host, const Plan& plan) {
     });
     if (lost == settings.end()) continue;
     throw Input_Error(
-        std::format("{} has {}=, which would be lost, so nothing was changed. Move each such line "
-                    "into the section [Service] of a drop-in, with `systemctl edit {}`",
-                    path, lost->first, unit.filename().string()));
+        formatted("{} has {}=, which would be lost, so nothing was changed. Move each such line "
+                  "into the section [Service] of a drop-in, with `systemctl edit {}`",
+                  path, lost->first, unit.filename().string()));
   }
 }
 
@@ -182,7 +182,7 @@ void note_lost_unit_settings(const Host& host, Plan& plan) {
   for (const Unit_Setting& setting : present) {
     if (!std::ranges::contains(shipped, setting)) lost.push_back(print_unit_setting(setting));
   }
-  plan.note(std::format(
+  plan.note(formatted(
       "Warning: {} has been edited, or is that of another version, and is replaced{}. Put your own "
       "changes into a drop-in, with `systemctl edit {}`.",
       path, lost.empty() ? "" : " by a unit without " + listed(lost), host.agent.unit.name));

@@ -1,8 +1,7 @@
 #include "ops/setup/veto_directory.hpp"
 
-#include <format>
-
 #include "base/error.hpp"
+#include "base/format.hpp"
 #include "cluster/reports/veto_record.hpp"
 #include "ops/host/system/units.hpp"
 
@@ -24,7 +23,7 @@ void plan_veto_directory(const Host& host, Plan& plan) {
     throw Input_Error("the name of the user \"" + owner + "\" is not safe for systemd");
   const std::string path = tmpfiles_path(host.agent);
   const std::string directory = veto_directory(host.agent.config.listen.port);
-  const std::string text = std::format(
+  const std::string text = formatted(
       "# Written by primgr. --validate-failover records its last veto here.\nd {} 0755 {} -\n",
       directory, owner);
   const bool is_current = host.file({}, path).text == text;

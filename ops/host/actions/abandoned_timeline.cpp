@@ -5,8 +5,8 @@
 #include <algorithm>
 #include <cstdio>
 #include <filesystem>
-#include <format>
 
+#include "base/format.hpp"
 #include "ops/host/actions/auto_conf.hpp"
 #include "ops/host/actions/diverged_wal.hpp"
 #include "ops/host/actions/perform.hpp"
@@ -38,7 +38,7 @@ void edit_auto_conf(const Postgres& postgres, const Edit& edit) {
 }  // namespace
 
 std::string history_file_name(int timeline) {
-  return std::format("{:08X}.history", static_cast<unsigned>(timeline));
+  return formatted("{:08X}.history", static_cast<unsigned>(timeline));
 }
 
 std::optional<std::vector<Timeline_End>> fetch_history(const Host& host,

@@ -6,10 +6,10 @@
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
-#include <format>
 #include <stdexcept>
 
 #include "base/file.hpp"
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "ops/host/actions/perform.hpp"
 #include "ops/host/inspection/logins.hpp"
@@ -46,8 +46,8 @@ void perform(const User& user, const Allow_Unit_Control& allow) {
     const Program_Result check = run_program(user, {"visudo", "-c", "-f", copy});
     unlink(copy.c_str());
     if (check.succeeded()) return edited;
-    throw std::runtime_error(std::format("visudo refuses the new {}: {}: {}", allow.path,
-                                         check.error, one_line(check.output)));
+    throw std::runtime_error(formatted("visudo refuses the new {}: {}: {}", allow.path, check.error,
+                                       one_line(check.output)));
   };
   replace_file(user, allow.path, edit_and_check, mode);
 }
@@ -119,7 +119,7 @@ void perform(const User& user, const Control_Unit& control) {
 void send_signal(const User& user, int pid, int signal, const std::string& verb) {
   do_as(user, [&] {
     if (pid > 1 && (kill(pid, signal) == 0 || errno == ESRCH)) return;
-    throw std::runtime_error(std::format("the user {} cannot {} process {}", user.name, verb, pid));
+    throw std::runtime_error(formatted("the user {} cannot {} process {}", user.name, verb, pid));
   });
 }
 

@@ -1,8 +1,8 @@
 #include "ops/host/actions/diverged_wal.hpp"
 
 #include <algorithm>
-#include <format>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "ops/host/actions/perform.hpp"
 #include "ops/host/inspection/server.hpp"
@@ -86,7 +86,7 @@ std::optional<Program_Result> dump_wal(const Host& host, const Wal_Segments& seg
 
 // As pg_waldump prints the position of a record.
 std::string position_field(Lsn position) {
-  return std::format("lsn: {:X}/{:08X},", position >> 32, position & 0xffffffff);
+  return formatted("lsn: {:X}/{:08X},", position >> 32, position & 0xffffffff);
 }
 
 std::string record_path_of(const Host& host) {

@@ -1,7 +1,6 @@
 // Waits until a standby streams, and explains why it does not.
 
-#include <format>
-
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "ops/host/actions/partial_record.hpp"
 #include "ops/host/actions/perform.hpp"
@@ -85,7 +84,7 @@ void end_misdirected_receiver(const Host& host, const Login& upstream, int pid) 
 }
 
 [[noreturn]] void fail_as_diverged(const Host& host, const std::string& upstream, Lsn replayed) {
-  Plan_Error error(std::format(
+  Plan_Error error(formatted(
       "{} has replayed WAL up to {}, and the WAL of {} does not continue from there. {} has lost "
       "its last WAL, as after a power failure or a restore from a snapshot.",
       host.name(), print_lsn(replayed), upstream, upstream));

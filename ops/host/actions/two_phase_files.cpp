@@ -2,8 +2,8 @@
 
 #include <cstdio>
 #include <filesystem>
-#include <format>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "ops/host/actions/diverged_wal.hpp"
 
@@ -40,7 +40,7 @@ bool remove_future_two_phase_files(const Host& host) {
   if (names.empty()) return true;
   const std::optional<std::uint64_t> next = find_next_transaction(host, *checkpoint);
   if (!next) return false;
-  const std::string first_future = std::format("{:016X}", *next);
+  const std::string first_future = formatted("{:016X}", *next);
   do_as(postgres.owner, [&] {
     for (const std::string& name : names) {
       if (name >= first_future) fs::remove(directory / name);

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <format>
 
 #include "base/address.hpp"
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "ops/host/system/plan_error.hpp"
 #include "ops/host/system/shell_words.hpp"
@@ -54,7 +54,7 @@ bool Host::is_hidden_from_service(const std::string& path) const {
 
 std::string Host::describe_other_conf() const {
   if (repmgrd.other_conf.empty()) return {};
-  return std::format(
+  return formatted(
       "repmgrd reads {}, but primgr uses {}. Set repmgr_conf in {} to the file of repmgrd and "
       "restart primgr, or restart repmgrd with {}",
       quote_word(repmgrd.other_conf), repmgr.conf_path, agent.config_path, repmgr.conf_path);

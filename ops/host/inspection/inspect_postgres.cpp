@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <format>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "ops/host/inspection/inspect.hpp"
 #include "ops/host/inspection/logins.hpp"
@@ -115,8 +115,8 @@ Login find_superuser(const Host& host) {
     if (why.empty()) why = result.error.empty() ? "the role is not a superuser" : result.error;
   }
   throw std::runtime_error(
-      std::format("the user {} cannot log in to the database {} as a superuser: {}",
-                  host.postgres.owner.name, host.repmgr.database, why));
+      formatted("the user {} cannot log in to the database {} as a superuser: {}",
+                host.postgres.owner.name, host.repmgr.database, why));
 }
 
 // In the order of the daemon, and last as repmgr itself logs in.
@@ -129,8 +129,8 @@ Login find_reader_of_nodes(const Host& host) {
     if (why.empty()) return login;
   }
   throw Login_Error(
-      std::format("the user {} cannot read repmgr.nodes, not even with the conninfo of {}: {}",
-                  host.postgres.owner.name, host.repmgr.conf_path, why));
+      formatted("the user {} cannot read repmgr.nodes, not even with the conninfo of {}: {}",
+                host.postgres.owner.name, host.repmgr.conf_path, why));
 }
 
 Hba read_server_hba(const Host& host, const Database_Facts& facts) {

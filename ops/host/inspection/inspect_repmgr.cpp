@@ -4,9 +4,9 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <format>
 
 #include "base/error.hpp"
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "ops/host/inspection/inspect.hpp"
 #include "ops/host/inspection/repmgrd_process.hpp"
@@ -62,9 +62,9 @@ void check_control(const Host& host) {
   if (data_owner != 0 && data_owner != owner.uid) {
     const std::string name = user_with_id(data_owner).name;
     throw Input_Error(
-        std::format("{} is controlled by {}, but its data_directory by {}: give the file and its "
-                    "directory to root or to {}",
-                    path, owner.name, name, name));
+        formatted("{} is controlled by {}, but its data_directory by {}: give the file and its "
+                  "directory to root or to {}",
+                  path, owner.name, name, name));
   }
   const uid_t config_owner = control_of(host.agent.config_path).owner;
   if (config_owner != 0 && config_owner != owner.uid &&

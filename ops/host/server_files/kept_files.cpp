@@ -6,9 +6,9 @@
 #include <algorithm>
 #include <cstdlib>
 #include <ctime>
-#include <format>
 #include <tuple>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "ops/host/server_files/rewind_files.hpp"
 #include "ops/host/server_files/wal_segments.hpp"
@@ -97,10 +97,10 @@ class Room {
   std::string find_lack() const {
     for (const auto& [device, balance] : balances_) {
       if (balance.needed <= balance.available) continue;
-      return std::format("the file system of {} has room for {}, and {} are needed",
-                         balance.directory.string(),
-                         describe_size(static_cast<double>(balance.available)),
-                         describe_size(static_cast<double>(balance.needed)));
+      return formatted("the file system of {} has room for {}, and {} are needed",
+                       balance.directory.string(),
+                       describe_size(static_cast<double>(balance.available)),
+                       describe_size(static_cast<double>(balance.needed)));
     }
     return {};
   }

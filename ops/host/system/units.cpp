@@ -5,10 +5,10 @@
 #include <algorithm>
 #include <cctype>
 #include <filesystem>
-#include <format>
 #include <fstream>
 #include <map>
 
+#include "base/format.hpp"
 #include "base/text.hpp"
 #include "ops/host/system/process.hpp"
 
@@ -76,8 +76,8 @@ Unit inspect_unit(const std::string& name) {
                                            full_unit_name(name)});
   if (!shown.succeeded()) {
     if (geteuid() != 0) return {.name = name, .is_unknown = true};
-    throw std::runtime_error(std::format("systemctl cannot show the unit {}: {}: {}", name,
-                                         shown.error, one_line(shown.output)));
+    throw std::runtime_error(formatted("systemctl cannot show the unit {}: {}: {}", name,
+                                       shown.error, one_line(shown.output)));
   }
   std::map<std::string, std::string> properties;
   for (const std::string& line : split(shown.output, '\n')) {
