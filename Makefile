@@ -43,13 +43,16 @@ FOLDERS = base config cluster cli $(patsubst %/,%,$(wildcard node/*/ ops/*/ daem
 # $(call files-of,directory,pattern). A directory that has only subdirectories is one unit with them.
 files-of = $(or $(wildcard $(1)/$(2)),$(wildcard $(1)/*/$(2)))
 # The units of the program, except primgr.cpp.
-UNITS   = repmgr_node $(FOLDERS:=/all)
+UNITS   = repmgr_node $(filter-out $(COLD),$(FOLDERS:=/all)) $(COLD)
+# Those that answer no health check and no vote. They are optimized less, which saves a third of their compile time. They
+# come last, because the linker takes an inline function from the first object that has it.
+COLD    = $(filter config/% cluster/% cli/% ops/%,$(FOLDERS:=/all))
 
 # The prefix map keeps the path of the checkout out of the program, so that the build is reproducible.
 STD      = -std=c++23 -pthread -ffile-prefix-map=$(CURDIR)=. -DPRIMGR_VERSION='"$(VERSION)"'
 WARNINGS = -Wall -Wextra -Wpedantic -Wshadow -Wconversion $(if $(filter-out 0,$(WERROR)),-Werror)
 INCLUDES = -I. -I$(TOP) $(LIBRARY_INCLUDES) $(CPPFLAGS)
-FLAGS_obj = $(WARNINGS) -ffunction-sections -fdata-sections $(CXXFLAGS)
+FLAGS_obj = $(WARNINGS) -ffunction-sections -fdata-sections $(if $(filter $(COLD:=.o),$(@:$(B)/obj/%=%)),$(CXXFLAGS:-O2=-O1),$(CXXFLAGS))
 
 # A source file embeds deploy/NAME, web/NAME or ./NAME as a string literal with #include "NAME.inc".
 EMBEDDED := $(addprefix $(TOP)/,$(sort $(shell sed -n 's/^.include "\(.*\.inc\)"$$/\1/p' /dev/null $(foreach d,$(FOLDERS),$(call files-of,$(d),*.?pp)))))
