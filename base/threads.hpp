@@ -133,7 +133,7 @@ class Look_Ups {
  public:
   // Must not throw. None: there is no result, so the last one stays, and the next caller asks
   // again.
-  using Look_Up = std::optional<Result> (*)(const std::string& name);
+  using Look_Up = std::function<std::optional<Result>(const std::string& name)>;
 
   struct Limits {
     Time fresh;      // after that time a result is old: the name is looked up again

@@ -5,6 +5,9 @@
 # primgr's downtime after a crash, in relation to Patroni's.
 readonly MAX_CRASH_RATIO_TO_SHORTEST=0.8 MAX_CRASH_RATIO_TO_SHIPPED=0.33
 
+readonly CRASH_CONTENDERS="
+primgr-readme     primgr, README's installation$LOAD_CONTENDERS"
+
 # control_rejoin NAME HOST start|stop: a rejoin would fail while the server cannot start, and be tried again only after ten minutes.
 control_rejoin() { [[ $1 != primgr-* ]] || on "$2" root "systemctl $3 primgr-rejoin.timer"; }
 
@@ -39,6 +42,8 @@ measure_crashes() {
   contender_hosts "$1"
   start_writer 0.05
   for event in restarted no-start; do
+    # Nothing rejoins the old primary at that level, and the failover is that of the part `quorum`.
+    [[ $1 != primgr-readme || $event == restarted ]] || continue
     for ((round = 0; round < $2; round++)); do crash_primary "$1" "$event" "$(pause_in_round "$1" "$round" "$2")"; done
     count_all_lost >"$TMP/$1.$event-commits"
   done
@@ -47,18 +52,23 @@ measure_crashes() {
 
 # A contender that has failed is left out.
 crash_results() {
-  local name label lost all lost_in_all in_all timing
+  local name label lost all lost_in_all in_all no_start timing
   table 'write downtime in s: median (longest)' crash 'commits lost' 'cannot start' 'commits lost' 'transactions/s'
   while read -r name label; do
-    [[ -s $TMP/$name.no-start-commits ]] || continue
+    [[ -s $TMP/$name.restarted-commits ]] || continue
     read -r lost all <"$TMP/$name.restarted-commits"
-    read -r lost_in_all in_all <"$TMP/$name.no-start-commits"
-    line "$label" "$(median_and_longest "$name.restarted")" "$lost of $all" "$(median_and_longest "$name.no-start")" \
-      "$((lost_in_all - lost)) of $((in_all - all))" "$(fixed 0 "$(column "$name.rate" 1)")"
-  done <<<"${LOAD_CONTENDERS#?}"
+    no_start=('' '')
+    if [[ -s $TMP/$name.no-start-commits ]]; then
+      read -r lost_in_all in_all <"$TMP/$name.no-start-commits"
+      no_start=("$(median_and_longest "$name.no-start")" "$((lost_in_all - lost)) of $((in_all - all))")
+    fi
+    line "$label" "$(median_and_longest "$name.restarted")" "$lost of $all" "${no_start[@]}" "$(fixed 0 "$(column "$name.rate" 1)")"
+  done <<<"${CRASH_CONTENDERS#?}"
 
   [[ ! -e $TMP/failed-attempts ]] || return 0
   table 'primgr after a crash' measured target ''
+  target 'README: commits lost' "$(sum primgr-readme.restarted-commits 1)" '==' 0 ''
+  target 'README / Patroni as it ships' "$(ratio_of {primgr-readme,patroni-shipped}.restarted)" '<=' "$MAX_CRASH_RATIO_TO_SHIPPED" ''
   for timing in tolerant fast; do
     name=primgr-$timing
     target "$timing: commits lost" "$(sum "$name.restarted-commits" 1)" '==' 0 ''
@@ -69,7 +79,7 @@ crash_results() {
 }
 
 part_crash() {
-  measure_contenders crash measure_crashes ' The hosts had real-time priority.'
+  measure_contenders crash measure_crashes ' The hosts had real-time priority.' "$CRASH_CONTENDERS"
   crash_results
   report_attempts
 }

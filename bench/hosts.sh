@@ -39,6 +39,16 @@ primgr_hosts() {
   for host in "${HOSTS[@]}"; do [[ -z $1 ]] || on "$host" root "primgr --setup --outage ${1/,/ --max-loss }"; done
 }
 
+# health_check_hosts [UP-ARGUMENT]…: new hosts with README's installation, and with the settings for which primgr asks after repmgr's
+# quickstart.
+health_check_hosts() {
+  local limits='connect_timeout=2 keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=3000' versions
+  versions=(/usr/lib/postgresql/*/bin/repmgr)
+  LAB_CACHE=${LAB_CACHE:-$TMP/cache} cluster "health check hosts $EPOCHREALTIME" --hosts debian --no-setup \
+    --postgres-set 'wal_keep_size = 1GB' --repmgr-set "pg_bindir = '${versions[-1]%/*}'" \
+    --repmgr-set "conninfo = 'host=%n user=repmgr dbname=repmgr $limits'" "$@"
+}
+
 # The directory of PostgreSQL's programs.
 # shellcheck disable=SC2154  # set by cluster
 postgres_bin() { sed -n 's/^PGBIN=//p' <<<"$lab_env"; }

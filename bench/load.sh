@@ -82,13 +82,16 @@ stop_load() {
 
 # ---- the systems --------------------------------------------------------------------------------
 
-# loaded_primgr_hosts OUTAGE [UP-ARGUMENT]…
-loaded_primgr_hosts() {
-  local up=("${@:2}") setting
+# with_load_settings FUNCTION [ARGUMENT]…: that function makes hosts with primgr, and takes further arguments of `lab up`.
+with_load_settings() {
+  local up=() setting
   for setting in "${LOAD_SETTINGS[@]}"; do up+=(--postgres-set "${setting%=*} = '${setting#*=}'"); done
-  primgr_hosts "$1" "${up[@]}"
+  "$@" "${up[@]}"
   fill_database
 }
+
+# loaded_primgr_hosts OUTAGE [UP-ARGUMENT]…
+loaded_primgr_hosts() { with_load_settings primgr_hosts "$@"; }
 
 # loaded_patroni_hosts SETTINGS
 loaded_patroni_hosts() {
@@ -98,6 +101,7 @@ loaded_patroni_hosts() {
 
 contender_hosts() {
   case $1 in
+    primgr-readme) LAB_TIMING=tolerant with_load_settings health_check_hosts ;;
     primgr-*) LAB_TIMING=${1#*-} loaded_primgr_hosts '15s --auto-rejoin' ;;
     patroni-shipped) loaded_patroni_hosts "$PATRONI_DEFAULTS" ;;
     patroni-shortest) loaded_patroni_hosts "$PATRONI_SHORTEST" ;;
@@ -235,7 +239,7 @@ load_results() {
 
 # measure_contenders PART FUNCTION [CONDITIONS]: calls FUNCTION NAME ROUNDS for each, and begins the part's results.
 measure_contenders() {
-  local name label ticks rounds=$((ROUNDS < MAX_LOAD_ROUNDS ? ROUNDS : MAX_LOAD_ROUNDS))
+  local name label ticks contenders=${4:-$LOAD_CONTENDERS} rounds=$((ROUNDS < MAX_LOAD_ROUNDS ? ROUNDS : MAX_LOAD_ROUNDS))
   ((EUID == 0)) || fail "$1: the hosts need namespaces: run it as root"
   need_patroni
   rm -f "$TMP"/*.rate
@@ -245,7 +249,7 @@ measure_contenders() {
     is_up=$name
     attempt "$label" "$2" "$name" "$rounds" </dev/null
     end_cluster </dev/null
-  done <<<"${LOAD_CONTENDERS#?}"
+  done <<<"${contenders#?}"
 
   section "$1" "Other software: Patroni $(patroni_version), etcd $(version_of etcd-server), repmgr $(version_of repmgr-common), HAProxy $(version_of haproxy), PostgreSQL $(server_version). Each configuration has $rounds rounds. The processors were $(busy_percent "${ticks[@]}") % busy.${3:-}" both
 }

@@ -51,15 +51,6 @@ CONF
 
 # ---- one failover -------------------------------------------------------------------------------
 
-# New hosts with README's installation, and with the settings for which primgr asks after repmgr's quickstart.
-health_check_hosts() {
-  local limits='connect_timeout=2 keepalives_idle=1 keepalives_interval=1 tcp_user_timeout=3000' versions
-  versions=(/usr/lib/postgresql/*/bin/repmgr)
-  LAB_CACHE=${LAB_CACHE:-$TMP/cache} cluster "health check hosts $EPOCHREALTIME" --hosts debian --no-setup \
-    --postgres-set 'wal_keep_size = 1GB' --repmgr-set "pg_bindir = '${versions[-1]%/*}'" \
-    --repmgr-set "conninfo = 'host=%n user=repmgr dbname=repmgr $limits'"
-}
-
 start_pgbench_load() {
   lab exec "$(postgres_bin)/pgbench" -q -i "$FIRST_PRIMARY" 2>"$TMP/load.log" || fail "pgbench: $(tail -n 1 "$TMP/load.log")"
   start load lab exec -- "$(postgres_bin)/pgbench" -n -c 4 -R 500 -T 60 "$FIRST_PRIMARY"

@@ -22,7 +22,7 @@ std::string explain_silence(const Config& config, const Url& url, const Http_Rep
   return reply.error + (unreadable.empty() ? "" : "; " + unreadable);
 }
 
-// Returns the body, what is wrong if that is no answer of primgr, and the word for its cause.
+// Returns the body, and what is wrong if that is no answer of primgr.
 ops::Strings request_cluster(const Config& config, const Cluster_Request& request) {
   const Stderr_Log log(Log_Level::error, Log_Format::text);
   const Tls tls(request.url.tls ? client_tls_files(config) : Tls_Files(), log);
@@ -33,23 +33,15 @@ ops::Strings request_cluster(const Config& config, const Cluster_Request& reques
   const Http_Reply reply = request.authenticator
                                ? request.authenticator->request(request.peer, "/cluster", ask)
                                : ask("");
-  if (reply.status == 0) {
-    return {"", explain_silence(config, request.url, reply),
-            std::string(to_string(reply.error.cause()))};
-  }
-  return {reply.body,
-          reply.status == 200 ? "not an answer of primgr"
-                              : "HTTP status " + std::to_string(reply.status),
-          ""};
+  if (reply.status == 0) return {"", explain_silence(config, request.url, reply)};
+  return {reply.body, reply.status == 200 ? "not an answer of primgr"
+                                          : "HTTP status " + std::to_string(reply.status)};
 }
 
 }  // namespace
 
 Url own_daemon_url(const Config& config) {
-  Url url{!config.tls.cert.empty(), config.listen};
-  if (url.address.host == "0.0.0.0" || url.address.host == "*") url.address.host = "127.0.0.1";
-  if (url.address.host == "::") url.address.host = "::1";
-  return url;
+  return {!config.tls.cert.empty(), local_address(config.listen)};
 }
 
 Tls_Files client_tls_files(const Config& config) {
@@ -92,7 +84,6 @@ Cluster_Reply fetch_cluster(const Config& config, const Cluster_Request& request
     reply.cluster->fetched_at = boottime();
     return reply;
   }
-  reply.is_refused = parse_cause(answer.at(2)) == Cause::refused;
   reply.problem = std::string("no answer to /cluster from ") +
                   (request.url.tls ? "https://" : "http://") + print_address(request.url.address) +
                   ": " + answer.at(1) + (request.is_own ? " (--url asks another node)" : "");

@@ -48,7 +48,6 @@ struct Cluster_Reply {
   std::optional<Cluster_Status> cluster;
   std::string text;         // the answer as it came
   std::string problem;      // why there is no `cluster`
-  bool is_refused = false;  // nothing listens at the daemon's address
   bool is_too_old = false;  // the daemon answers, but predates the previous release
 };
 

@@ -24,6 +24,7 @@ Commands that report:
 Commands that change this host (run them as root):
   -I, --install           install or upgrade the health check on this node
                             [--timing NAME] [--keep FILE] [--dry-run] [--remove]
+                            [--max-loss TIME]
   -S, --setup             the same, and configure automatic failover
                             [--outage TIME] [--max-loss LIMIT] [--auto-rejoin]
   -r, --repair            run a repair that --status suggests [--unattended]
@@ -112,10 +113,13 @@ The reason for Unknown is printed on standard error.
 constexpr const char* install_help = R"(usage: primgr --install [OPTION]...
 
 Installs or upgrades the health check: this program, its service, its timing,
-two calls in repmgr's follow_command, and the veto of a stale standby. It
-changes nothing in PostgreSQL, and shows each step before it applies it. Run it
-as root on every node. A new cluster gets the tolerant timing.
+two calls in repmgr's follow_command, the veto of a stale standby, and a drop-in
+that restarts a crashed server. It changes no setting of PostgreSQL, and shows
+each step before it applies it. Run it as root on every node. A new cluster gets
+the tolerant timing.
 
+  -M, --max-loss TIME     let a failover lose the commits of TIME, such as 30s,
+                          instead of 5s. Later runs keep it; any restores 5s
 )";
 
 constexpr const char* setup_help = R"(usage: primgr --setup [OPTION]...
@@ -126,9 +130,10 @@ shows each step before it applies it. Run it as root on every node.
   -o, --outage TIME       set repmgr's timeouts so that writes stop for about
                           TIME (8s or more) if the primary's host is lost. Short
                           times raise the risk of an unnecessary failover
-  -M, --max-loss LIMIT    veto a failover that would lose more WAL than LIMIT: a
-                          size such as 16MB, 0 (with synchronous replication) or
-                          any. Later runs keep the limit
+  -M, --max-loss LIMIT    veto a failover that would lose more than LIMIT: a
+                          size such as 16MB, 0 (with synchronous replication), a
+                          time such as 30s instead of 5s, both (16MB,30s), or
+                          any for the default. Later runs keep the limit
   -A, --auto-rejoin       install a systemd timer that rejoins an old primary,
                           which discards the commits that only it has
 )";
@@ -206,7 +211,8 @@ constexpr const char* validate_failover_help = R"(usage: primgr --validate-failo
 
 Waits for a primary that is restarting. Then exits with 0 if the primary is
 still gone, this standby is not stale, and its promotion would lose no more than
-LIMIT. Otherwise prints why the promotion is vetoed, and exits with 69.
+LIMIT. Otherwise, and after any error, prints why the promotion is vetoed, and
+exits with 69.
 --install and --setup put this command into failover_validation_command.
 )";
 

@@ -165,8 +165,15 @@ void check_combinations(const Options& options) {
   if (!options.outage.empty() && (!options.is({Mode::setup}) || options.remove)) {
     throw Input_Error("--outage requires --setup, and cannot be used with --remove");
   }
-  if (!options.max_loss.empty() && (!options.is({Mode::setup}) || options.remove)) {
-    throw Input_Error("--max-loss requires --setup, and cannot be used with --remove");
+  if (!options.max_loss.empty()) {
+    if (!installs || options.remove)
+      throw Input_Error(
+          "--max-loss requires --install or --setup, and cannot be used with --remove");
+    const Loss_Limit limit =
+        with_context("--max-loss: ", [&] { return parse_loss_limit(joined(options.max_loss)); });
+    if (options.is({Mode::install}) && !limit.allows_any())
+      throw Input_Error(
+          "--max-loss with a size requires --setup. --install takes a time, such as 30s");
   }
   if (options.auto_rejoin && (!options.is({Mode::setup}) || options.remove)) {
     throw Input_Error("--auto-rejoin requires --setup, and cannot be used with --remove");
@@ -224,7 +231,7 @@ void read_repair(Options& options, int argc, char** argv) {
 // port of its own.
 void keep_state_at_home(Config& config) {
   // A user may run several nodes from such files, at different addresses with the same port.
-  if (config.names_node && config.file != "/etc/primgr.conf") return;
+  if (config.names_node && config.file != default_config_path) return;
   const passwd* user = geteuid() == 0 ? nullptr : getpwuid(geteuid());
   if (!user) return;
   const std::string port = config.listen.port == 5999 ? "" : std::to_string(config.listen.port);

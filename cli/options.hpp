@@ -50,7 +50,7 @@ struct Options {
   bool dry_run = false, remove = false;  // with --install and --setup
   std::string timing;                    // with these too; empty: that of the cluster
   std::string outage;                    // with --setup; empty: leaves repmgr's times as they are
-  std::string max_loss;                  // with --setup; empty: leaves the limit as it is
+  std::vector<std::string> max_loss;     // its parts; empty: leaves the limit as it is
   std::string validated_limit;           // of --validate-failover
   int followed_node = 0;                 // of --prepare-follow: a node_id
   std::string repair;                    // of --repair: its name; empty: whichever is due

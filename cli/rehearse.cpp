@@ -20,7 +20,6 @@
 #include "config/repmgr_commands.hpp"
 #include "daemon/api/node_document.hpp"
 #include "ops/host/actions/abandoned_timeline.hpp"
-#include "ops/host/inspection/crash_policy.hpp"
 #include "ops/host/inspection/rehearsal_marks.hpp"
 #include "ops/setup/rehearsal.hpp"
 
@@ -36,12 +35,11 @@ struct Attempt {
   Rehearsal published;
   Rehearsal on_host;  // with the output of other programs
   std::string upstream_mark = {};
-  std::optional<bool> restarts_after_crash = {};
 };
 
 Attempt judge(const ops::Inputs& inputs) {
   return {ops::judge_rehearsal(inputs), ops::judge_rehearsal(inputs, true),
-          inputs.probes.upstream_mark, ops::restarts_after_crash(inputs.host)};
+          inputs.probes.upstream_mark};
 }
 
 std::string result_path(const ops::Host& host) {
@@ -83,8 +81,7 @@ std::optional<Attempt> make_attempt(const ops::Host& host, const std::string& co
     const std::optional<Attempt> attempt = try_host(host, config_file);
     if (!attempt) return ops::Strings();
     return ops::Strings{print_rehearsal(attempt->published, 0s),
-                        print_rehearsal(attempt->on_host, 0s), attempt->upstream_mark,
-                        attempt->restarts_after_crash == true ? "restarts" : ""};
+                        print_rehearsal(attempt->on_host, 0s), attempt->upstream_mark};
   };
   const ops::Call_Result result =
       ops::call_all({{host.postgres.owner, call}}, longest_attempt).front();
@@ -96,8 +93,7 @@ std::optional<Attempt> make_attempt(const ops::Host& host, const std::string& co
   }
   const ops::Strings& texts = result.values;
   if (texts.empty()) return std::nullopt;
-  return Attempt{parse_rehearsal(texts.at(0), 0s), parse_rehearsal(texts.at(1), 0s), texts.at(2),
-                 !texts.at(3).empty()};
+  return Attempt{parse_rehearsal(texts.at(0), 0s), parse_rehearsal(texts.at(1), 0s), texts.at(2)};
 }
 
 // A reader must never see a part of the file.
@@ -126,9 +122,6 @@ void record(const ops::Host& host, const std::optional<Attempt>& attempt) {
     write_whole(result_path(host), print_rehearsal(attempt->published, kernel_boottime()), 0644);
     if (!attempt->upstream_mark.empty())
       write_whole(upstream_mark_path(host.name(), port), attempt->upstream_mark, 0600);
-    const std::string restart_mark = restart_mark_path(host.name(), port);
-    if (attempt->restarts_after_crash == true) write_whole(restart_mark, "", 0644);
-    if (attempt->restarts_after_crash == false) fs::remove(restart_mark);
   });
 }
 

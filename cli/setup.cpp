@@ -184,11 +184,12 @@ class Setup_Run : Reporter {
 
   void gather_inputs() {
     inputs_ = ops::gather_inputs(inputs_.host);
-    if (!options_.max_loss.empty()) inputs_.max_loss = parse_loss_limit(options_.max_loss);
+    if (!options_.max_loss.empty()) inputs_.max_loss = parse_loss_limit(joined(options_.max_loss));
     if (!options_.timing.empty()) inputs_.timing = parse_timing_name(options_.timing);
     if (!options_.outage.empty()) {
       inputs_.outage = parse_duration(options_.outage, shortest_outage, longest_outage);
     }
+    inputs_.is_installing = true;
     inputs_.auto_rejoin = options_.auto_rejoin;
     inputs_.kept = options_.keep;
     inputs_.has_membership = has_stored_membership(inputs_.host.agent);
@@ -204,7 +205,7 @@ class Setup_Run : Reporter {
     Repmgrd_Times times = read_times(plan.repmgr_settings());
     times.vote_lease = timing.vote_lease;
     times.check_delay = timing.check_delay;
-    times.restarts_after_crash = ops::will_restart_after_crash(plan);
+    times.restart_delay = ops::find_planned_restart_delay(plan);
     times.addresses = inputs_.host.most_addresses();
     for (const std::string& line : split(describe_failover(times, inputs_.is_witness()), '\n')) {
       if (!line.empty()) plan.note(line);

@@ -47,7 +47,7 @@ int run_status(const Config& config, const Options& options) {
   // main() ignores SIGHUP, but this command must end when its terminal closes.
   if (options.watch) signal(SIGHUP, SIG_DFL);
   for (;; std::this_thread::sleep_for(2s)) {
-    const auto [cluster, text, problem, is_refused, is_too_old] = fetch_cluster(config, request);
+    const auto [cluster, text, problem, is_too_old] = fetch_cluster(config, request);
     if (options.watch && terminal && !options.json) std::cout << "\x1b[H\x1b[J";
     int status = history || (cluster && !cluster->real_primary.empty()) ? 0 : 2;
     if (!cluster) {

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <csignal>
+#include <expected>
 #include <iostream>
 #include <thread>
 
@@ -20,10 +21,17 @@ namespace {
 
 using Result = Validation::Result;
 
-// Of one judgement. repmgrd would wait for ever, as for a disk that hangs. The shell command that
-// --setup writes decides what death by that signal means.
+// Of one judgement. repmgrd would wait for ever, as for a disk that hangs.
 constexpr unsigned longest_seconds = 30;
 constexpr Time validation_interval = 200ms;
+
+// Whatever ends this process, except SIGKILL, ends it with a veto. That includes the alarm, and
+// holds under any line that looks for veto_status.
+void veto_at_signals() {
+  for (const int number : {SIGALRM, SIGSEGV, SIGBUS, SIGABRT, SIGFPE, SIGILL, SIGSYS, SIGTRAP,
+                           SIGTERM, SIGINT, SIGQUIT, SIGXCPU, SIGXFSZ})
+    static_cast<void>(std::signal(number, [](int) { _exit(veto_status); }));
+}
 
 // The daemon also logs a veto for a loss, and raises its metric, when it assesses the cluster.
 Cluster_Reply ask_own_daemon(const Config& config) try {
@@ -34,12 +42,9 @@ Cluster_Reply ask_own_daemon(const Config& config) try {
   return {std::nullopt, "", error.what()};
 }
 
-// Only the daemons know how far the primary had come. `problem`: why there are no reports. Throws
-// std::runtime_error.
+// Only the daemons know how far the primary had come. Throws std::runtime_error.
 std::string judge_loss(const ops::Host& host, const Loss_Limit& limit,
-                       const Election_Evidence& evidence, const std::string& problem) {
-  if (limit.is_size() && !find_status(evidence.reports, host.name()))
-    throw std::runtime_error(problem.empty() ? "primgr does not report this node" : problem);
+                       const Election_Evidence& evidence) {
   Wal_Account account = election_account(evidence);
   if (limit.is_zero()) account = ops::gather_account(host, account, evidence.reports);
   const Standby_Wal* self = account.find(host.name());
@@ -48,16 +53,11 @@ std::string judge_loss(const ops::Host& host, const Loss_Limit& limit,
   return find_veto(limit, account, *self);
 }
 
-Validation judge_failure(const Loss_Limit& limit, const std::exception& error) {
-  const std::string cause = ops::without_passwords(error.what());
-  if (!limit.allows_any()) {
-    return {.result = Result::vetoed,
-            .reason = "the loss cannot be determined",
-            .cause = Veto_Cause::loss,
-            .error = cause};
-  }
-  std::cerr << "primgr cannot judge this promotion: " << printable(cause) << '\n';
-  return {};
+Validation judge_failure(const std::exception& error) {
+  return {.result = Result::vetoed,
+          .reason = "the loss cannot be determined",
+          .cause = Veto_Cause::loss,
+          .error = ops::without_passwords(error.what())};
 }
 
 Validation judge_once(const ops::Host& host, const Loss_Limit& limit, Election_Judge& judge) try {
@@ -67,12 +67,10 @@ Validation judge_once(const ops::Host& host, const Loss_Limit& limit, Election_J
       ops::gather_election(host, reply.cluster.value_or(Cluster_Status()).diagnosed_nodes());
   Validation validation = judge.judge(evidence, boottime());
   if (validation.result != Result::approved) return validation;
-  // Without its daemon, the node would get no writes anyway. A daemon that is logged in to the
-  // server listens elsewhere, as after --listen.
-  if (reply.is_refused && !ops::has_daemon_session(host)) {
-    validation.reason = "primgr is not running on " + host.name();
-  } else {
-    validation.reason = judge_loss(host, limit, evidence, reply.problem);
+  validation.reason = find_lack_of_reports(evidence);
+  validation.error = reply.problem;
+  if (validation.reason.empty()) {
+    validation.reason = judge_loss(host, limit, evidence);
     validation.cause = Veto_Cause::loss;
   }
   if (validation.reason.empty()) return {};
@@ -80,7 +78,7 @@ Validation judge_once(const ops::Host& host, const Loss_Limit& limit, Election_J
   validation.has_successor = evidence.has_promoted_sibling();
   return validation;
 } catch (const std::exception& error) {
-  return judge_failure(limit, error);
+  return judge_failure(error);
 }
 
 Validation await_judgement(const ops::Host& host, const Loss_Limit& limit) {
@@ -96,8 +94,6 @@ Validation await_judgement(const ops::Host& host, const Loss_Limit& limit) {
 // first line, and the operator's own command may follow.
 int announce(const Validation& validation) {
   if (validation.result == Result::approved) return 0;
-  // From here on, a hang must not undo the veto.
-  static_cast<void>(std::signal(SIGALRM, [](int) { _exit(veto_status); }));
   std::cout << "primgr vetoes this promotion: " << printable(validation.reason)
             << (validation.error.empty() ? "" : ": ") << printable(validation.error)
             << ". See primgr --status.\n"
@@ -124,20 +120,27 @@ void act_on_veto(const Options& options, const ops::Host& host, const Loss_Limit
   std::cerr << "primgr: " << printable(ops::without_passwords(error.what())) << '\n';
 }
 
+std::expected<ops::Host, Validation> inspect_or_veto(const Options& options) try {
+  alarm(longest_seconds);
+  return inspect_for_repmgrd(options);
+} catch (const std::exception& error) {
+  return std::unexpected(judge_failure(error));
+}
+
 }  // namespace
 
 int run_validate_failover(const Options& options) {
+  veto_at_signals();
   const Loss_Limit limit = parse_loss_limit(options.validated_limit);
-  alarm(longest_seconds);
-  ops::Host host;
-  try {
-    host = inspect_for_repmgrd(options);
-  } catch (const std::exception& error) {
-    return announce(judge_failure(limit, error));
-  }
-  const Validation validation = await_judgement(host, limit);
+  const auto host = inspect_or_veto(options);
+  const Validation validation = host ? await_judgement(*host, limit) : host.error();
   const int status = announce(validation);
-  if (status != 0 && ops::is_run_by_repmgrd()) act_on_veto(options, host, limit, validation);
+  if (status == 0 || ops::count_repmgrd_descriptors() == 0) return status;
+  if (host) {
+    act_on_veto(options, *host, limit, validation);
+  } else {
+    ops::prolong_failure([&] { return !inspect_or_veto(options); });
+  }
   return status;
 }
 

@@ -204,6 +204,12 @@ std::string quote(const std::string& value) {
 
 }  // namespace
 
+Address local_address(Address listen) {
+  if (listen.host == "0.0.0.0" || listen.host == "*") listen.host = "127.0.0.1";
+  if (listen.host == "::") listen.host = "::1";
+  return listen;
+}
+
 Config parse_config(std::string text, const std::string& file) {
   // A line ends with LF, CR LF or CR. No-break spaces, which come from web pages, are spaces.
   std::size_t size = 0;
@@ -228,7 +234,7 @@ Config parse_config(std::string text, const std::string& file) {
 }
 
 Config read_config(const std::string& file) {
-  const std::string path = file.empty() ? "/etc/primgr.conf" : file;
+  const std::string path = file.empty() ? default_config_path : file;
   if (file.empty() && access(path.c_str(), F_OK) != 0) return {};
   Config config = parse_config(read_file(path), path);
   config.file = path;

@@ -15,6 +15,7 @@
 
 namespace primgr {
 
+constexpr const char* default_config_path = "/etc/primgr.conf";
 constexpr Time longest_lease = 1min;  // of vote_lease
 
 // PEM files; empty: not set.
@@ -45,6 +46,9 @@ struct Config {
   std::string file;                   // the file that it was read from; empty: none
   std::vector<std::string> warnings;  // what is not in force as it was set
 };
+
+// The address at which the commands of this host reach a daemon that listens at `listen`.
+Address local_address(Address listen);
 
 // How the value of a key is read and printed.
 struct Value_Type {

@@ -1,5 +1,7 @@
 #include "config/loss_limit.hpp"
 
+#include <vector>
+
 #include "base/error.hpp"
 
 namespace primgr {
@@ -7,25 +9,45 @@ namespace primgr {
 namespace {
 
 constexpr std::string_view validation_option = " --validate-failover ";
-// With a limit, every failure is a veto. repmgrd takes death by a signal for an approval, so the
-// shell has to turn that into a status. Without a limit, only veto_status is one.
+// repmgrd takes death by a signal for an approval, so the shell has to turn that into a status. The
+// status 127 is that of a program that does not exist.
+constexpr std::string_view validation_end = " || test $? = 127 || exit 1";
+// 3.1.0 wrote these two, and configuration management goes on deploying them.
 constexpr std::string_view strict_end = " || exit 1", lenient_end = " || test $? != 69 || exit 1";
 
-std::string_view validation_end(const Loss_Limit& limit) {
-  return limit.allows_any() ? lenient_end : strict_end;
+// A size may have a space before its unit, so only a number begins another part.
+std::vector<std::string> split_limit(std::string text) {
+  for (std::size_t i = 1; i < text.size(); ++i) {
+    if (text[i - 1] == ' ' && text[i] >= '0' && text[i] <= '9') text[i - 1] = ',';
+  }
+  std::vector<std::string> parts;
+  for (const std::string& part : split(text, ',')) {
+    if (!trimmed(part).empty()) parts.emplace_back(trimmed(part));
+  }
+  return parts;
 }
 
-}  // namespace
-
-Loss_Limit parse_loss_limit(const std::string& text) {
-  if (text == "any") return any_loss;
-  return with_context(
-      "", [&] { return Loss_Limit{parse_size(text)}; }, ". Use 0, a size such as 16MB, or any");
+bool has_unit_of_time(const std::string& part) {
+  return part.ends_with('s') || part.ends_with("min") || part.ends_with('h') || part.ends_with('d');
 }
 
-std::string print_loss_limit(const Loss_Limit& limit) {
-  if (limit.allows_any()) return "any";
-  Lsn number = *limit.bytes;
+Loss_Limit parse_size_and_time(const std::string& text) {
+  Loss_Limit limit;
+  for (const std::string& part : split_limit(text)) {
+    const bool is_time = has_unit_of_time(part);
+    if (is_time ? limit.span.has_value() : limit.bytes.has_value())
+      throw Input_Error(is_time ? "there are two times" : "there are two sizes");
+    if (is_time) {
+      limit.span = parse_duration(part, default_lost_span(0s), 24h);
+    } else {
+      limit.bytes = parse_size(part);
+    }
+  }
+  if (limit == any_loss) throw Input_Error("the value is empty");
+  return limit;
+}
+
+std::string print_size(Lsn number) {
   const char* unit = "";
   for (const char* larger : {"kB", "MB", "GB", "TB"}) {
     if (number == 0 || number % 1024 != 0) break;
@@ -35,28 +57,47 @@ std::string print_loss_limit(const Loss_Limit& limit) {
   return std::to_string(number) + unit;
 }
 
-std::string Validation_Command::print(const std::string& primgr) const {
-  if (!asks_primgr) return operators_own;
+}  // namespace
+
+Loss_Limit parse_loss_limit(const std::string& text) {
+  if (text == "any") return any_loss;
+  return with_context(
+      "", [&] { return parse_size_and_time(text); },
+      ". Use 0, a size such as 16MB, a time such as 30s, both as in 16MB,30s, or any");
+}
+
+std::string print_loss_limit(const Loss_Limit& limit) {
+  std::vector<std::string> parts;
+  if (limit.bytes) parts.push_back(print_size(*limit.bytes));
+  if (limit.span) parts.push_back(print_duration(*limit.span));
+  return parts.empty() ? "any" : joined(parts, ",");
+}
+
+std::string Validation_Command::print() const {
+  if (!asks_primgr()) return operators_own;
   return primgr + std::string(validation_option) + print_loss_limit(limit) +
-         std::string(validation_end(limit)) + (operators_own.empty() ? "" : "; " + operators_own);
+         std::string(validation_end) + (operators_own.empty() ? "" : "; " + operators_own);
 }
 
 Validation_Command read_validation_command(const std::string& command) {
-  const auto operators_own = [&] { return Validation_Command{any_loss, command, false}; };
+  const auto operators_own = [&] { return Validation_Command{.operators_own = command}; };
   const std::size_t option = command.find(validation_option), end = command.find(" || ");
   const bool is_first = command.find_first_of(";|&") == end + 1;
-  if (option >= end || end == command.npos || !is_first) return operators_own();
+  if (option == 0 || option >= end || end == command.npos || !is_first) return operators_own();
   const std::size_t value = option + validation_option.size();
-  Loss_Limit limit;
+  const std::size_t own = std::min(command.find(';'), command.size());
+  const std::string ending = command.substr(end, own - end);
+  if (ending != validation_end && ending != strict_end && ending != lenient_end)
+    return operators_own();
   try {
-    limit = parse_loss_limit(command.substr(value, end - value));
+    return {
+        .primgr = command.substr(0, option),
+        .limit = parse_loss_limit(command.substr(value, end - value)),
+        .operators_own = std::string(trimmed(command.substr(std::min(own + 1, command.size())))),
+        .is_lenient = ending == lenient_end};
   } catch (const Input_Error&) {
     return operators_own();
   }
-  if (!command.substr(end).starts_with(validation_end(limit))) return operators_own();
-  const std::string rest = command.substr(end + validation_end(limit).size());
-  if (!rest.empty() && !rest.starts_with(';')) return operators_own();
-  return {limit, rest.empty() ? "" : std::string(trimmed(rest.substr(1)))};
 }
 
 }  // namespace primgr

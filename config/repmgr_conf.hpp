@@ -10,6 +10,9 @@
 
 namespace primgr {
 
+// repmgr rejects its whole configuration if a command or a conninfo has more bytes.
+constexpr std::size_t longest_repmgr_value = 1023;
+
 struct Repmgr_Conf {
   std::string node_name;
   int node_id = 0;                       // 0: there is none, or repmgr would refuse it

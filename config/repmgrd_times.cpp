@@ -113,7 +113,9 @@ Time after_veto_has_waited(const Repmgrd_Times& times, Time wait) {
 }  // namespace
 
 Time Repmgrd_Times::after_crash() const {
-  const Time awaited = restarts_after_crash ? after_veto_has_waited(*this, time_to_restart) : 0s;
+  const bool is_awaited = restart_delay && *restart_delay < restart_patience();
+  const Time awaited =
+      is_awaited ? after_veto_has_waited(*this, *restart_delay + time_to_restart) : 0s;
   return std::max({write_downtime(*this, 0s, 0s), check_delay, awaited});
 }
 
@@ -258,7 +260,7 @@ Repmgrd_Times read_times(const Repmgr_Settings& settings) {
     times.disconnect_timeout = setting_number(settings, "sibling_nodes_disconnect_timeout", 30);
   }
   times.commands = operator_commands(settings);
-  times.asks_primgr = read_validation_command(setting_text(settings, validation_key)).asks_primgr;
+  times.asks_primgr = read_validation_command(setting_text(settings, validation_key)).asks_primgr();
   return times;
 }
 
@@ -338,15 +340,20 @@ std::string describe_unknowns(const std::vector<std::string>& unknowns) {
          joined(unknowns) + ".";
 }
 
+bool is_restarted_in_time(const Repmgrd_Times& times) {
+  return times.restart_delay && *times.restart_delay + 1s <= times.shortest_fatal_restart();
+}
+
 // Ends in a space, unless it is empty.
 std::string describe_crash_recovery(const Repmgrd_Times& times) {
-  if (!times.restarts_after_crash) return {};
-  const Time limit = times.shortest_fatal_restart();
-  if (limit < 1s) return "A crashed server is restarted, but repmgrd may replace it first. ";
-  return formatted(
-      "A crashed server is restarted, which costs only its recovery and no commits if it is back "
-      "within {}. ",
-      whole_seconds(limit));
+  if (!times.restart_delay) return {};
+  const bool is_delayed = *times.restart_delay >= 1s;
+  const std::string restart = "A crashed server is restarted" +
+                              (is_delayed ? " after " + whole_seconds(*times.restart_delay) : "");
+  if (!is_restarted_in_time(times)) return restart + ", but repmgrd may replace it first. ";
+  return formatted("{}, which costs only {}its recovery and no commits if it is back within {}. ",
+                   restart, is_delayed ? "that time and " : "",
+                   whole_seconds(times.shortest_fatal_restart()));
 }
 
 std::string describe_restart(const Repmgrd_Times& times) {
@@ -366,8 +373,9 @@ std::string describe_restart(const Repmgrd_Times& times) {
 }  // namespace
 
 std::string describe_downtime(const Repmgrd_Times& times, bool uses_setup) {
-  const std::string crash = whole_seconds(times.after_crash()) +
-                            (times.restarts_after_crash ? " if it cannot start" : " after a crash");
+  const std::string crash =
+      whole_seconds(times.after_crash()) +
+      (is_restarted_in_time(times) ? " if it cannot start" : " after a crash");
   const auto lost = times.after_lost_host();
   const std::vector<std::string> unknowns = times.unknowns();
   const std::string no_limit = "perhaps for a quarter of an hour";

@@ -29,8 +29,9 @@ constexpr Time shortest_outage = 8s, longest_outage = 1h;
 // The outage that primgr suggests for an ordinary LAN.
 constexpr Time suggested_outage = 15s;
 
-// For how long after a crash the veto waits for systemd to start the server again. No server
-// listens until the processes of the old one have ended, which takes seconds with much memory.
+// For how long beyond the unit's RestartSec= the veto waits for systemd to start the server. No
+// server listens until the processes of the old one have ended, which takes seconds with much
+// memory.
 constexpr Time time_to_restart = 5s;
 
 // What decides when repmgrd on a standby replaces the primary. Whole numbers are seconds, except
@@ -61,7 +62,8 @@ struct Repmgrd_Times {
   // primgr's timing. The successor gets the votes check_delay after a crash at the earliest, and
   // vote_lease after the loss of the host. Zero: not known. Only the downtimes depend on them.
   Time vote_lease = 0s, check_delay = 0s;
-  bool restarts_after_crash = false;  // systemd restarts the primary's server
+  // How long after a crash systemd restarts the primary's server. None: it does not.
+  std::optional<Time> restart_delay = {};
   // As count_addresses() of the primary. libpq applies the limits to each of them in turn.
   int addresses = 1;
 

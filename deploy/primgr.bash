@@ -15,7 +15,7 @@ _primgr() {
       return
       ;;
     -l | --listen | -o | --outage | -u | --url | -v | --validate-failover | -P | --prepare-follow) return ;;
-    -M | --max-loss) words='0 16MB any' ;;
+    -M | --max-loss) words='0 16MB 30s any' ;;
     -L | --log-level) words='error warning info debug' ;;
     -F | --log-format) words='text json' ;;
     -s | --status) words='--watch --json --url --config' ;;
@@ -25,7 +25,7 @@ _primgr() {
     -n | --look) words='--config --listen' ;;
     -x | --lost | -X | --found | -T | --forget-timeline | -d | --drain | -D | --undrain) words='--config' ;;
     -t | --timing) words='tolerant fast' ;;
-    -I | --install) words='--json --timing --keep --dry-run --remove --config --help' ;;
+    -I | --install) words='--json --timing --max-loss --keep --dry-run --remove --config --help' ;;
     -S | --setup) words='--json --timing --keep --auto-rejoin --outage --max-loss --dry-run --remove --config --help' ;;
     -r | --repair)
       words='start stop restart promote follow rejoin clone switchover register unregister unpause-repmgrd restart-repmgrd

@@ -39,7 +39,7 @@ kill_postgres() {
   [[ ! -e /proc/${postmaster:-none} ]] || rm -f "$DIR/$1"/data/postmaster.pid "$DIR/$1"/.s.PGSQL.*.lock
 }
 
-# end_without_restart NAME POSTMASTER: on a managed node, systemd restarts a postmaster after SIGKILL, but not after SIGSYS, which
+# end_without_restart NAME POSTMASTER: with the drop-in for crashes, systemd restarts a postmaster after SIGKILL, but not after SIGSYS, which
 # PostgreSQL neither blocks nor handles. So its unit fails as after any other crash. A limit of 1 also keeps the core from a pipe.
 end_without_restart() {
   local others
@@ -112,13 +112,13 @@ stop_postgres() {
 
 ### PostgreSQL
 
-## kill NODE            kills every process of its PostgreSQL, which stays down, also on a managed node
+## kill NODE            kills every process of its PostgreSQL, which stays down, also where systemd restarts a crashed one
 verb_kill() {
   need_node "${1:-}"
   kill_postgres "$1"
 }
 
-## crash NODE           kill -9 of every process of its PostgreSQL, once. On a managed node, systemd restarts it
+## crash NODE           kill -9 of every process of its PostgreSQL, once. After --install or --setup, systemd restarts it
 verb_crash() {
   local postmaster
   need_node "${1:-}"

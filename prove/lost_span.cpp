@@ -6,6 +6,7 @@
 #include <deque>
 #include <ranges>
 #include <set>
+#include <utility>
 #include <vector>
 
 #include "cluster/failover/failover_loss.hpp"
@@ -18,7 +19,7 @@ namespace {
 // Time passes in ticks. One is within the limit, and two are not. A lease lasts for one, and no
 // election comes sooner.
 constexpr Time tick_length = 3s;
-constexpr int last_running_tick = 2, late_election_tick = 20;
+constexpr int last_running_tick = 2, late_election_tick = 20, ticks_of_restart = 2;
 
 Time duration_of(int ticks) {
   return ticks * tick_length;
@@ -51,6 +52,14 @@ struct Heard_Reading {
   auto operator<=>(const Heard_Reading&) const = default;
 };
 
+// A request for a vote. The voter cannot tell its delay, so it takes the reading for a new one.
+struct Received_Request {
+  Reading reading = {};
+  int at = 0;
+
+  auto operator<=>(const Received_Request&) const = default;
+};
+
 struct Recorded_Veto {
   Reading reading = {};
   int at = 0;
@@ -63,7 +72,9 @@ struct Follower {
   std::optional<Reading> remembered = {};  // by its daemon
   std::vector<Heard_Reading> heard = {};   // since its daemon and its server have started
   std::optional<Recorded_Veto> veto = {};
-  bool has_restarted_server = false;  // since the failure
+  bool has_restarted_server = false;             // since the failure
+  bool has_heard_downtime = false;               // that of the primary's restart
+  std::optional<Received_Request> request = {};  // the last one since the last answer
 
   auto operator<=>(const Follower&) const = default;
 };
@@ -76,10 +87,15 @@ struct Timed_Cluster {
   bool has_old_transaction = false;     // that is running all the time
   std::optional<Reading> reading = {};  // the last one; none: that daemon has restarted, or is lost
   std::optional<int> primary_until = {};  // when it has lost its quorum, or has failed
+  std::optional<int> restarted_at = {};   // the end of its downtime
   Failure failure = Failure::none;
   std::array<Follower, 2> followers = {};
 
   auto operator<=>(const Timed_Cluster&) const = default;
+
+  bool has_restart_between(int from, int to) const {
+    return restarted_at && from < *restarted_at && *restarted_at <= to;
+  }
 
   // Of the first commit beyond that position, and up to `end`.
   std::optional<int> time_of_first_commit(Lsn beyond, Lsn end) const {
@@ -144,19 +160,47 @@ class Span_Model {
     return Transactions{shows_old ? 1 : xmax, xmax};
   }
 
-  // As Core_Step::watch_staleness() feeds them.
-  Lag lag_of(const Timed_Cluster& cluster, const Follower& standby) const {
-    Staleness staleness, flushed_wal;
+  // As Core_Step::watch_staleness() feeds it.
+  Staleness flushed_wal_of(const Timed_Cluster& cluster, const Follower& standby) const {
+    Staleness flushed_wal;
+    flushed_wal.holds(standby.stored, standby.stored, 1);
+    Primary_Downtime downtime;
+    const auto hear_down = [&](int from, int to) {
+      for (int at = from; at <= to; ++at) downtime.reported_down(duration_of(at), tick_length);
+    };
+    int last_run = 0;
+    const auto hear_running = [&](int at) {
+      const bool has_heard = standby.has_heard_downtime && !lacks(Span_Rule::downtime_is_no_loss);
+      const int restart = cluster.restarted_at.value_or(0);
+      if (has_heard && cluster.has_restart_between(std::exchange(last_run, at), at))
+        hear_down(restart - ticks_of_restart, restart);
+      downtime.reported_running(duration_of(at), 1, flushed_wal);
+    };
     for (const auto& [reading, asked_at, had_quorum] : standby.heard) {
       const int read_at = lacks(Span_Rule::span_begins_at_reading) ? asked_at : reading.at;
       flushed_wal.reported(duration_of(read_at), reading.position, 1);
+      hear_running(read_at);
+    }
+    if (const std::optional<Received_Request>& request = standby.request) {
+      hear_running(request->at);
+      if (lacks(Span_Rule::request_proves_no_freshness))
+        flushed_wal.reported(duration_of(request->at), request->reading.position, 1);
+    }
+    if (cluster.failure == Failure::crash)
+      hear_down(cluster.primary_until.value_or(0), cluster.now);
+    if (lacks(Span_Rule::only_downtime_before_position_counts)) hear_running(cluster.now);
+    return flushed_wal;
+  }
+
+  Lag lag_of(const Timed_Cluster& cluster, const Follower& standby) const {
+    Staleness staleness;
+    for (const auto& [reading, asked_at, had_quorum] : standby.heard) {
       if (had_quorum) staleness.reported(duration_of(asked_at), reading.position, 1);
     }
     staleness.holds(standby.stored, standby.stored, 1);
-    flushed_wal.holds(standby.stored, standby.stored, 1);
     const Time now = duration_of(cluster.now);
     if (cluster.primary_until) staleness.no_primary({duration_of(*cluster.primary_until + 1), now});
-    Lag lag{.stale = staleness.at(now), .received_age = flushed_wal.at(now)};
+    Lag lag{.stale = staleness.at(now), .received_age = flushed_wal_of(cluster, standby).at(now)};
     if (lacks(lag.stale ? Span_Rule::long_span_is_refused : Span_Rule::unknown_span_is_too_long))
       lag.stale = 0s;
     if (lacks(Span_Rule::span_ends_at_last_position)) lag.received_age.reset();
@@ -213,6 +257,9 @@ class Span_Model {
       node.primary = "n1";
       if (follower.remembered)
         node.primary_position = position_of(*follower.remembered, cluster.now);
+      if (const auto& request = follower.request;
+          request && !lacks(Span_Rule::request_states_position))
+        node.stated_position = position_of({request->at, request->reading.position}, cluster.now);
       if (i >= scope_.standbys) continue;
       node.row.type = "standby";
       node.decision.state = State::standby;
@@ -256,6 +303,7 @@ class Span_Model {
     for (std::size_t i = 0; i < cluster.followers.size(); ++i) {
       const Follower& node = cluster.followers.at(i);
       if (has_reports) last = std::max(last, node.remembered);
+      if (has_reports && node.request) last = std::max(last, std::optional(node.request->reading));
       if (node.veto && (has_reports || i == winner))
         last = std::max(last, std::optional(node.veto->reading));
     }
@@ -268,11 +316,18 @@ class Span_Model {
     const bool shows_all_commits = cluster.reading && !cluster.has_old_transaction;
     if (shows_all_commits && !cluster.time_of_first_commit(winner.stored, known.position))
       return true;
+    int known_at = known.at;
+    for (const Follower& node : cluster.followers)
+      known_at = std::max(known_at, node.request.value_or({}).at);
     for (std::size_t i = 0; i < scope_.standbys; ++i) {
       const Follower& other = cluster.followers.at(i);
+      const int last_heard =
+          std::max(other.remembered.value_or({}).at, other.request.value_or({}).at);
       const auto is_late_enough = [&](const Heard_Reading& heard) {
+        const bool knows_downtime =
+            other.has_heard_downtime && cluster.has_restart_between(heard.reading.at, last_heard);
         return heard.reading.position <= other.stored &&
-               (known.at - heard.reading.at <= 1 ||
+               (known_at - heard.reading.at - (knows_downtime ? ticks_of_restart : 0) <= 1 ||
                 (heard.had_quorum && heard.asked_at == cluster.primary_until));
       };
       if (other.stored <= winner.stored && std::ranges::any_of(other.heard, is_late_enough))
@@ -286,7 +341,9 @@ class Span_Model {
     const std::optional<int> first = cluster.time_of_first_commit(winner.stored, known.position);
     if (!first) return;
     ++result_.approved_losses;
-    if (duration_of(std::min(known.at, cluster.primary_until.value_or(0)) - *first) > 5s)
+    const int last = std::min(known.at, cluster.primary_until.value_or(0));
+    const int downtime = cluster.has_restart_between(*first, last) ? ticks_of_restart : 0;
+    if (duration_of(last - *first - downtime) > 5s)
       result_.violation = "an approved standby lacks the known commits of more than five seconds";
   }
 
@@ -339,7 +396,14 @@ class Span_Model {
     step(cluster, !cluster.reading || cluster.reading->at < cluster.now, [](Timed_Cluster& c) {
       c.reading = {c.now, c.wal.size()};
     });
-    step(cluster, cluster.now < last_running_tick, [](Timed_Cluster& c) { ++c.now; });
+    step(cluster, cluster.now < last_running_tick + (cluster.restarted_at ? ticks_of_restart : 0),
+         [](Timed_Cluster& c) { ++c.now; });
+    for (const bool is_heard : {false, true}) {
+      step(cluster, has(primary_restarts) && !cluster.restarted_at, [&](Timed_Cluster& c) {
+        c.restarted_at = c.now += ticks_of_restart;
+        c.followers.front().has_heard_downtime = is_heard;
+      });
+    }
     step(cluster, has(quorum_ends) && !cluster.primary_until,
          [](Timed_Cluster& c) { c.primary_until = c.now; });
     reach(after(Failure::crash, cluster));
@@ -359,7 +423,11 @@ class Span_Model {
       step(cluster, is_answered && is_due, [&](Timed_Cluster& c) {
         Follower& asker = c.followers.at(i);
         asker.remembered = reading;
+        asker.request.reset();
         if (is_standby) asker.heard.push_back({reading, c.now, !c.primary_until});
+      });
+      step(cluster, has(vote_requests) && cluster.reading, [&](Timed_Cluster& c) {
+        c.followers.at(i).request = {reading, c.now};
       });
     }
   }
@@ -371,6 +439,7 @@ class Span_Model {
     for (std::size_t i = 0; i < cluster.followers.size(); ++i) {
       step(cluster, has(daemons_restart), [&](Timed_Cluster& c) {
         c.followers.at(i).remembered.reset();
+        c.followers.at(i).request.reset();
         c.followers.at(i).heard.clear();
       });
       step(cluster, has(servers_restart) && i < scope_.standbys, [&](Timed_Cluster& c) {

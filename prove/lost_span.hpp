@@ -22,6 +22,10 @@ enum class Span_Rule {
   wal_without_commits_is_no_loss,
   running_transaction_proves_nothing,
   forecast_ignores_transactions,
+  downtime_is_no_loss,
+  only_downtime_before_position_counts,
+  request_states_position,
+  request_proves_no_freshness,
   veto_records_position,
   record_outlasts_restart_of_server,
 };
@@ -32,7 +36,9 @@ enum Span_Events : unsigned {
   wal_without_commits = 2,  // and a transaction may end while an older one is running
   quorum_ends = 4,          // before the primary fails
   daemons_restart = 8,
-  servers_restart = 16,  // those of the standbys
+  servers_restart = 16,   // those of the standbys
+  primary_restarts = 32,  // once, and its server is down for longer than the limit
+  vote_requests = 64,     // they carry the primary's position too, and arrive after any delay
 };
 
 struct Span_Scope {
@@ -50,8 +56,9 @@ struct Span_Search {
 
 // Checks three properties:
 // - An approved standby lacks no known commit from more than five seconds before the primary's last
-//   known position. A position is known while a daemon that answers remembers it, and from the time
-//   of a veto that rests on it.
+//   known position, not counting the time in which its server was down. A position is known while a
+//   daemon that answers remembers it from any message, and from the time of a veto that rests on
+//   it.
 // - No veto is needless: a standby is approved if the daemons have heard enough to tell that,
 //   however late the election is.
 // - The forecast vetoes every standby exactly if the loss of the primary's host would now lead to

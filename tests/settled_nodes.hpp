@@ -10,7 +10,7 @@ struct Settled_Nodes : Nodes {
   Settled_Nodes() {
     for (const int id : {2, 3}) at(id)["failover"] = {{"counted", 2}, {"needed", 2}, {"of", 3}};
     for (Json& document : documents) {
-      document["repmgr"]["user"] = "postgres";
+      document["repmgr"].update({{"user", "postgres"}, {"asksPrimgr", true}});
       document["uptimeSeconds"] = document["startedSeconds"] = 3600;
     }
   }

@@ -52,10 +52,12 @@ constexpr Situation by_urgency[] = {
     situations::commits_would_wait,       // after a failover, nobody could commit
     situations::wrong_rows,               // the node does not count in a failover
     situations::nodes_table_is_locked,    // a new primary could not be named
+    situations::veto_cannot_judge,        // it would veto every failover
     situations::missing_prerequisite,     // there would be no failover, or no rejoin
     situations::standby_is_starting,      // it serves nothing yet
     situations::node_is_gone,             // its vote is missing
     situations::loss_limit_is_not_kept,   // a failover could lose more than was promised
+    situations::veto_is_missing,          // a failover could lose any number of commits
     situations::limit_is_too_low,         // a new primary would lack a vote
     situations::timeline_is_abandoned,    // no standby would start again
     situations::rehearsal_has_failed,     // a failover or a restart may fail

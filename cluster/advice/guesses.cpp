@@ -7,6 +7,7 @@
 #include "base/format.hpp"
 #include "base/text.hpp"
 #include "cluster/advice/situations.hpp"
+#include "config/config.hpp"
 
 namespace primgr {
 
@@ -140,7 +141,7 @@ bool is_port_guess_urgent(const Cluster_View& view, const Node_Status& node) {
 }  // namespace
 
 std::string config_file_of(const Node_Status& node) {
-  if (node.config_file.empty()) return "/etc/primgr.conf";
+  if (node.config_file.empty()) return default_config_path;
   return is_system_config(node.config_file) ? node.config_file : "primgr's configuration file";
 }
 

@@ -1,10 +1,11 @@
-// The limits on data loss: a promotion would exceed one, or the nodes could not keep --max-loss.
+// The limits on data loss: a promotion would exceed one, or the nodes could not keep them.
 
 #include <algorithm>
 #include <functional>
 
 #include "cluster/advice/situations.hpp"
 #include "cluster/failover/failover_loss.hpp"
+#include "cluster/failover/following.hpp"
 
 namespace primgr::situations {
 
@@ -24,8 +25,17 @@ const Node_Status* find_approved_standby(const Cluster_View& view, const Node_St
 
 Advices set_up_each(const Node_Pointers& nodes, const Loss_Limit& limit, std::string_view why) {
   Advices advices = repeat_on_each(Repair::set_max_loss, nodes, why);
-  for (Advice& advice : advices) advice.value = print_loss_limit(limit);
+  for (Advice& advice : advices)
+    advice.value = print_loss_limit({limit.bytes, advice.on->conf.max_loss.span});
   return advices;
+}
+
+Advice remove_veto_fault(const Node_Status& node) {
+  const std::string_view why = node.blocking_fault() && node.promotes_itself()
+                                   ? "primgr vetoes every promotion of {node}, because {value}"
+                                   : "On {node}, {value}";
+  return Advice(Repair::by_hand, node, why)
+      .with_value(and_then(node.veto_fault->cause, node.veto_fault->remedy));
 }
 
 Advices commits_do_not_wait(const Cluster_View& view) {
@@ -71,6 +81,9 @@ Advice with_consent_if_needed(const Cluster_View& view, Advice promote) {
 Advices failover_is_vetoed(const Cluster_View& view, const Advices& start,
                            const Node_Status& best) {
   const Node_Status& last = *view.last;
+  const Node_Status* elected = view.find(view.promotion.by);
+  if (elected && elected->blocking_fault())
+    return or_else({remove_veto_fault(*elected)}, "If {node} can be started", start);
   if (const Node_Status* approved = find_approved_standby(view, best)) {
     // repmgrd may have elected another standby than the forecast expects.
     const Node_Status* winner = find_vetoed_standby(view.all, Veto_Cause::loss);
@@ -92,8 +105,11 @@ Advices failover_is_vetoed(const Cluster_View& view, const Advices& start,
       recover.fill(start.empty() ? recover.why : "Bring PostgreSQL on {node} back.");
   recover.why = "primgr vetoes the failover: {value}";
   recover.value = find_reported_veto(view.all, best) + ". " + remedy;
-  return or_else({recover}, "Only if that loss is acceptable",
-                 {with_consent_if_needed(view, {Repair::promote, best, last, promote_instead})});
+  Advice promote = with_consent_if_needed(view, {Repair::promote, best, last, promote_instead});
+  const Wal_Account account = reported_account(view.all, best);
+  if (is_too_stale(account, account.at(best.row.name), best.conf.max_loss.span))
+    promote.remark = accept_longer_loss;
+  return or_else({recover}, "Only if that loss is acceptable", {promote});
 }
 
 Advices loss_limit_is_not_kept(const Cluster_View& view) {
@@ -102,12 +118,37 @@ Advices loss_limit_is_not_kept(const Cluster_View& view) {
   Node_Pointers lenient;
   for (const Node_Status& node : view.all) {
     const bool is_known = !node.conf.user.empty();
-    if (is_known && !node.is_witness() && node.conf.max_loss != limit) lenient.push_back(&node);
+    if (is_known && !node.is_witness() && node.conf.max_loss.bytes != limit.bytes)
+      lenient.push_back(&node);
   }
   if (lenient.empty()) return limit.is_zero() ? commits_do_not_wait(view) : Advices();
   return set_up_each(lenient, limit,
-                     "Other nodes have --max-loss {value}, and {node} does not, so its promotion "
+                     "Other nodes have a smaller size as --max-loss than {node}, so its promotion "
                      "can lose more.");
+}
+
+Advices veto_cannot_judge(const Cluster_View& view) {
+  Advices advices;
+  for (const Node_Status& node : view.all) {
+    if (view.primary && node.veto_fault) advices.push_back(remove_veto_fault(node));
+  }
+  return advices;
+}
+
+Advices veto_is_missing(const Cluster_View& view) {
+  Advices advices;
+  for (const Node_Status* standby : view.primary ? view.standbys : Node_Pointers()) {
+    const bool is_known = !standby->conf.user.empty();
+    if (!is_known || standby->conf.has_veto() || !standby->promotes_itself() ||
+        !is_electable(*standby))
+      continue;
+    advices.emplace_back(
+        standby->lacks_setup ? Repair::install : Repair::set_up, *standby,
+        "repmgrd would promote {node} however many commits it lacks, because "
+        "failover_validation_command in its repmgr.conf does not run primgr. If a template "
+        "overwrites that file, copy the new line into the template.");
+  }
+  return advices;
 }
 
 }  // namespace primgr::situations

@@ -68,7 +68,11 @@ bool is_server_address(const std::string& text) try {
 std::string build_command(const Repair_Definition& repair, const std::vector<std::string>& targets,
                           const std::string& address, const std::string& config) {
   if (!accepts_count(repair.targets, targets.size())) return {};
-  if (!std::ranges::all_of(targets, is_plain_name)) return {};
+  const auto is_plain = [&](const std::string& target) {
+    const bool is_list = repair.repair == Repair::set_max_loss;
+    return std::ranges::all_of(is_list ? split(target, ',') : std::vector{target}, is_plain_name);
+  };
+  if (!std::ranges::all_of(targets, is_plain)) return {};
   const bool has_place_for_address = takes_address(repair.repair) && !targets.empty();
   if (!address.empty() && !(has_place_for_address && is_server_address(address))) return {};
   if (!config.empty() && !is_system_config(config)) return {};

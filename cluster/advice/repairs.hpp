@@ -51,6 +51,7 @@ enum class Repair {
   // Other commands.
   restart_primgr,
   rehearse,
+  install,
   set_up,
   set_outage,
   set_max_loss,
@@ -140,6 +141,7 @@ inline constexpr Repair_Definition repair_definitions[] = {
     {Repair::restart_primgr, "restart-primgr", Targets::none, "", "",
      "systemctl restart primgr || primgr --check-config"},
     {Repair::rehearse, "rehearse", Targets::none, "", "", "primgr --rehearse"},
+    {Repair::install, "install", Targets::none, "", "", "primgr --install"},
     {Repair::set_up, "setup", Targets::none, "", "", "primgr --setup"},
     {Repair::set_outage, "set-outage", Targets::none, "", "", "primgr --setup --outage 15s"},
     {Repair::set_max_loss, "set-max-loss", Targets::value, "", "", "primgr --setup --max-loss"},

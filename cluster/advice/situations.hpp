@@ -15,6 +15,10 @@ constexpr std::string_view if_on_purpose = "Only if that was intended";
 constexpr std::string_view if_clients_cannot_wait = "If clients cannot wait";
 constexpr std::string_view if_it_stands_still = "If it does not advance";
 
+constexpr std::string_view accept_longer_loss =
+    "To let a standby take over that is further behind, give --max-loss of primgr --install or "
+    "--setup a time, such as 30s.";
+
 constexpr std::string_view promote_instead =
     "Promote {node}. {other} must then not be started before it has rejoined.";
 
@@ -129,6 +133,8 @@ Advice with_consent_if_needed(const Cluster_View& view, Advice promote);
 // writes, and there is a view.last.
 Advices failover_is_vetoed(const Cluster_View& view, const Advices& start, const Node_Status& best);
 Advices loss_limit_is_not_kept(const Cluster_View& view);
+Advices veto_cannot_judge(const Cluster_View& view);
+Advices veto_is_missing(const Cluster_View& view);
 
 // ---- timing.cpp: the timing differs between the nodes, or does not suit a load balancer
 

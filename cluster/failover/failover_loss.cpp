@@ -75,6 +75,20 @@ bool may_have_run_unseen(const std::vector<Node_Status>& nodes, const Node_Statu
   return unaware >= votes_needed(voters);
 }
 
+// A request for a vote is not known to be recent, and a client without the key may have sent it. So
+// it only moves the end of the WAL and of the span forward, which can delay a promotion but never
+// allow one.
+void add_vote_requests(const std::vector<Node_Status>& nodes, const std::string& name,
+                       Primary_Wal& primary) {
+  for (const Node_Status& node : nodes) {
+    const std::optional<Primary_Position>& stated = node.stated_position;
+    if (!stated || !stated->position || !names_equal(stated->name, name)) continue;
+    primary.age = primary.end ? std::min(primary.age, stated->age) : stated->age;
+    if (stated->position > primary.end) primary.transactions.reset();
+    primary.end = std::max(primary.end, stated->position);
+  }
+}
+
 Primary_Wal last_report_of(const std::vector<Node_Status>& nodes, const std::string& name) {
   const std::vector<Primary_Position> positions = list_positions(nodes, name);
   if (positions.empty()) return {};
@@ -196,6 +210,7 @@ std::string describe_late_loss(const Node_Status& old, const Node_Status& primar
 
 Wal_Account reported_account(const std::vector<Node_Status>& nodes, const Node_Status& judge) {
   Wal_Account account{last_report_of(nodes, judge.primary), {}, synchronous_of(judge)};
+  add_vote_requests(nodes, judge.primary, account.primary);
   const Node_Status* primary = find_status(nodes, judge.primary);
   for (const Node_Status& node : nodes) {
     if (node.is_standby()) account.standbys.push_back(reported_wal(nodes, node));
@@ -220,6 +235,7 @@ std::string find_loss_veto(const std::vector<Node_Status>& nodes, const Node_Sta
 
 std::string find_reported_veto(const std::vector<Node_Status>& nodes, const Node_Status& candidate,
                                Primary_Host host) {
+  if (const Veto_Fault* fault = candidate.blocking_fault()) return fault->cause;
   const bool is_asked = candidate.conf.has_veto() || candidate.is_vetoed_for(Veto_Cause::loss);
   return is_asked ? find_loss_veto(nodes, candidate, host) : "";
 }
@@ -229,7 +245,7 @@ Loss_Limit strictest_loss_limit(const std::vector<Node_Status>& nodes) {
   for (const Node_Status& node : nodes) {
     const Loss_Limit& limit = node.conf.max_loss;
     if (limit.allows_any() || node.is_witness()) continue;
-    if (strictest.allows_any() || limit.bytes < strictest.bytes) strictest = limit;
+    if (strictest.allows_any() || limit.bytes < strictest.bytes) strictest.bytes = limit.bytes;
   }
   return strictest;
 }
@@ -243,7 +259,7 @@ Loss_Forecast foresee_loss(const std::vector<Node_Status>& nodes, const Node_Sta
   const Loss_Limit& limit = candidate.conf.max_loss;
   const std::string& name = candidate.row.name;
   const std::string end =
-      limit.allows_any() ? "." : " (--max-loss " + print_loss_limit(limit) + ").";
+      limit == any_loss ? "." : " (--max-loss " + print_loss_limit(limit) + ").";
   const Wal_Account account = reported_account(nodes, candidate);
   const Standby_Wal& wal = account.at(name);
   if (limit.is_zero() && find_gap_in_proof(account, wal).empty()) {

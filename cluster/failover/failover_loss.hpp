@@ -27,11 +27,12 @@ enum class Primary_Host { as_reported, may_be_lost };
 std::string find_loss_veto(const std::vector<Node_Status>& nodes, const Node_Status& candidate,
                            Primary_Host host = Primary_Host::as_reported);
 
-// The same, but empty if the candidate's repmgrd promotes it without asking primgr.
+// The same, or what keeps primgr from judging there. Empty if the candidate's repmgrd promotes it
+// without asking primgr.
 std::string find_reported_veto(const std::vector<Node_Status>& nodes, const Node_Status& candidate,
                                Primary_Host host = Primary_Host::as_reported);
 
-// The smallest --max-loss of any node that has data.
+// The smallest size in the --max-loss of any node that has data. The time is each node's own.
 Loss_Limit strictest_loss_limit(const std::vector<Node_Status>& nodes);
 
 // How much more WAL than its successor a standby may have, before that is a reason to promote the

@@ -121,7 +121,7 @@ Repmgrd_Times deciding_times(const std::vector<Node_Status>& nodes,
   // After a crash, the primary's daemon releases the leases.
   const Node_Status* status = find_status(nodes, primary.name);
   const std::optional<Timing>& timing = status && status->timing ? status->timing : chosen.timing;
-  times.restarts_after_crash = status && status->restarts_after_crash;
+  if (status && status->restarts_after_crash) times.restart_delay = status->restart_delay;
   times.check_delay = timing ? std::min(timing->check_delay, times.vote_lease) : 0s;
   return times;
 }

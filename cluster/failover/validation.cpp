@@ -99,7 +99,7 @@ bool has_seen_server_end(const Node_Status& primary) {
 // Whether the node's server has gone down so recently that systemd may not have started it yet.
 bool awaits_systemd(const Node_Status& node) {
   return node.restarts_after_crash && node.server == Server::stopped &&
-         node.time_in_state < time_to_restart;
+         node.time_in_state < node.restart_delay + time_to_restart;
 }
 
 // A shutdown waits until the standbys have confirmed its last WAL. For those that are cut off, it
@@ -174,9 +174,9 @@ bool is_regaining_quorum(const Node_Status& node, Time limit) {
 }
 
 // Whether the node's server is down, but should be back soon, according to its daemon.
-bool is_restarting(const Node_Status& node) {
+bool is_restarting(const Node_Status& node, Time patience) {
   return node.server == Server::starting || node.server == Server::stopping ||
-         node.notes.end.was_shut_down || awaits_systemd(node);
+         node.notes.end.was_shut_down || (awaits_systemd(node) && node.restart_delay < patience);
 }
 
 // A node that has taken the primary's place; empty: none. repmgrd ignores such a node if it takes
@@ -207,9 +207,9 @@ std::string find_sibling_ahead(const Election_Evidence& evidence) {
 
 }  // namespace
 
-bool keeps_crashing(const Node_Status& node, Time patience) {
+bool keeps_crashing(const Node_Status& node) {
   const std::vector<Time>& earlier = node.notes.end.earlier_crashes;
-  return (!earlier.empty() && earlier[0] < patience) || (earlier.size() > 1 && earlier[1] < 10min);
+  return earlier.size() > 1 && earlier[1] < 10min;
 }
 
 bool is_host_silent(const std::vector<Node_Status>& reports, const std::string& name) {
@@ -237,6 +237,13 @@ bool shutdown_begins_veto(const Election_Evidence& evidence, const Repmgrd_Times
   return !since_use || *since_use >= *since_shutdown + default_wal_sender_timeout;
 }
 
+std::string find_lack_of_reports(const Election_Evidence& evidence) {
+  const std::string& name = evidence.self.name;
+  if (evidence.reports.empty()) return "primgr does not answer on " + name;
+  const Node_Status* own = find_status(evidence.reports, name);
+  return own && !own->nodes.empty() ? "" : "primgr on " + name + " has not read repmgr.nodes";
+}
+
 Wal_Account election_account(const Election_Evidence& evidence) {
   const Repmgrd_State& self = evidence.self;
   std::vector<Node_Status> nodes = evidence.reports;
@@ -258,14 +265,13 @@ bool Election_Judge::awaits_restart(const Election_Evidence& evidence, Time now)
   const std::string& name = evidence.self.primary;
   const Node_Status* report = find_status(evidence.reports, name);
   const Time patience = times_.restart_patience();
-  if (is_host_silent(evidence.reports, name) || (report && keeps_crashing(*report, patience)))
-    return false;
+  if (is_host_silent(evidence.reports, name) || (report && keeps_crashing(*report))) return false;
   // No server listens between the stop and the start, so only the daemon can tell a dead one. A
   // login that meets the server's exit or a busy start can fail in any way, which ends no wait.
   const bool is_down = report && report->is(State::down);
   const bool is_gone = is_down && report->server == Server::stopped;
   const bool is_under_way = evidence.primary == Primary_Answer::rejects ||
-                            (is_down && is_restarting(*report)) ||
+                            (is_down && is_restarting(*report, patience)) ||
                             (has_awaited_restart_ && !is_gone);
   last_seen_ = std::min(last_seen_, now - evidence.self.time_without_upstream());
   if (is_down) {

@@ -5,9 +5,10 @@
 // known to have commits that the winner lacks, gets one bounded time to deliver them. Every other
 // failover ends within about --outage. tests/cluster/veto_sequences.cpp checks both together.
 //
-// Ordinarily, only positive evidence delays or vetoes a promotion, so a judge that knows nothing
-// approves. A restart gets the patience, which ends when the loss of the host would have led to a
-// promotion. So does a crash, if systemd is known to restart the server, and does so in time.
+// Ordinarily, only positive evidence makes this judge delay or veto a promotion. Its caller vetoes
+// if the evidence cannot be gathered. A restart gets the patience, which ends when the loss of the
+// host would have led to a promotion. So does a crash, if systemd is known to restart the server,
+// and does so in time.
 //
 // A sign that the primary is in use begins a veto, and reverses the burden of proof, because every
 // commit since the standbys were cut off is then at stake. That veto stands until positive evidence
@@ -82,6 +83,10 @@ std::optional<Standing_Veto> find_standing_veto(const Election_Evidence& evidenc
 // Whether the primary's shutdown begins a veto once the patience has ended.
 bool shutdown_begins_veto(const Election_Evidence& evidence, const Repmgrd_Times& times);
 
+// Why the reports cannot show what the other daemons know of a loss, as a clause; empty: they can.
+// The winner's daemon collects them, and has to know the nodes for that.
+std::string find_lack_of_reports(const Election_Evidence& evidence);
+
 // The account by which the winner is judged. It always includes the winner and the position that
 // its last veto has recorded, even if its daemon does not answer or has not seen its server start.
 Wal_Account election_account(const Election_Evidence& evidence);
@@ -107,9 +112,9 @@ class Election_Judge {
   bool has_awaited_restart_ = false;
 };
 
-// Whether the node's crash has come within `patience` of the one before, or is the third in ten
-// minutes.
-bool keeps_crashing(const Node_Status& node, Time patience);
+// Whether the node's crash is the third in ten minutes. The second is awaited like the first: just
+// after a restart, the standbys have not reconnected, so a failover would lose most.
+bool keeps_crashing(const Node_Status& node);
 
 // Whether the node's host does not answer at all, so that a login there would only cost time.
 bool is_host_silent(const std::vector<Node_Status>& reports, const std::string& name);

@@ -13,8 +13,9 @@ std::string describe_wal(Lsn bytes) {
   return describe_size(static_cast<double>(bytes));
 }
 
-std::string veto_for_staleness(const Wal_Account& account, const Standby_Wal& candidate) {
-  if (!is_too_stale(account, candidate)) return {};
+std::string veto_for_staleness(std::optional<Time> accepted, const Wal_Account& account,
+                               const Standby_Wal& candidate) {
+  if (!is_too_stale(account, candidate, accepted)) return {};
   const std::string lack = describe_wal(find_lacking_wal(account, candidate).value_or(0));
   const std::optional<Time> span = find_lost_span(account, candidate);
   if (!span) {
@@ -23,7 +24,7 @@ std::string veto_for_staleness(const Wal_Account& account, const Standby_Wal& ca
   }
   return formatted("{} lacks {} of WAL, and would lose the commits of {}, more than {}",
                    candidate.name, lack, describe_duration(*span),
-                   describe_duration(longest_lost_span(account)));
+                   describe_duration(longest_lost_span(account, accepted)));
 }
 
 std::string veto_for_size(Lsn limit, const Wal_Account& account, const Standby_Wal& candidate) {
@@ -74,7 +75,7 @@ std::string find_veto(const Loss_Limit& limit, const Wal_Account& account,
                                              : veto_for_zero(account, candidate);
     if (!veto.empty()) return veto + ", and --max-loss is " + print_loss_limit(limit);
   }
-  return veto_for_staleness(account, candidate);
+  return veto_for_staleness(limit.span, account, candidate);
 }
 
 std::string find_gap_in_proof(const Wal_Account& account, const Standby_Wal& candidate) {

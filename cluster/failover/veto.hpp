@@ -12,8 +12,8 @@ namespace primgr {
 
 // Why the candidate must not be promoted, as a clause; empty: it may be.
 //
-// With any limit or none, it must not be too stale (is_too_stale()). That rule needs a known lack,
-// so without a limit, ignorance approves.
+// It must not be too stale for the time of the limit (is_too_stale()). That rule needs a known
+// lack, so without a size, an unknown loss approves.
 //
 // With a size as the limit, the candidate may lack that much of the WAL that the primary is last
 // known to have had. That position must be current, so that only seconds of WAL are not counted.

@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "base/text.hpp"
+#include "config/loss_limit.hpp"
 
 namespace primgr {
 
@@ -83,13 +84,14 @@ std::optional<Time> find_lost_span(const Wal_Account& account, const Standby_Wal
   return shortest;
 }
 
-Time longest_lost_span(const Wal_Account& account) {
-  return std::max<Time>(5s, 2 * account.primary.interval + 3s);
+Time longest_lost_span(const Wal_Account& account, std::optional<Time> accepted) {
+  return std::max(default_lost_span(account.primary.interval), accepted.value_or(0s));
 }
 
-bool is_too_stale(const Wal_Account& account, const Standby_Wal& candidate) {
-  return lacks_commits(account, candidate) &&
-         find_lost_span(account, candidate).value_or(Time::max()) > longest_lost_span(account);
+bool is_too_stale(const Wal_Account& account, const Standby_Wal& candidate,
+                  std::optional<Time> accepted) {
+  const Time span = find_lost_span(account, candidate).value_or(Time::max());
+  return lacks_commits(account, candidate) && span > longest_lost_span(account, accepted);
 }
 
 bool is_protected(Lsn limit, const Synchronous& synchronous, const std::string& name, Lsn end,

@@ -86,21 +86,22 @@ bool lacks_commits(const Wal_Account& account, const Standby_Wal& candidate);
 // the candidate has received, and every known commit before it read its last known position. Both
 // moments are past, so the span between them is the same after a crash and after the loss of a
 // host, however long the failover takes. Each age is measured on one clock. The age of the data is
-// a bound too, because it leaves out only time in which no node could be Primary.
+// a bound too, because it leaves out only time in which no node could be Primary. Time in which the
+// primary's server was reported down between the two moments is no part of it (Primary_Downtime).
 //
 // The span of any standby with no more WAL is also a bound. So a winner whose daemon has restarted
 // is vouched for by the others.
 std::optional<Time> find_lost_span(const Wal_Account& account, const Standby_Wal& candidate);
 
-// The longest span that a failover may lose. That of a standby which keeps up can reach two
-// intervals, because the primary reads its position once in each, and so does the standby ask.
-Time longest_lost_span(const Wal_Account& account);
+// The longest span that a failover may lose. `accepted`: the time of --max-loss.
+Time longest_lost_span(const Wal_Account& account, std::optional<Time> accepted = {});
 
 // Whether it lacks commits, and their span is too long or not known. Such a standby is not promoted
-// without consent, whatever the limit is. A size would not do: a broken link can hide an hour of
-// commits in 1 MB, and a bulk load lags by 100 MB for a moment. prove/lost_span.cpp model-checks
+// without consent, whatever size the limit has. A size would not do: a broken link can hide an hour
+// of commits in 1 MB, and a bulk load lags by 100 MB for a moment. prove/lost_span.cpp model-checks
 // this rule.
-bool is_too_stale(const Wal_Account& account, const Standby_Wal& candidate);
+bool is_too_stale(const Wal_Account& account, const Standby_Wal& candidate,
+                  std::optional<Time> accepted = {});
 
 // Whether a limit protects the WAL that a node has up to `end`, and a successor only up to `fork`.
 // With 0, that is any WAL of a node that commits wait for. Other nodes confirm no commit, so WAL

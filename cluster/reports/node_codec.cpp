@@ -95,6 +95,10 @@ void fields(Fields& f, Primary_Position& seen) {
   f("intervalSeconds", seen.interval)("commitWait", seen.commit_wait);
 }
 
+void fields(Fields& f, Veto_Fault& fault) {
+  f("cause", fault.cause)("remedy", fault.remedy);
+}
+
 void fields(Fields& f, Last_Vote& vote) {
   f("system", vote.system).positive("timeline", vote.timeline)("primary", vote.primary);
 }
@@ -202,6 +206,7 @@ void fields(Fields& f, Conf_Notes& conf) {
   f("lacksFollowFallback", conf.lacks_follow_fallback)("changedSeconds", conf.changed);
   f("refused", conf.refused)("noData", conf.no_data)("noSpace", conf.no_space);
   f("stalePidFile", conf.stale_pid_file)("maxLossBytes", conf.max_loss.bytes);
+  f("maxLossSeconds", conf.max_loss.span)("vetoConfig", conf.veto_config);
 }
 
 void fields(Fields& f, Node_Status& status) {
@@ -219,7 +224,7 @@ void fields(Fields& f, Node_Status& status) {
   f("drain", status.drain)("database", server)("startedSeconds", notes.started);
   f("startingSeconds", status.time_starting);
   f("shutDown", notes.end.was_shut_down)("earlierCrashSeconds", notes.end.earlier_crashes);
-  f("restartsAfterCrash", status.restarts_after_crash);
+  f("restartsAfterCrash", status.restarts_after_crash)("restartDelaySeconds", status.restart_delay);
   f("configuredSeconds", notes.configured)("rewindable", notes.rewindable);
   f("pendingRestart", notes.pending_restart);
   f("readOnly", notes.read_only)("synchronousStandbyNames", notes.synchronous);
@@ -232,7 +237,7 @@ void fields(Fields& f, Node_Status& status) {
     r("conf", status.conf_path)("running", notes.repmgrd_runs)("paused", notes.repmgrd_paused);
     r("primarySeenSeconds", notes.upstream_seen)("connectedSeconds", notes.repmgrd_connected);
     r("registered", notes.repmgrd_registered)("hasNotice", notes.repmgrd_has_notice);
-    r("seenSeconds", status.repmgrd_seen)("veto", status.veto);
+    r("seenSeconds", status.repmgrd_seen)("veto", status.veto)("vetoFault", status.veto_fault);
     r("missedPromotion", status.repmgrd_missed_promotion);
     if (!r.writes() || !status.conf.user.empty()) fields(r, status.conf);
   });
@@ -262,7 +267,7 @@ void fields(Fields& f, Node_Status& status) {
   f("lastVote", status.last_vote)("unknownLeaseSeconds", status.unknown_lease);
   f("timeline", replication.timeline).position("position", status.position);
   f.position("lastPosition", status.last_position)("primaryPosition", status.primary_position);
-  f("transactions", status.transactions);
+  f("statedPosition", status.stated_position)("transactions", status.transactions);
   f.object("replication", status.in_recovery, [&](Fields& r) {
     Lag& lag = status.lag;
     r("streaming", lag.streaming)("streamedAgoSeconds", status.streamed);

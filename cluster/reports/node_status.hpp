@@ -35,6 +35,7 @@ struct Conf_Notes {
   bool lacks_pg_ctl = false;               // repmgr needs it to follow, and does not find it
   std::string stale_pid_file;              // as Repmgr_Conf::stale_pid_file()
   Loss_Limit max_loss;
+  std::string veto_config;  // the primgr.conf that the veto reads; empty: the default one
   bool is_hidden_from_commands = false;  // only repmgr.nodes has its path, which no command trusts
   bool lacks_follow_fallback = false;    // for that reason, or follow_command runs only repmgr
   bool has_fallback_around_script = false;
@@ -43,6 +44,12 @@ struct Conf_Notes {
 
   // Whether repmgrd asks primgr before it promotes.
   bool has_veto() const { return times.asks_primgr || !max_loss.allows_any(); }
+};
+
+// What would keep --validate-failover from judging on a host. It would then veto.
+struct Veto_Fault {
+  std::string cause;   // a clause; public, so it never quotes a file
+  std::string remedy;  // sentences
 };
 
 // The last `primgr --repair` on its host, if that has failed recently.
@@ -129,9 +136,11 @@ struct Node_Status : Report {
   std::optional<Timing> reloaded_timing;
   std::optional<Failed_Repair> failed_repair;
   std::optional<Veto_Record> veto;  // the last one, if it is recent or position_of_veto() counts
+  std::optional<Veto_Fault> veto_fault;
   Repair_Record repairs;
   std::optional<Rehearsal> rehearsal;  // none: that node is not rehearsed
-  bool restarts_after_crash = false;   // systemd restarts its server, as last rehearsed
+  bool restarts_after_crash = false;   // systemd restarts its server
+  Time restart_delay{};                // that long after the crash
   // Its operator has installed only the health check. Nothing that only --setup's own additions
   // need is asked of it, and whatever else it lacks is described as a change to make by hand.
   bool lacks_setup = false;
@@ -170,6 +179,10 @@ struct Node_Status : Report {
   // A load balancer that checks this node does not use it. `others`: but other ones; else none.
   bool is_unused(bool for_writes, bool others) const;
   bool promotes_itself() const { return conf.automatic == true; }  // with repmgrd
+  // Its repmgrd asks primgr, which could not judge. Null: it does not, or primgr could.
+  const Veto_Fault* blocking_fault() const {
+    return veto_fault && conf.has_veto() ? &*veto_fault : nullptr;
+  }
   bool votes_for_cluster() const { return consensus == "cluster"; }
 
   // On a standby or a witness, it is ready only once it has been seen to watch its upstream, since

@@ -72,10 +72,6 @@ std::string upstream_mark_path(const std::string& node_name, int port) {
   return rehearsal_directory(port) + "/" + url_encoded(node_name) + ".upstream";
 }
 
-std::string restart_mark_path(const std::string& node_name, int port) {
-  return rehearsal_directory(port) + "/" + url_encoded(node_name) + ".restarts";
-}
-
 Rehearsal parse_rehearsal(const std::string& text, Time now) {
   constexpr int max_depth = 4;
   const Json file = parse_json(text, max_depth);

@@ -46,9 +46,6 @@ std::string rehearsal_path(const std::string& node_name, int port);
 std::string conf_notes_path(const std::string& node_name, int port);
 // And what tells whether the conninfo of repmgrd's upstream has changed since repmgrd has read it.
 std::string upstream_mark_path(const std::string& node_name, int port);
-// And a file that exists if systemd restarts the server after a crash. The veto needs to know that
-// while the server is down, when there is no result.
-std::string restart_mark_path(const std::string& node_name, int port);
 
 // `now`: by kernel_boottime(). The text is not trusted: the result is of bounded size, and a text
 // that is no record gives a failure.

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "cluster/advice/situations.hpp"
 #include "cluster/advice/waits.hpp"
 #include "cluster/status/outlook.hpp"
 
@@ -60,7 +61,7 @@ std::string_view find_node_remedy(const Node_Status& node) {
   return has_rival ? "Run primgr --status on the node that is named, and follow its step." : "";
 }
 
-std::string_view find_obstacle_remedy(Promotion_Obstacle::Kind kind) {
+std::string find_obstacle_remedy(Promotion_Obstacle::Kind kind) {
   using enum Promotion_Obstacle::Kind;
   switch (kind) {
     case no_repmgrd:
@@ -88,8 +89,11 @@ std::string_view find_obstacle_remedy(Promotion_Obstacle::Kind kind) {
     case lacks_too_much:
       break;
   }
-  return "Let the standbys catch up: pause bulk writes on {node}, or speed up their network or "
-         "their disks. The veto ends as soon as one has received that WAL.";
+  const std::string remedy =
+      "Let the standbys catch up: pause bulk writes on {node}, or speed up their network or "
+      "their disks. The veto ends as soon as one has received that WAL.";
+  return kind == lacks_too_much ? remedy
+                                : remedy + " " + std::string(situations::accept_longer_loss);
 }
 
 Advice by_hand(const Node_Status& node, std::string sentences) {

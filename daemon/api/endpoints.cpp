@@ -406,7 +406,7 @@ Answer Endpoints::real_primary(const Request&) {
 void Endpoints::read_conf_ahead(const Report& report) {
   const std::string path = conf_path(report, process_);
   if (std::exchange(conf_read_ahead_, path) == path) return;
-  look_up_conf(process_.repmgr_confs, path, boottime());
+  find_host_notes(process_, look_up_conf(process_.repmgr_confs, path, boottime()), boottime());
 }
 
 Answer Endpoints::haproxy(const Request& request) {

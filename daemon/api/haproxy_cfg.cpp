@@ -262,7 +262,7 @@ std::string section_suffix(int peer_port) {
 // Only a further cluster of a host, which needs a file of its own, gets other ports: the manual
 // names the usual ones.
 int sections_write_port(const Config& config, const Peer_Addresses& peers) {
-  return write_port_for(config.file == "/etc/primgr.conf" ? Peer_Addresses().port : peers.port);
+  return write_port_for(config.file == default_config_path ? Peer_Addresses().port : peers.port);
 }
 
 // The names and ports that let the sections of several clusters share a file. The name of a

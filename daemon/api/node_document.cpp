@@ -12,13 +12,16 @@
 #include "base/address.hpp"
 #include "base/error.hpp"
 #include "base/file.hpp"
+#include "base/shell_scanner.hpp"
 #include "base/text.hpp"
 #include "cluster/advice/guesses.hpp"
 #include "cluster/advice/repairs.hpp"
 #include "cluster/reports/fields.hpp"
+#include "config/crash_policy.hpp"
 #include "config/installation.hpp"
 #include "config/repmgr_commands.hpp"
 #include "config/repmgr_conf.hpp"
+#include "daemon/api/veto_fault.hpp"
 #include "daemon/state/failed_repair.hpp"
 #include "node/rules/voting.hpp"
 
@@ -28,6 +31,24 @@ namespace primgr {
 
 namespace {
 
+// A line whose program is gone approves every promotion, so it is no veto.
+void note_veto(const Repmgr_Conf& conf, Conf_Notes& notes) {
+  const Validation_Command veto = read_validation_command(conf.value(validation_key));
+  const auto commands = split_commands(veto.primgr);
+  const auto words = commands && !commands->empty() ? commands->front() : std::vector{veto.primgr};
+  std::error_code is_hidden;
+  if (words.front().starts_with('/') && !std::filesystem::exists(words.front(), is_hidden) &&
+      !is_hidden) {
+    notes.times.asks_primgr = false;
+    return;
+  }
+  notes.max_loss = veto.limit;
+  for (std::size_t i = 1; i < words.size(); ++i) {
+    if (words[i - 1] == "--config" || words[i - 1] == "-c") notes.veto_config = words[i];
+    if (words[i].starts_with("--config=")) notes.veto_config = split(words[i], '=').at(1);
+  }
+}
+
 Conf_Notes read_notes(const std::string& path, const Repmgr_Conf& conf) {
   Conf_Notes notes;
   notes.user = conf.owner();
@@ -36,7 +57,7 @@ Conf_Notes read_notes(const std::string& path, const Repmgr_Conf& conf) {
   notes.automatic = conf.value("failover") == "automatic";
   notes.times = read_times(conf.settings);
   notes.visibility = notes.times.consensus;
-  notes.max_loss = read_validation_command(conf.value(validation_key)).limit;
+  note_veto(conf, notes);
   notes.child_nodes = read_child_node_limits(conf.settings);
   for (const char* number : {"reconnect_attempts", "reconnect_interval", "monitor_interval_secs",
                              "priority", "promote_check_timeout", "promote_check_interval",
@@ -142,6 +163,19 @@ Conf_Notes find_conf_notes(const Report& report, const Process& process, Time no
   return notes;
 } catch (const Input_Error&) {
   return {};
+}
+
+Host_Notes find_host_notes(const Process& process, const Conf_Notes& conf, Time now) {
+  const auto read = [config = process.config, conf](const std::string&) {
+    try {
+      return std::optional(
+          Host_Notes{find_veto_fault(config, conf), find_crash_restart(config.file)});
+    } catch (const std::exception&) {
+      return std::optional<Host_Notes>();
+    }
+  };
+  return process.host_notes.get("", read, now,
+                                {.fresh = 3s, .patience = 100ms, .takes_old = false});
 }
 
 std::string print_conf_notes(const std::string& path, const Repmgr_Conf& conf) {
@@ -273,7 +307,7 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   if (const auto expiry = process.tls.expiry())
     status.certificate_left = from_seconds(*expiry - static_cast<double>(time(nullptr)));
   status.lacks_setup = !has_been_set_up(config.file);
-  if (config.file != "/etc/primgr.conf") status.config_file = absolute(config.file);
+  if (config.file != default_config_path) status.config_file = absolute(config.file);
   status.reloaded_timing = process.reloaded_timing.get();
   status.failed_repair =
       read_failed_repair(failed_repair_path(status.row.name, config.listen.port));
@@ -285,9 +319,11 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
       {.fresh = 3s, .patience = 100ms, .takes_old = false});
   if (const auto& gap = status.repairs.archive_gap) status.problems.push_back(gap->describe());
   status.rehearsal = read_rehearsal(status.row.name, config.listen.port);
-  std::error_code is_hidden;
-  status.restarts_after_crash =
-      std::filesystem::exists(restart_mark_path(status.row.name, config.listen.port), is_hidden);
+  const auto [veto_fault, restart] = find_host_notes(process, status.conf, now);
+  status.veto_fault = veto_fault;
+  // Once the server is down, nothing shows any more whether its unit had started it.
+  status.restarts_after_crash = restart && (restart->is_unit_active || !status.is_up());
+  status.restart_delay = status.restarts_after_crash ? restart->delay : 0s;
   if (status.rehearsal && status.is_up()) {
     for (std::string& text : status.rehearsal->describe())
       status.problems.emplace_back(std::move(text), Problem::Kind::rehearsal);

@@ -11,6 +11,7 @@
 #include "base/threads.hpp"
 #include "cluster/reports/node_status.hpp"
 #include "config/config.hpp"
+#include "config/crash_policy.hpp"
 #include "config/repmgr_conf.hpp"
 #include "daemon/api/balancer_tracker.hpp"
 #include "daemon/api/own_guesses.hpp"
@@ -41,6 +42,12 @@ class Reloaded_Value {
   Value value_ GUARDED_BY(mutex_);
 };
 
+// What other files of this host than repmgr.conf say.
+struct Host_Notes {
+  std::optional<Veto_Fault> veto_fault;
+  std::optional<Crash_Restart> restart;
+};
+
 // What this process knows besides its Repmgr_Node.
 struct Process {
   const Config& config;  // as at the start
@@ -48,6 +55,7 @@ struct Process {
   const Tls& tls;
   Time started = boottime();
   mutable Look_Ups<Conf_Notes> repmgr_confs = {};
+  mutable Look_Ups<Host_Notes> host_notes = {};
   mutable Look_Ups<Repair_Record> repair_records = {};
   const Conninfo_Values login = conninfo_values(config.node.conninfo);
   Reloaded_Value<Peer_Addresses> peers{config.peers};
@@ -66,6 +74,8 @@ Conf_Notes look_up_conf(Look_Ups<Conf_Notes>& known, const std::string& path, Ti
 std::string conf_path(const Report& report, const Process& process);
 // look_up_conf() for this node, or else what its rehearsal has noted of that file.
 Conf_Notes find_conf_notes(const Report& report, const Process& process, Time now);
+// Read and cached like repmgr.conf.
+Host_Notes find_host_notes(const Process& process, const Conf_Notes& conf, Time now);
 // The text of conf_notes_path(). It has no value of repmgr.conf that could be a secret.
 std::string print_conf_notes(const std::string& path, const Repmgr_Conf& conf);
 

@@ -33,7 +33,7 @@ bool is_in_use(const std::string& folder) {
 
 std::string folder_of_unit(const std::string& config_file) {
   constexpr const char* folder = "/var/lib/primgr";
-  if (config_file.empty() || config_file == "/etc/primgr.conf") return folder;
+  if (config_file.empty() || config_file == default_config_path) return folder;
   const std::filesystem::path path(config_file);
   if (path.parent_path() != "/etc/primgr" || path.extension() != ".conf") return {};
   return std::string(folder) + "/" + path.stem().string();

@@ -203,6 +203,7 @@ void Core_Step::operator()(const Turn& event) {
       if (core_.decision.until != Time::max()) core_.decision.until -= now_.missed;
       core_.reads.staleness.age(now_.missed);
       core_.reads.flushed_wal.age(now_.missed);
+      core_.reads.downtime = {};
       core_.facts.replication.stored.reset();  // its age is not known any more
       core_.members.age(now_.missed);
       if (auto& kept_until = core_.overtaking.kept_until) *kept_until -= now_.missed;
@@ -459,17 +460,23 @@ void Core_Step::watch_staleness() {
   Staleness& staleness = core_.reads.staleness;
   const Node* primary = core_.followed();
   if (primary) core_.reads.followed_site = primary->site;
-  const auto& reported = core_.members[primary ? primary->id : 0].reported;
-  if (reported) {
+  const Known_Node& member = core_.members[primary ? primary->id : 0];
+  Core::Reads& reads = core_.reads;
+  if (const auto& stated = member.stated_wal)
+    reads.downtime.reported_running(stated->at, stated->timeline, reads.flushed_wal);
+  if (const auto& reported = member.reported) {
     const auto& [report, asked_at] = *reported;
     const Replication& r = facts.replication;
     const bool is_primary = report.state == State::primary;
     // The positions of another cluster do not apply to this node's data.
     const bool applies = report.timeline && !are_two_clusters(report.system, facts.system);
     if (applies && report.wal && (is_primary || report.state == State::unknown)) {
-      core_.reads.flushed_wal.reported(asked_at - report.wal->age, report.wal->end,
-                                       *report.timeline);
+      const Time read_at = asked_at - report.wal->age;
+      reads.flushed_wal.reported(read_at, report.wal->end, *report.timeline);
+      reads.downtime.reported_running(read_at, *report.timeline, reads.flushed_wal);
     }
+    if (report.state == State::down)
+      reads.downtime.reported_down(asked_at, core_.settings.refresh_interval);
     if (is_primary && applies && report.position) {
       const Lsn flushed = report.wal ? report.wal->end : *report.position;
       staleness.reported(asked_at, flushed, *report.timeline);

@@ -311,6 +311,7 @@ struct Core {
     // The same for the veto: by the times at which the primary read its positions, also without a
     // quorum, and with rules 1 and 2 alone.
     Staleness flushed_wal;
+    Primary_Downtime downtime;
     std::optional<Lsn> primary_end;  // its missing_position() when the database was last probed
     std::string followed_site;       // that of the last primary that it followed
     std::optional<Time> wanted_at;   // the time of the last Read_Wanted

@@ -70,6 +70,14 @@ Refusal find_refusal(const Core& core, const Core::Awaited& asked, Time now) {
   return Refusal::none;
 }
 
+// Behind a firewall that admits no requests, these are the only messages with the primary's WAL.
+void note_stated_wal(Known_Node& candidate, const Core::Awaited& asked) {
+  const auto& [scope, numbers, timeline, wal] = asked.question.lists;
+  if (!wal) return;
+  const Lsn earlier = candidate.stated_wal ? candidate.stated_wal->lsn : 0;
+  candidate.stated_wal = {{asked.asked_at - wal->age, std::max(earlier, wal->end)}, timeline};
+}
+
 }  // namespace
 
 // ---- as a voter ---------------------------------------------------------------------------------
@@ -214,7 +222,10 @@ void Core_Step::give_ballot(Ballot&& ballot, const Core::Awaited& asked) {
     ballot.lease = core_.settings.vote_lease;
     core_.bound_until = now_.time + ballot.lease;
     const int candidate = core_.id_of(ballot.names);
-    if (candidate) core_.members.all[candidate].granted_at = asked.asked_at;
+    if (candidate) {
+      core_.members.all[candidate].granted_at = asked.asked_at;
+      note_stated_wal(core_.members.all[candidate], asked);
+    }
     history.granted(ballot.names, now_.time);
     const auto& reported = core_.members[candidate].reported;
     if (reported && reported->first.state == State::primary) history.arrived(reported->second);
@@ -391,6 +402,7 @@ void Core_Step::take_state(const Replied& event, const State_Report& report) {
   Known_Node* from = core_.members.replied(event, now_.time);
   effects.accepted = from != nullptr;
   if (from && from->instance.empty()) from->instance = std::move(original);  // see Core::is_copy()
+  if (from && report.wal) from->stated_wal.reset();
   // The address at which a peer has last answered is stored, and used for the next requests.
   const Node* row = find_node(core_.nodes, event.from);
   const bool elsewhere = !event.host.empty();

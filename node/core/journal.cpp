@@ -100,6 +100,14 @@ void report_precedence(const Core& core, Report& report) {
   report.overtaken_by = report.yields_to;
 }
 
+std::optional<Primary_Position> find_stated_position(const Core& core, Time now) {
+  const Node* primary = named_primary(core.nodes);
+  const auto& stated = core.members[primary ? primary->id : 0].stated_wal;
+  if (!primary || !stated) return std::nullopt;
+  return Primary_Position{
+      primary->name, stated->lsn, now - stated->at, {}, core.settings.refresh_interval};
+}
+
 }  // namespace
 
 // ---- the database -------------------------------------------------------------------------------
@@ -490,6 +498,7 @@ Report Journal::report(const Core& core, Now at) const {
   report.transactions = transactions_;
   report.primary_position = primary_position_;
   if (primary_position_) report.primary_position->age = now - primary_read_at_;
+  report.stated_position = find_stated_position(core, now);
   if (replay_ && is_up) report.replay_idle = now - replay_->at;
   if (starting_since_) report.time_starting = now - *starting_since_;
   if (repmgrd_seen_at_) report.repmgrd_seen = now - *repmgrd_seen_at_;

@@ -82,6 +82,13 @@ struct Known_Node {
   Time bound_until{};        // until when it is, or was known to be, bound to another node
   Held held, to_hand_back;   // its promises
 
+  // The furthest WAL in its requests that got this node's vote, and the time of the last reading in
+  // them. None: it has reported its WAL in an answer since.
+  struct Stated_Wal : Wal_Sample {
+    int timeline = 0;
+  };
+  std::optional<Stated_Wal> stated_wal;
+
   // See node/rules/overtaking.hpp. None: not since this process started.
   std::optional<Regular_Role> regular_role;
   std::optional<Time> granted_at;  // when this node last voted for it

@@ -146,6 +146,18 @@ std::optional<Lsn> Staleness::missing_position() const {
   return reported_.back().lsn;
 }
 
+void Primary_Downtime::reported_down(Time asked_at, Time refresh_interval) {
+  const bool continues = down_ && asked_at - down_->to < 2 * refresh_interval;
+  down_ = {continues ? down_->from : asked_at, asked_at};
+}
+
+void Primary_Downtime::reported_running(Time read_at, int timeline, Staleness& received) {
+  if (down_ && read_at < down_->to) return;
+  if (down_ && timeline == timeline_) received.no_primary(*down_);
+  down_.reset();
+  timeline_ = timeline;
+}
+
 // ---- how far behind -----------------------------------------------------------------------------
 
 void Replay_History::add(Time now, Lsn sender_lsn, Lsn replayed) {

@@ -126,6 +126,26 @@ class Staleness {
   std::optional<Time> no_primary_until_;
 };
 
+// The last time in which the primary's daemon kept answering that its server is down. No commits of
+// that time can be lost, so the veto leaves it out of the age of the received WAL.
+//
+// That happens only once the primary has read another position. The span of a loss ends at the last
+// reading, so a downtime after that reading is no part of the span anyway, and leaving it out again
+// would hide as much time in which commits were lost.
+class Primary_Downtime {
+ public:
+  // The answer to a request at that time is Down. A longer gap than that of two successive requests
+  // may hide a run of the server.
+  void reported_down(Time asked_at, Time refresh_interval);
+  // The primary has read its position at that time. On another timeline, it is a successor, which
+  // may have committed throughout the downtime of its predecessor.
+  void reported_running(Time read_at, int timeline, Staleness& received);
+
+ private:
+  std::optional<Interval> down_;
+  int timeline_ = 0;  // of the last reading
+};
+
 // ---- how far behind -----------------------------------------------------------------------------
 
 // Remembers when the sender reached which position, by this node's own clock. So the age of WAL
@@ -170,7 +190,8 @@ struct Lag {
   // How long it would take to replay the WAL that it has received. None: not known.
   std::optional<Time> catch_up = {};
   // The age of the primary's latest flushed position that it has received. Unlike `stale`, it has
-  // no error in the standby's favour, and includes the time without a Primary. None: not known.
+  // no error in the standby's favour, and includes the time without a Primary, except for a
+  // Primary_Downtime. None: not known.
   std::optional<Time> received_age = {};
   Time paused = {};  // for how long its replay has been paused
 };

@@ -166,6 +166,8 @@ struct Report {
   // As last read, so that neither a query that fails nor a restart of the server lifts a veto.
   std::optional<Transactions> transactions;
   std::optional<Primary_Position> primary_position;  // of the one that it names, or named last
+  // The same from that node's requests for this node's vote, if no answer has reported it since.
+  std::optional<Primary_Position> stated_position;
   std::optional<Time> streamed;  // how long ago a standby streamed; none: not since it started
   std::vector<Node> nodes;       // the rows of repmgr.nodes as last read
   // For a standby: since its replay last advanced, or it last streamed with nothing to replay. A

@@ -633,6 +633,7 @@ Planner planner_of(Repair repair) {
     case Repair::by_hand:
     case Repair::restart_primgr:
     case Repair::rehearse:
+    case Repair::install:
     case Repair::set_up:
     case Repair::set_outage:
     case Repair::set_max_loss:

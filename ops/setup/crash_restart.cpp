@@ -1,6 +1,6 @@
 #include "ops/setup/crash_restart.hpp"
 
-#include "ops/host/inspection/crash_policy.hpp"
+#include "ops/host/inspection/server_unit.hpp"
 
 namespace primgr::ops {
 
@@ -9,15 +9,16 @@ namespace {
 // Restart= would not do. In Debian's unit, `ExecStart=-` hides the signal from on-abort, and
 // on-failure undoes `pg_ctlcluster stop`. Without OOMPolicy, systemd stops the whole server when
 // the kernel kills one backend, from which PostgreSQL would recover by itself.
-std::string list_missing_settings(const Crash_Policy& policy) {
-  std::string lines;
-  if (policy.restart == Crash_Policy::Restart::unset) {
-    lines += "RestartForceExitStatus=SIGKILL SIGSEGV SIGBUS SIGABRT\n";
-    // The default is 100 ms, and systemd may defer such a timer by another 250 ms.
-    if (!policy.sets_delay) lines += "RestartSec=0\n";
-  }
-  if (!policy.sets_oom_policy) lines += "OOMPolicy=continue\n";
-  return lines;
+std::string print_crash_drop_in(const Host& host) {
+  const Crash_Policy own = read_operators_crash_policy(host);
+  // The daemon finds the unit by this file, so it is written even without a setting.
+  std::string text = crash_drop_in_heading(host.agent.config_path) + "[Service]\n";
+  if (own.restart == Crash_Policy::Restart::unset)
+    text += "RestartForceExitStatus=SIGKILL SIGSEGV SIGBUS SIGABRT\n";
+  // PGDG's unit waits for 5 s. The default is 100 ms, and systemd may defer that by another 250 ms.
+  if (own.restart != Crash_Policy::Restart::never && !own.delay) text += "RestartSec=0\n";
+  if (!own.sets_oom_policy) text += "OOMPolicy=continue\n";
+  return text;
 }
 
 }  // namespace
@@ -27,17 +28,22 @@ void compare_crash_restart(const Inputs& inputs, Plan& plan) {
   const Unit& unit = host.postgres.unit;
   if (unit.is_unknown) return plan.add(Unchecked{"only root can inspect its unit on this host"});
   if (!unit.exists) return plan.skip("no unit of systemd is known to run the server");
-  const Crash_Policy policy = read_operators_crash_policy(host);
-  if (const std::string lines = list_missing_settings(policy); lines.empty()) {
+  if (read_crash_policy(host).is_oneshot) {
     plan_crash_restart_removal(host, plan);
-  } else {
-    plan.add(Action{"Tell systemd how to handle a crash of PostgreSQL",
-                    {},
-                    Write_File{crash_drop_in_path(unit), "[Service]\n" + lines},
-                    {Follow_Up::reload_systemd}});
+    plan.note(unit.name +
+              " has Type=oneshot, so systemd cannot restart PostgreSQL after a crash, and "
+              "primgr leaves that unit alone. A crash then causes a failover.");
+    return plan.reload_systemd();
   }
+  const std::string drop_in = print_crash_drop_in(host);
+  const bool restarts = read_crash_policy(host, drop_in).restart_delay().has_value();
+  plan.add(Action{restarts ? "Let systemd restart PostgreSQL after a crash"
+                           : "Tell systemd how to handle a crash of PostgreSQL",
+                  {},
+                  Write_File{crash_drop_in_path(unit), drop_in},
+                  {Follow_Up::reload_systemd}});
   plan.reload_systemd();
-  if (policy.restart == Crash_Policy::Restart::never) {
+  if (!restarts) {
     plan.skip("your settings of " + unit.name + " rule a restart out");
   } else if (!unit.active) {
     plan.note("PostgreSQL was not started by " + unit.name +
@@ -45,11 +51,12 @@ void compare_crash_restart(const Inputs& inputs, Plan& plan) {
   }
 }
 
-bool will_restart_after_crash(const Plan& plan) {
+std::optional<Time> find_planned_restart_delay(const Plan& plan) {
   const Host& host = plan.host();
-  if (!has_action(plan, "crash-restart")) return restarts_after_crash(host);
-  return host.postgres.unit.active &&
-         read_operators_crash_policy(host).restart != Crash_Policy::Restart::never;
+  if (!host.postgres.unit.active) return std::nullopt;
+  const bool is_written = has_action(plan, "crash-restart");
+  return (is_written ? read_crash_policy(host, print_crash_drop_in(host)) : read_crash_policy(host))
+      .restart_delay();
 }
 
 void plan_crash_restart_removal(const Host& host, Plan& plan) {

@@ -3,6 +3,8 @@
 
 #pragma once
 
+#include <optional>
+
 #include "ops/setup/requirements.hpp"
 
 namespace primgr::ops {
@@ -11,7 +13,8 @@ namespace primgr::ops {
 void compare_crash_restart(const Inputs& inputs, Plan& plan);
 void plan_crash_restart_removal(const Host& host, Plan& plan);
 
-// Whether systemd restarts the running server after a crash, once the plan of --setup is applied.
-bool will_restart_after_crash(const Plan& plan);
+// How long after a crash systemd restarts the running server, once the plan is applied. None: it
+// does not.
+std::optional<Time> find_planned_restart_delay(const Plan& plan);
 
 }  // namespace primgr::ops

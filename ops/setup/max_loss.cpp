@@ -57,12 +57,43 @@ void note_opt_outs(const Inputs& inputs, Plan& plan) {
   }
 }
 
-void plan_validation(const Inputs& inputs, const Loss_Limit& limit, const std::string& description,
-                     Plan& plan) {
+// The veto runs as the server's owner, and vetoes every failover if it cannot ask the daemon.
+void require_access(const Inputs& inputs, Plan& plan) {
   const Host& host = inputs.host;
-  const Validation_Command wanted{limit, present_validation(host).operators_own};
-  std::vector<std::pair<std::string, std::string>> settings = {
-      {validation_key, wanted.print(quote_command(host.primgr_command({}, host.agent.program)))}};
+  const Tls_Files& tls = host.agent.config.tls;
+  const User& owner = host.postgres.owner;
+  std::string hidden;
+  if (!tls.ca.empty() && !host.file(owner, tls.key).text) hidden = tls.key;
+  if (host.is_config_hidden_from_owner()) hidden = host.agent.config_path;
+  if (hidden.empty()) return;
+  const std::string text = formatted(
+      "primgr vetoes every promotion of this node, because the veto runs as {}. Let that user read "
+      "{}",
+      owner.name, hidden);
+  if (inputs.max_loss) throw Input_Error("--max-loss cannot be kept: " + text);
+  plan.add(Task{text + "."});
+}
+
+void require_usable_span(const Inputs& inputs) {
+  const Time shortest = default_lost_span(inputs.host.agent.config.node.refresh_interval);
+  if (inputs.max_loss.value_or(any_loss).span.value_or(shortest) >= shortest) return;
+  throw Input_Error("--max-loss: with this refresh_interval, the shortest time is " +
+                    print_duration(shortest));
+}
+
+void plan_validation(const Inputs& inputs, const std::string& description, Plan& plan) {
+  const Host& host = inputs.host;
+  require_usable_span(inputs);
+  require_access(inputs, plan);
+  const Validation_Command present = present_validation(host);
+  const Validation_Command wanted{quote_command(host.primgr_command({}, host.agent.program)),
+                                  wanted_limit(inputs), present.operators_own};
+  // A line of 3.1.0 is the veto too, so it is no finding, and no task for whoever keeps the file.
+  const bool is_replaced = present.is_lenient && inputs.is_installing &&
+                           !plan.is_kept(host.repmgr.conf.files.at(validation_key));
+  std::vector<std::pair<std::string, std::string>> settings;
+  if (is_replaced || present.print() != wanted.print())
+    settings.emplace_back(validation_key, wanted.print());
   // After a veto, repmgrd sleeps for that long before it looks at the primary again. Each election
   // leaks a descriptor, and nothing spaces out the vetoes of an operator's command. The health
   // check leaves repmgr's times alone.
@@ -71,7 +102,7 @@ void plan_validation(const Inputs& inputs, const Loss_Limit& limit, const std::s
       wanted.operators_own.empty())
     settings.emplace_back("election_rerun_interval", "2");
   if (!plan.set_repmgr_keys(description, settings) && host.installs_health_check)
-    plan.add(Task{"Then reload repmgrd."});
+    plan.add(Task{"Then " + describe_repmgrd_reload(host) + "."});
 }
 
 }  // namespace
@@ -119,50 +150,27 @@ void compare_validation_command(const Inputs& inputs, Plan& plan) {
     plan.skip("a witness is never promoted");
     return plan_veto_removal(host, plan);
   }
-  const bool has_limit = !wanted_limit(inputs).allows_any();
-  if (!has_limit && host.is_config_hidden_from_owner()) {
-    const std::string reason = host.postgres.owner.name + " cannot read " + host.agent.config_path;
-    plan.note(
-        "primgr can neither veto a stale standby nor wait for a restarting primary, because " +
-        reason + ".");
-    plan.skip(reason);
-    return plan_veto_removal(host, plan);
-  }
   plan_veto_directory(host, plan);
-  if (has_limit) return;  // see compare_loss_veto()
-  plan_validation(inputs, any_loss,
-                  "Let primgr veto a stale standby, and wait for a restarting primary", plan);
+  if (!wanted_limit(inputs).allows_any()) return;  // see compare_loss_veto()
+  plan_validation(inputs, "Let primgr veto a stale standby, and wait for a restarting primary",
+                  plan);
 }
 
 void compare_loss_veto(const Inputs& inputs, Plan& plan) {
-  const Host& host = inputs.host;
   const Loss_Limit limit = wanted_limit(inputs);
-  if (limit.allows_any()) return plan.skip("--max-loss is not set");
-  const Tls_Files& tls = host.agent.config.tls;
-  const User& owner = host.postgres.owner;
-  if (limit.is_size() && !tls.ca.empty() && !host.file(owner, tls.key).text) {
-    return refuse_limit(inputs,
-                        "the veto runs as " + owner.name +
-                            ", and needs tls_key to ask the daemon. Let that user read " + tls.key,
-                        plan);
-  }
-  if (host.is_config_hidden_from_owner()) {
-    return refuse_limit(
-        inputs, "the veto runs as " + owner.name + ". Let that user read " + host.agent.config_path,
-        plan);
-  }
-  plan_validation(inputs, limit,
+  if (limit.allows_any()) return plan.skip("--max-loss has no size");
+  plan_validation(inputs,
                   "Veto a failover that would lose more than --max-loss " + print_loss_limit(limit),
                   plan);
 }
 
 void plan_veto_removal(const Host& host, Plan& plan) {
   plan_veto_directory_removal(host, plan);
-  const auto [limit, operators_own, asks_primgr] = present_validation(host);
-  if (!asks_primgr) return;
+  const Validation_Command present = present_validation(host);
+  if (!present.asks_primgr()) return;
   const std::string description = "Remove primgr's veto";
-  if (!operators_own.empty()) {
-    plan.set_repmgr_keys(description, {{validation_key, operators_own}});
+  if (!present.operators_own.empty()) {
+    plan.set_repmgr_keys(description, {{validation_key, present.operators_own}});
     return;
   }
   plan.add(

@@ -8,6 +8,7 @@
 #include "ops/host/actions/abandoned_timeline.hpp"
 #include "ops/host/actions/auto_conf.hpp"
 #include "ops/host/inspection/server_settings.hpp"
+#include "ops/host/inspection/server_unit.hpp"
 #include "ops/host/inspection/setting_files.hpp"
 #include "ops/host/system/shell_words.hpp"
 #include "ops/setup/automatic_updates.hpp"
@@ -106,25 +107,35 @@ void compare_kept_files(const Inputs& inputs, Plan& plan) {
   }
 }
 
-void compare_wal_keep_size(const Inputs& inputs, Plan& plan) {
-  constexpr const char *name = "wal_keep_size", *value = "1GB";
-  const Postgres& postgres = inputs.host.postgres;
+// Sets a parameter on a node with data, unless the operator has. `purpose`: an imperative sentence.
+void replace_default(const Inputs& inputs, const std::string& name, const std::string& value,
+                     const std::string& purpose, Plan& plan) {
   const Database_Facts& database = inputs.database();
   const auto setting = database.settings.find(name);
   const bool is_missing =
       !inputs.is_witness() && setting != database.settings.end() && setting->second.is_default;
   if (inputs.is_witness()) plan.skip("it is a witness");
   if (is_missing && database.allows_alter_system()) {
-    plan.set_server_setting("Keep enough WAL for pg_rewind and for standbys that follow", name,
-                            value, {Follow_Up::reload_postgres});
+    plan.set_server_setting(purpose, name, value, {Follow_Up::reload_postgres});
   } else if (is_missing) {
-    plan.add(Task{.description = "Keep enough WAL for a switchover and for pg_rewind. "
-                                 "allow_alter_system is off, so add this setting yourself, and "
+    plan.add(Task{.description = purpose +
+                                 ". allow_alter_system is off, so add this setting yourself, and "
                                  "reload PostgreSQL.",
-                  .file = postgres.config_file,
+                  .file = inputs.host.postgres.config_file,
                   .lines = {print_setting(Syntax::repmgr, name, value)}});
   }
   plan.reload_postgres();
+}
+
+void compare_wal_keep_size(const Inputs& inputs, Plan& plan) {
+  replace_default(inputs, "wal_keep_size", "1GB",
+                  "Keep enough WAL for pg_rewind and for standbys that follow", plan);
+}
+
+// A second failure loses what the primary has committed before its standbys have reconnected.
+void compare_wal_retry(const Inputs& inputs, Plan& plan) {
+  replace_default(inputs, "wal_retrieve_retry_interval", "500ms",
+                  "Let a standby reconnect soon after a restart of the primary", plan);
 }
 
 // --setup does not move the setting, because configuration management may own postgresql.conf.
@@ -227,6 +238,18 @@ void report_low_limits(const Inputs& inputs, Plan& plan) {
 
 void compare_server_start(const Inputs& inputs, Plan& plan) {
   const Trial_Start& trial = inputs.probes.start;
+  // The row crash-restart removes a drop-in of 3.1.0 that has made a unit invalid.
+  const Unit& unit = inputs.host.postgres.unit;
+  const bool has_drop_in = inputs.host.file({}, crash_drop_in_path(unit)).exists;
+  const bool is_our_fault =
+      unit.is_invalid && has_drop_in && read_crash_policy(inputs.host).is_oneshot;
+  if (unit.is_invalid && !(is_our_fault && inputs.is_installing)) {
+    plan.add(Task{"PostgreSQL would not start again, because systemd refuses to load " + unit.name +
+                  ". " +
+                  (is_our_fault ? "Delete " + crash_drop_in_path(unit)
+                                : "Correct what `systemctl status " + unit.name + "` names") +
+                  ", and run `systemctl daemon-reload`."});
+  }
   // The row hba-syntax names the line.
   const bool has_hba_error = std::ranges::any_of(inputs.database().hba.rules, is_invalid);
   if (trial.verdict == Trial_Start::Verdict::fails && !has_hba_error) {
@@ -352,6 +375,10 @@ Requirements postgres_requirements() {
        "wal_keep_size is not set, so a switchover can abort and leave no primary, and WAL that a "
        "standby or pg_rewind needs may be removed at the next checkpoint",
        Severity::warning, compare_wal_keep_size},
+      {"wal-retry", "a standby reconnects at once after a restart of the primary",
+       "wal_retrieve_retry_interval is not set, so after each restart the primary commits for up "
+       "to 5 s without a standby",
+       Severity::warning, compare_wal_retry, Needed_By::managed_node},
       {"auto-conf", "repmgr can rewrite postgresql.auto.conf",
        "this node could not follow a new primary, and would not start again", Severity::problem,
        compare_auto_conf},
@@ -381,8 +408,8 @@ Requirements postgres_requirements() {
        Severity::problem, compare_disk},
       {"crash-restart", "systemd restarts PostgreSQL after a crash",
        "the drop-in for crashes of PostgreSQL is missing or outdated, so a crash, or a backend "
-       "that "
-       "is killed for lack of memory, may leave the server down, and a failover can lose commits",
+       "that is killed for lack of memory, may leave the server down, and a failover can lose "
+       "commits",
        Severity::warning, compare_crash_restart},
       {"automatic-updates", "no automatic update restarts PostgreSQL",
        "needrestart may restart PostgreSQL after an update, which can start a failover",

@@ -20,7 +20,7 @@ std::string with_config(const std::string& line, const std::string& program,
   const std::size_t at = line.find(copied_program);
   if (!line.starts_with("Exec") || at == line.npos) return line;
   return std::string(line).replace(at, std::string_view(copied_program).size(), program) +
-         (config_path == "/etc/primgr.conf" ? "" : " --config " + config_path);
+         (config_path == default_config_path ? "" : " --config " + config_path);
 }
 
 }  // namespace
@@ -54,7 +54,7 @@ std::string drop_in_directory(const Agent& agent) {
 
 bool has_usual_config(const Agent& agent) {
   return agent.config_path ==
-         (agent.instance.empty() ? "/etc/primgr.conf" : "/etc/primgr/" + agent.instance + ".conf");
+         (agent.instance.empty() ? default_config_path : "/etc/primgr/" + agent.instance + ".conf");
 }
 
 std::string arguments_drop_in(const Agent& agent, const Strings& arguments) {

@@ -8,6 +8,7 @@
 #include "base/text.hpp"
 #include "config/loss_limit.hpp"
 #include "config/repmgr_commands.hpp"
+#include "ops/host/inspection/server_unit.hpp"
 #include "ops/setup/probes.hpp"
 #include "ops/setup/sudo_probe.hpp"
 
@@ -81,39 +82,43 @@ bool is_same_file(const Host& host, const std::string& one, const std::string& o
   return one == other || !call_as(host.postgres.owner, compare).empty();
 }
 
+bool names_program(const Strings& words, const std::string& name) {
+  return std::ranges::any_of(words, [&](const std::string& word) {
+    return std::filesystem::path(word).filename() == name;
+  });
+}
+
 // Why the command would not act on this server, as after a move of its data or a major upgrade.
 // Empty: it would, or that is not known.
 std::string find_other_server(const Host& host, const Strings& words) {
   const Postgres& postgres = host.postgres;
-  const auto runs = [&](const std::string& name) {
-    return std::ranges::any_of(words, [&](const std::string& word) {
-      return std::filesystem::path(word).filename() == name;
-    });
-  };
   for (const std::string& word : words) {
     if (is_other_version(host, word)) return word + " belongs to another version of PostgreSQL";
   }
   const std::string conf = find_path_option(words, "-f", "--config-file");
-  if (runs("repmgr") && !conf.empty() && !is_same_file(host, conf, host.repmgr.conf_path)) {
+  if (names_program(words, "repmgr") && !conf.empty() &&
+      !is_same_file(host, conf, host.repmgr.conf_path)) {
     return "it names " + conf + ", which is " +
            (host.file(postgres.owner, conf).text ? "another file" : "missing or not readable");
   }
   // For a start, pg_ctl also takes the directory of the configuration.
   const std::string data = find_path_option(words, "-D", "--pgdata");
-  if (runs("pg_ctl") && !data.empty() && !is_same_file(host, data, postgres.data_directory) &&
+  if (names_program(words, "pg_ctl") && !data.empty() &&
+      !is_same_file(host, data, postgres.data_directory) &&
       !is_same_file(host, data + "/postgresql.conf", postgres.config_file)) {
     return "it names " + data + ", but the data directory is " + postgres.data_directory;
   }
   const std::string& last = words.back();
   const bool names_cluster_unit =
       last.starts_with("postgresql@") || last.starts_with("postgresql-");
-  if (runs("systemctl") && names_cluster_unit && postgres.unit.exists &&
+  if (names_program(words, "systemctl") && names_cluster_unit && postgres.unit.exists &&
       last != postgres.unit.name && last != full_unit_name(postgres.unit.name)) {
     return "it names " + last + ", but the server's unit is " + postgres.unit.name;
   }
   const auto version = std::ranges::find_if(
       words, [](const std::string& word) { return whole_number(word).has_value(); });
-  if (runs("pg_ctlcluster") && version != words.end() && whole_number(*version) != postgres.version)
+  if (names_program(words, "pg_ctlcluster") && version != words.end() &&
+      whole_number(*version) != postgres.version)
     return "it names version " + *version + " of PostgreSQL";
   return {};
 }
@@ -148,6 +153,15 @@ Judgement judge_simple_command(const Host& host, Strings words) {
   }
   if (is_known_program(program) || program == host.agent.program) return {};
   return {Verdict::unknown, runs_other_program};
+}
+
+// As root, pg_ctlcluster passes a stop on to systemd.
+bool is_stop_undone(const Host& host, const Strings& words) {
+  const bool is_redirected =
+      names_program(words, "sudo") && !has_word(words, "--skip-systemctl-redirect");
+  const bool bypasses_systemd =
+      names_program(words, "pg_ctl") || (names_program(words, "pg_ctlcluster") && !is_redirected);
+  return bypasses_systemd && host.postgres.unit.active && read_crash_policy(host).undoes_stop;
 }
 
 // --setup appends an alternative to two commands, for the case that they fail.
@@ -188,6 +202,11 @@ Command_Probe probe_command(const Host& host, const std::string& key, const std:
   for (const Strings& words : *commands) {
     const std::string other = words.empty() ? "" : find_other_server(host, words);
     if (!other.empty()) return {key, Verdict::fails, other, true};
+    if (key == "service_stop_command" && is_stop_undone(host, words)) {
+      return {key, Verdict::fails,
+              "it bypasses " + host.postgres.unit.name +
+                  ", whose Restart= starts the server again. Stop it with sudo systemctl"};
+    }
     const Judgement judgement = judge_simple_command(host, words);
     if (judgement.verdict != Verdict::runs) probe = {key, judgement.verdict, judgement.reason};
     probe.lacks_own_program = judgement.lacks_own_program;

@@ -155,7 +155,8 @@ void note_what_stays(const Host& host, Plan& plan) {
   plan.note(
       "These changes for repmgr stay in place: the other settings in " + host.repmgr.conf_path +
       ", the timeouts in repmgr.nodes, the repmgrd service, the rule in /etc/sudoers.d/repmgr, "
-      "wal_keep_size, synchronous_standby_names, and the postgresql.conf for pg_rewind in "
+      "wal_keep_size, wal_retrieve_retry_interval, synchronous_standby_names, and the "
+      "postgresql.conf for pg_rewind in "
       "the data directory.");
 }
 
@@ -177,6 +178,8 @@ void remove_from_failover(const Host& host, Plan& plan) {
 void remove_health_check(const Host& host, Plan& plan) {
   remove_from_failover(host, plan);
   plan.reload_repmgrd();
+  plan.begin("crash-restart");
+  plan_crash_restart_removal(host, plan);
   plan.begin("service");
   remove_service(host, plan);
 }
@@ -184,7 +187,7 @@ void remove_health_check(const Host& host, Plan& plan) {
 // repmgrd would still fail over, and run the program that is about to be removed.
 void apply_to_repmgrd(const Host& host, Plan& plan) {
   const Repmgrd& repmgrd = host.repmgrd;
-  if (!repmgrd.unit.exists || repmgrd.is_stray) plan.reload_repmgrd();
+  if (repmgrd.pid && (!repmgrd.unit.exists || repmgrd.is_stray)) return plan.reload_repmgrd();
   if (!plan.is_due(Follow_Up::restart_repmgrd)) return;
   if (repmgrd.pid) plan.restart_repmgrd(true);
   if (host.postgres.database) return;

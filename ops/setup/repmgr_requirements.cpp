@@ -189,9 +189,11 @@ void leave_fallback_to_operator(const Host& host, const std::string& command, bo
     return plan.note(formatted("{}To continue then, give the follow_command in {} the form `{}`.{}",
                                why, path, with_follow_fallback(host, "YOUR_COMMAND"), for_script));
   }
-  const std::string line = with_follow_fallback(host, is_single ? command : "YOUR_COMMAND");
+  const bool fits = with_follow_fallback(host, command).size() <= longest_repmgr_value;
+  const std::string line = with_follow_fallback(host, is_single && fits ? command : "YOUR_COMMAND");
   plan.add(
-      Task{.description = why + "primgr can, if you set this line and reload repmgrd." + for_script,
+      Task{.description = why + "primgr can, if you set this line and " +
+                          describe_repmgrd_reload(host) + "." + for_script,
            .file = host.repmgr.conf.files.at("follow_command"),
            .lines = summarize(Set_Keys{path, Syntax::repmgr, {{"follow_command", line}}}).lines});
 }
@@ -213,7 +215,8 @@ void compare_follow_fallback(const Inputs& inputs, Plan& plan) {
     const bool is_set =
         plan.set_repmgr_keys("Let primgr follow the new primary if repmgr refuses to",
                              {{"follow_command", with_follow_fallback(host, command)}});
-    if (!is_set && host.installs_health_check) plan.add(Task{"Then reload repmgrd."});
+    if (!is_set && host.installs_health_check)
+      plan.add(Task{"Then " + describe_repmgrd_reload(host) + "."});
   } else {
     leave_fallback_to_operator(host, command, is_single, plan);
   }

@@ -91,13 +91,8 @@ Inputs gather_inputs(Host host) {
 }
 
 bool is_part_of_health_check(const Requirement& requirement) {
-  const Strings names = {"program",
-                         "unit",
-                         "configuration",
-                         "timing",
-                         "service",
-                         "follow-fallback",
-                         "validation-command",
+  const Strings names = {"program", "unit",          "configuration",   "timing",
+                         "service", "crash-restart", "follow-fallback", "validation-command",
                          "voters"};
   return std::ranges::contains(names, requirement.name);
 }

@@ -37,6 +37,7 @@ struct Peer_Daemon {
 struct Inputs {
   Host host = {};
   Probes probes = {};
+  bool is_installing = false;               // the plan is applied, and not only reported
   std::optional<Time> outage = {};          // of --outage
   std::optional<Loss_Limit> max_loss = {};  // of --max-loss
   std::optional<Timing> timing = {};        // of --timing

@@ -8,6 +8,7 @@
 #include "base/error.hpp"
 #include "base/format.hpp"
 #include "base/text.hpp"
+#include "config/unit_file.hpp"
 #include "ops/host/system/shell_words.hpp"
 #include "ops/setup/primgr_unit.hpp"
 

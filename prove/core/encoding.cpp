@@ -246,8 +246,8 @@ class Encoder {
     if (found == members.all.end()) return;
     const auto& [address, polls, reported, idle, idle_list, silent_before, silent,
                  something_answered, sync, seen, its_vote, bound_until, mine, to_hand_back,
-                 regular_role, granted_at, confirms, time_unconfirmed, to_fetch, fetched] =
-        found->second;
+                 stated_wal, regular_role, granted_at, confirms, time_unconfirmed, to_fetch,
+                 fetched] = found->second;
     for (const Question_Kind kind : {Question_Kind::vote, Question_Kind::state,
                                      Question_Kind::lists, Question_Kind::hand_back}) {
       const auto& [asked_at, under_way, missed_before, content, answered] =
@@ -355,7 +355,7 @@ class Encoder {
                  bound_until, freed_at, last_200, decision, complete] = core;
     const auto& [first_over, answered_at, decided_on] = looks;
     const auto& [server_started, replay, receipt, paused_since, its_staleness, flushed_wal,
-                 primary_end, followed_site, wanted_at] = reads;
+                 downtime, primary_end, followed_site, wanted_at] = reads;
     const auto& [lost_voters, declaration, declared_at] = lost;
     const auto& [last, to_forget, outdated, refused, wal] = voted;
     if (settings_.snapshots) {

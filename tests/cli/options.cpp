@@ -101,6 +101,12 @@ TEST_CASE("the command line") {
   CHECK(parse({"--setup", "--auto-rejoin"}).auto_rejoin);
   CHECK(error_of([&] { parse({"--setup", "--remove", "--auto-rejoin"}); }) != "no error");
   CHECK(parse({"--setup", "--outage", "20s"}).outage == "20s");
+  CHECK(parse({"--install", "--max-loss", "30s"}).max_loss.size() == 1);
+  CHECK(parse({"--setup", "--max-loss", "1GB", "--max-loss", "30s"}).max_loss.size() == 2);
+  CHECK(error_of([&] {
+          parse({"--install", "--max-loss", "1GB,30s"});
+        }).contains("requires --setup"));
+  CHECK(error_of([&] { parse({"--setup", "-M", "1GB", "-M", "0"}); }).contains("two sizes"));
   CHECK(error_of([&] { parse({"--setup", "--outage", "5s"}); }).ends_with("between 8s and 1h"));
   CHECK(parse({"--once", "--once"}).mode == Options::Mode::once);
 }

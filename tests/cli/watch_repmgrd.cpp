@@ -14,7 +14,7 @@ TEST_SUITE_BEGIN("repmgrd");
 TEST_CASE("the watch repeats no election while repmgrd still tries the primary's addresses") {
   ops::Host host;
   host.repmgr.conf.settings = settings_for_outage(15s, {});
-  host.repmgr.conf.settings[validation_key] = Validation_Command().print("primgr");
+  host.repmgr.conf.settings[validation_key] = Validation_Command{"primgr"}.print();
   host.queries = [](const std::vector<ops::Query>& /*queries*/, Time /*limit*/) {
     const ops::Rows others = {{"1", "n1", "primary", "host=dual-stack"},
                               {"3", "n3", "standby", "host=n3"}};

@@ -29,6 +29,8 @@ std::vector<std::pair<Span_Scope, std::vector<Span_Rule>>> span_scopes() {
         forecast_ignores_transactions}},
       {{1, 1, daemons_restart | servers_restart},
        {veto_records_position, record_outlasts_restart_of_server}},
+      {{1, 1, primary_restarts}, {downtime_is_no_loss, only_downtime_before_position_counts}},
+      {{1, 1, vote_requests}, {request_states_position, request_proves_no_freshness}},
       {{2, 1, daemons_restart}, {}},
       {{1, 1, late_answers | quorum_ends}, {}},
       {{1, 1, wal_without_commits | daemons_restart}, {}},

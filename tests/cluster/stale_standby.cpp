@@ -91,6 +91,40 @@ TEST_CASE("the span that the veto allows follows refresh_interval") {
   CHECK(nodes.veto_of_n2() != "");
 }
 
+TEST_CASE("each node's --max-loss can accept a longer span, which the step mentions") {
+  Lagging_Nodes nodes(true);
+  nodes.crash(2 + 30);
+  REQUIRE(nodes.veto_of_n2() != "");
+  const std::vector<Node_Status> vetoed = nodes.told();
+  CHECK(make_steps(diagnose(Cluster_View(vetoed))).back().why.contains("--max-loss"));
+  nodes.at(3)["repmgr"]["maxLossSeconds"] = 30;
+  CHECK(nodes.veto_of_n2() != "");
+  nodes.at(2)["repmgr"]["maxLossSeconds"] = 30;
+  CHECK(nodes.veto_of_n2() == "");
+  nodes.set_age(2 + 31);
+  CHECK(nodes.veto_of_n2().ends_with("the commits of 31.0 s, more than 30.0 s"));
+  nodes.set_age(2 + 30);
+  nodes.at(2)["repmgr"]["maxLossBytes"] = 1 << 20;
+  CHECK(nodes.veto_of_n2().ends_with("--max-loss is 1MB,30s"));
+}
+
+TEST_CASE("the position in a request for a vote can cause a veto, but lifts none") {
+  Lagging_Nodes nodes(true);
+  nodes.gone(1);
+  nodes.set_age(60);
+  for (const int id : {2, 3})
+    nodes.at(id)["primaryPosition"].update({{"position", "0/3000000"}, {"ageSeconds", 60}});
+  REQUIRE(nodes.veto_of_n2() == "");
+  nodes.at(3)["statedPosition"] = {{"name", "n1"}, {"position", "0/6000000"}, {"ageSeconds", 1}};
+  CHECK(nodes.veto_of_n2().starts_with("n2 lacks 48 MB of WAL, and would lose the commits of 59"));
+  nodes.at(3)["statedPosition"]["name"] = "n3";
+  CHECK(nodes.veto_of_n2() == "");
+
+  nodes.at(3)["statedPosition"] = {{"name", "n1"}, {"position", "0/3000000"}, {"ageSeconds", 1}};
+  nodes.at(2)["repmgr"]["maxLossBytes"] = 1 << 30;
+  CHECK(nodes.veto_of_n2().contains("may have written any amount"));
+}
+
 TEST_CASE("old data is no reason for a veto without a known lack of commits") {
   Lagging_Nodes nodes(true);
   nodes.crash(1000);

@@ -117,12 +117,6 @@ TEST_CASE("a dead server, a lost host and a server that keeps crashing get no ti
     election.evidence.primary = Primary_Answer::none;
     election.nodes.gone(1);
   }
-  SUBCASE("it crashed a moment ago") {
-    election.primary_is("starting");
-    election.nodes.at(1)["earlierCrashSeconds"] = {60};
-    CHECK(election.at(2s) == "pending");
-    election.nodes.at(1)["earlierCrashSeconds"] = {9};
-  }
   SUBCASE("it is the third crash") {
     election.primary_is("starting");
     election.nodes.at(1)["earlierCrashSeconds"] = {60, 4000};
@@ -148,10 +142,31 @@ TEST_CASE("the veto waits for systemd to restart a crashed server, but not for l
     election.nodes.at(1)["stateSeconds"] = 5;
     CHECK(election.at(5s) == "approved");
   }
-  SUBCASE("it keeps crashing") {
+  SUBCASE("its second crash is awaited like the first, but not its third") {
     election.nodes.at(1)["earlierCrashSeconds"] = {3};
+    CHECK(election.at(3s) == "pending");
+    election.nodes.at(1)["earlierCrashSeconds"] = {3, 6};
     CHECK(election.at(3s) == "approved");
   }
+  SUBCASE("its unit has a delay") {
+    election.nodes.at(1).update({{"restartDelaySeconds", 6}, {"stateSeconds", 10}});
+    CHECK(election.at(10s) == "pending");
+    election.nodes.at(1)["stateSeconds"] = 11;
+    CHECK(election.at(11s) == "approved");
+  }
+  SUBCASE("that delay is longer than a restart may take") {
+    election.nodes.at(1)["restartDelaySeconds"] = 30;
+    CHECK(election.at(3s) == "approved");
+  }
+}
+
+TEST_CASE("the loss is judged only by the reports of a daemon that knows the nodes") {
+  Won_Election election;
+  CHECK(find_lack_of_reports(election.evidence) == "primgr does not answer on n2");
+  election.evidence.reports = election.nodes.told();
+  CHECK(find_lack_of_reports(election.evidence) == "");
+  election.evidence.reports.at(1).nodes.clear();
+  CHECK(find_lack_of_reports(election.evidence) == "primgr on n2 has not read repmgr.nodes");
 }
 
 TEST_CASE("a standby that has lost only its own connection is not promoted") {

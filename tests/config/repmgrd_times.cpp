@@ -177,7 +177,7 @@ TEST_CASE("no downtime is shorter than the timing allows, but the veto's times s
 
 TEST_CASE("a second address delays only the failover from a lost host") {
   const Repmgrd_Times one =
-      read_times(set_up_with(15s, {{validation_key, Validation_Command().print("primgr")}}));
+      read_times(set_up_with(15s, {{validation_key, Validation_Command{"primgr"}.print()}}));
   Repmgrd_Times two = one;
   two.addresses = 2;
   CHECK(two.after_lost_host() > one.after_lost_host());
@@ -199,7 +199,7 @@ TEST_CASE("no --outage is suggested that the lease rules out") {
 }
 
 TEST_CASE("with the veto, a restart gets the time of a lost host, and ends within --outage") {
-  const Repmgr_Settings veto = {{validation_key, Validation_Command().print("primgr")}};
+  const Repmgr_Settings veto = {{validation_key, Validation_Command{"primgr"}.print()}};
   for (Time outage = shortest_outage; outage < 10min; outage += 1s) {
     CAPTURE(outage / 1s);
     const Repmgrd_Times times = read_times(set_up_with(outage, veto));
@@ -211,11 +211,25 @@ TEST_CASE("with the veto, a restart gets the time of a lost host, and ends withi
   CHECK(describe_failover(read_times(set_up_with(15s, veto)))
             .find("no failover if it takes less than 11 s") != std::string::npos);
   Repmgrd_Times restarted = read_times(set_up_with(8s, veto));
-  restarted.restarts_after_crash = true;
+  restarted.restart_delay = 0s;
   CHECK(restarted.after_crash() == time_to_restart + 1s);
   Repmgrd_Times impatient = read_times(set_up_with(15s, veto));
   impatient.notification_timeout = 10;
   CHECK(impatient.restart_patience() == 7s);
+}
+
+TEST_CASE("the forecast of a crash uses the unit's delay, as the veto does") {
+  Repmgrd_Times times =
+      read_times(set_up_with(15s, {{validation_key, Validation_Command{"primgr"}.print()}}));
+  const Time without_restart = times.after_crash();
+  times.restart_delay = 4s;
+  CHECK(times.after_crash() == 4s + time_to_restart + 1s);
+  CHECK(describe_downtime(times).starts_with(
+      "A crashed server is restarted after 4 s, which costs only that time and its recovery"));
+  times.restart_delay = 30s;
+  CHECK(times.after_crash() == without_restart);
+  CHECK(describe_downtime(times).starts_with(
+      "A crashed server is restarted after 30 s, but repmgrd may replace it first."));
 }
 
 TEST_CASE("follow_command gets its placeholders as from repmgrd") {

@@ -67,7 +67,6 @@ class Crashing_Cluster : public Repair_Lab {
 void check_restart_of_primary(const Crashing_Cluster& cluster) {
   const Lab& lab = cluster.lab;
   const std::string forecast = "primgr --status | tr -s ' \\n' ' '";
-  cluster.hosts.must("n1", "root", "systemctl start primgr-rehearsal");
   CHECK(eventually(60, [&] {
     return mentions(cluster.hosts.run("n2", "root", forecast), "A crashed server is restarted");
   }));

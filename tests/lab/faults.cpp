@@ -82,8 +82,8 @@ std::string no_loss_options(int nodes) {
   if (!promises_no_loss()) return "";
   std::vector<primgr::Node> rows;
   for (int id = 1; id <= nodes; ++id) rows.push_back({.id = id, .name = "n" + std::to_string(id)});
-  const std::string veto = primgr::Validation_Command{primgr::zero_loss, ""}.print(
-      "%d/../primgr --config %d/primgr.conf");
+  const std::string veto =
+      primgr::Validation_Command{"%d/../primgr --config %d/primgr.conf", primgr::zero_loss}.print();
   return " --repmgr-set " + shell_word("failover_validation_command = '" + veto + "'") +
          " --postgres-set " +
          shell_word("synchronous_standby_names = '" +

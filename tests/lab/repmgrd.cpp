@@ -34,11 +34,10 @@ TEST_CASE("a restart causes no failover, and the next crash does although repmgr
   CHECK(mentions(hosts.run("n2", "postgres", veto), "n1 is running"));
   CHECK(mentions(hosts.run("n2", "postgres", "PGTARGETSESSIONATTRS=read-write " + veto),
                  "cannot be determined"));
-  // Without a limit, that failure is reported but is no veto.
   const Ran unlimited =
       hosts.run("n2", "postgres", "PGTARGETSESSIONATTRS=read-write primgr --validate-failover any");
-  CHECK(unlimited.status == 0);
-  CHECK(mentions(unlimited, "cannot judge this promotion"));
+  CHECK(unlimited.status == 69);
+  CHECK(mentions(unlimited, "cannot be determined"));
 
   const std::string checkpointer =
       lab.sql("n1", "SELECT pid FROM pg_stat_activity WHERE backend_type = 'checkpointer'");

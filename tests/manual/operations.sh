@@ -9,7 +9,6 @@
 
 serves_reads() { [[ $(lab/lab http "$1" /replica) == 'HTTP/1.1 200 '* ]]; }
 is_drained() { lab/lab http "$1" /replica | grep 'replacing a disk'; }
-has_interval() { [[ $(sql "$1" 'SHOW wal_retrieve_retry_interval') == 500ms ]]; }
 is_inactive() { [[ $(sql "$primary" "SELECT active FROM repmgr.nodes WHERE node_name = '$1'" repmgr) == f ]]; }
 
 # What dpkg does if it upgrades PostgreSQL and repmgr in one run.
@@ -82,7 +81,6 @@ await '--status reports the pause' says "$primary" 'primgr --status' paused
 recipe doc/operations.md 'Restart PostgreSQL'
 play
 follow <<<"$resume"
-for node in "${nodes[@]}"; do await "$node has the shorter interval" has_interval "$node"; done
 await_healthy
 await "$primary is still the primary" answers "$primary" 200
 

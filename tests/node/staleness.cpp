@@ -41,6 +41,12 @@ struct Standby {
     }
     world.look(facts);
   }
+  Ballot is_asked_with(Lsn position, const std::string& candidate = "n1") {
+    Vote_Question question = request_to(world.node, candidate);
+    question.lists.timeline = 3;
+    question.lists.wal = {position, 0s, question.lists.numbers.candidate};
+    return world.node.grant_vote(question);
+  }
   Lag lag() const { return lag_of(world.node).value(); }
   std::string problem() const {
     return lag_problem(lag(), Lsn{16} << 20, 10s, max_age_of(world.node),
@@ -67,6 +73,57 @@ TEST_CASE("WAL that the primary has written but not flushed makes no standby sta
   }
   CHECK(n3.problem() == "");
   CHECK(n3.lag().replay == 0);
+}
+
+TEST_CASE("the primary's downtime is left out of the veto's span, once it has run again") {
+  Standby n3;
+  const auto pass = [&](int seconds) {
+    for (int second = 0; second < seconds; ++second) {
+      n3.world.pass(1s);
+      n3.look(1000, false);
+    }
+  };
+  n3.world.states["n1"] = {503, R"({"state":"Down"})", {}};
+  pass(11);
+  CHECK(n3.lag().received_age == 11s);
+  Time expected = 2s;
+  n3.world.primary_reports(2000);
+  SUBCASE("it answers") {}
+  SUBCASE("it only asks for the vote") {
+    n3.world.states.erase("n1");
+    REQUIRE(n3.is_asked_with(2000).granted);
+  }
+  SUBCASE("it has another timeline, and may have been running") {
+    Json report = parse_json(n3.world.states["n1"].body);
+    report["timeline"] = 4;
+    n3.world.states["n1"].body = dump(report);
+    expected = 12s;
+  }
+  pass(1);
+  CHECK(n3.lag().received_age == expected);
+}
+
+TEST_CASE("a voter notes the position in a request that it grants, and reads do not depend on it") {
+  Standby n3;
+  const auto stated = [&] {
+    return n3.world.node.get_report().stated_position.value_or({}).position;
+  };
+  n3.world.states.erase("n1");
+  n3.world.pass(1s);
+  CHECK_FALSE(n3.is_asked_with(Lsn{9} << 30, "n2").granted);
+  CHECK(stated() == std::nullopt);
+  REQUIRE(n3.is_asked_with(Lsn{1} << 30).granted);
+  REQUIRE(n3.is_asked_with(1000).granted);
+  n3.look(1000);
+  n3.look(1000);
+  CHECK(stated() == Lsn{1} << 30);
+  CHECK(n3.lag().received_age == 1s);
+  CHECK(n3.problem() == "");
+
+  n3.world.primary_reports(1000);
+  n3.world.pass(1s);
+  n3.look(1000);
+  CHECK(stated() == std::nullopt);
 }
 
 TEST_CASE("the lag in bytes follows the primary's report, if that is older than the probe") {

@@ -8,6 +8,7 @@
 #include "config/repmgr_commands.hpp"
 #include "config/timing.hpp"
 #include "ops/host/actions/plan_output.hpp"
+#include "ops/host/inspection/server_unit.hpp"
 #include "ops/setup/next_steps.hpp"
 #include "ops/setup/timing_choice.hpp"
 #include "tests/ops/example_host.hpp"
@@ -68,7 +69,7 @@ struct New_Node : Example_Host {
 
 }  // namespace
 
-TEST_CASE("--install changes the program, the unit, the timing and two commands, and no more") {
+TEST_CASE("--install changes the program, two units, the timing and two commands, and no more") {
   New_Node node;
   ops::Plan plan = node.plan();
   plan.reload_repmgrd();
@@ -80,8 +81,10 @@ TEST_CASE("--install changes the program, the unit, the timing and two commands,
     if (!summary.file.empty()) files.insert(summary.file);
   }
   CHECK(files == std::set<std::string>{ops::copied_program, service_path, config_path,
-                                       "/etc/repmgr.conf", tmpfiles_path});
+                                       "/etc/repmgr.conf", tmpfiles_path,
+                                       ops::crash_drop_in_path(node.host.postgres.unit)});
   CHECK(commands == ops::Strings{"systemctl daemon-reload", "systemctl enable --now primgr",
+                                 "systemctl daemon-reload",
                                  std::string("systemd-tmpfiles --create ") + tmpfiles_path,
                                  "kill -HUP 77"});
   CHECK(plan.actions().back().user.name == "postgres");
@@ -92,12 +95,76 @@ TEST_CASE("--install changes the program, the unit, the timing and two commands,
       "/usr/local/bin/primgr --prepare-follow %n; repmgr standby follow || /usr/local/bin/primgr "
       "--repair follow --unattended";
   settings[validation_key] =
-      "/usr/local/bin/primgr --validate-failover any || test $? != 69 || exit 1";
+      "/usr/local/bin/primgr --validate-failover any || test $? = 127 || exit 1";
   CHECK(plan.repmgr_settings() == settings);
   node.write_files(plan);
   CHECK(count(node.files[tmpfiles_path].text.value_or(""),
               "\nd /run/primgr-veto/5999 0755 postgres -\n") == 1);
   CHECK(count(node.files[service_path].text.value_or(""), "\nUser=postgres\n") == 1);
+}
+
+TEST_CASE("--install sets the time of --max-loss, and a later run keeps it") {
+  New_Node node;
+  node.inputs.max_loss = Loss_Limit{.span = 30s};
+  const std::string command = node.plan().repmgr_settings().at(validation_key);
+  CHECK(command.contains(" --validate-failover 30s || "));
+  node.write_config("refresh_interval = 14s\nvote_lease = 30s\n");
+  CHECK(error_of([&] { node.plan(); }).ends_with("the shortest time is 31s"));
+  node.set_repmgr_key(validation_key, command);
+  node.inputs.max_loss.reset();
+  CHECK(node.plan().repmgr_settings().at(validation_key) == command);
+}
+
+TEST_CASE("the veto's line of 3.1.0 is replaced, but is no finding and no task") {
+  New_Node node;
+  const std::string line =
+      "/usr/local/bin/primgr --validate-failover any || test $? != 69 || exit 1";
+  node.set_repmgr_key(validation_key, line);
+  CHECK_FALSE(node.print_row("validation-command").all().contains(validation_key));
+  node.inputs.is_installing = true;
+  CHECK(node.plan().repmgr_settings().at(validation_key).contains("test $? = 127"));
+  CHECK_FALSE(node.print_plan({"repmgr.conf"}).all().contains(validation_key));
+}
+
+TEST_CASE("a repmgrd with tablespace_mapping is restarted, and never reloaded") {
+  New_Node node;
+  node.set_repmgr_key("tablespace_mapping", "/old=/new");
+  for (const bool has_unit : {true, false}) {
+    node.host.repmgrd.is_stray = !has_unit;
+    ops::Plan plan = node.plan();
+    plan.reload_repmgrd();
+    std::string commands;
+    for (const ops::Action& action : plan.actions())
+      commands += ops::summarize(action.operation).command;
+    CHECK_FALSE(commands.contains("HUP"));
+    CHECK(commands.contains("systemctl restart repmgrd") == has_unit);
+    CHECK(plan.tasks().empty() == has_unit);
+  }
+  const std::string tasks = node.print_plan({"repmgr.conf"}).tasks;
+  CHECK(tasks.contains("Then restart repmgrd"));
+  CHECK_FALSE(tasks.contains("reload repmgrd"));
+}
+
+TEST_CASE("no value is written that is too long for repmgr") {
+  New_Node node;
+  const std::size_t own_part = Validation_Command{ops::copied_program, {}, "x"}.print().size() - 1;
+  node.set_repmgr_key(validation_key, std::string(longest_repmgr_value - own_part, 'x'));
+  CHECK(node.plan().repmgr_settings().at(validation_key).size() == 1023);
+  node.set_repmgr_key(validation_key, std::string(longest_repmgr_value - own_part + 1, 'x'));
+  CHECK(error_of([&] {
+          node.plan();
+        }).starts_with("failover_validation_command in /etc/repmgr.conf would have 1024 bytes"));
+  node.set_repmgr_key(validation_key, "");
+  node.set_repmgr_key("follow_command", "repmgr standby follow -f /" + std::string(950, 'x'));
+  CHECK(error_of([&] { node.plan(); }).starts_with("follow_command in /etc/repmgr.conf"));
+}
+
+TEST_CASE("a line for a template says that stars stand for the operator's arguments") {
+  New_Node node;
+  CHECK_FALSE(node.print_plan({"repmgr.conf"}).tasks.contains("stars"));
+  node.set_repmgr_key(validation_key, "/bin/gate --min-nodes 2");
+  CHECK(node.print_plan({"repmgr.conf"})
+            .tasks.contains("Keep your own values in place of the stars"));
 }
 
 TEST_CASE("--install gives a package's unit the daemon's user in a drop-in, unless it has it") {
@@ -335,7 +402,7 @@ TEST_CASE(
   node.set_repmgr_key(validation_key, "/bin/check %n");
   const ops::Plan installation = node.plan();
   const std::string command = installation.repmgr_settings().at(validation_key);
-  CHECK(command.ends_with("--validate-failover any || test $? != 69 || exit 1; /bin/check %n"));
+  CHECK(command.ends_with("--validate-failover any || test $? = 127 || exit 1; /bin/check %n"));
   node.write_files(installation);
   node.set_repmgr_key(validation_key, command);
   const std::string actions = node.print_removal().actions;

@@ -398,6 +398,18 @@ Row_Cases postgres_cases() {
        on_primary,
        [](auto& e) { e.database().settings["wal_keep_size"] = {"0"}; },
        {"wal_keep_size = '1GB'"}},
+      {"wal-retry",
+       "not set",
+       on_standby,
+       [](auto& e) { e.database().settings["wal_retrieve_retry_interval"] = {"5000"}; },
+       {"wal_retrieve_retry_interval = '500ms'"}},
+      {"wal-retry",
+       "the operator has set it",
+       on_standby,
+       [](auto& e) {
+         e.database().settings["wal_retrieve_retry_interval"] = {"5000", false};
+       },
+       {}},
       {"wal-keep-size",
        "set to 0",
        on_primary,
@@ -810,7 +822,7 @@ Row_Cases max_loss_cases() {
          e.set_repmgr_key("failover_validation_command", "/bin/check %n");
          e.inputs.max_loss = Loss_Limit{16 << 20};
        },
-       {"--validate-failover 16MB || exit 1; /bin/check %n'"}},
+       {"--validate-failover 16MB || test $? = 127 || exit 1; /bin/check %n'"}},
       {"validation-command",
        "the limit is lifted, and the operator's command stays",
        on_standby,
@@ -819,7 +831,7 @@ Row_Cases max_loss_cases() {
                           veto_of_zero + std::string("; /bin/check %n"));
          e.inputs.max_loss = any_loss;
        },
-       {"--validate-failover any || test $? != 69 || exit 1; /bin/check %n'"}},
+       {"--validate-failover any || test $? = 127 || exit 1; /bin/check %n'"}},
       {"validation-command",
        "an earlier version has installed none",
        on_standby,
@@ -829,7 +841,7 @@ Row_Cases max_loss_cases() {
        "the veto could not read the configuration",
        on_standby,
        [](auto& e) { e.files["/etc/primgr.conf"] = {.exists = true}; },
-       {"failover_validation_command", "", "can neither veto a stale standby"}},
+       {"", "Let that user read /etc/primgr.conf"}},
       {"max-loss",
        "so the rehearsal does not fail",
        on_standby,

@@ -78,13 +78,14 @@ bool has_part(const std::string& text, const std::string& part) {
 
 TEST_CASE(
     "the limit is read back from failover_validation_command, and nothing else is taken for one") {
-  for (const std::string limit : {"0", "1000", "16MB", "3TB", "any"}) {
+  for (const std::string limit : {"0", "1000", "16MB", "3TB", "any", "30s", "0,2min", "1GB,30s"}) {
     for (const std::string own : {"", "check %n || exit 1"}) {
-      const std::string command = Validation_Command{parse_loss_limit(limit), own}.print("primgr");
+      const std::string command =
+          Validation_Command{"primgr", parse_loss_limit(limit), own}.print();
       CAPTURE(command);
       CHECK(print_loss_limit(read_validation_command(command).limit) == limit);
       CHECK(read_validation_command(command).operators_own == own);
-      CHECK(read_validation_command(command).asks_primgr);
+      CHECK(read_validation_command(command).asks_primgr());
     }
   }
   for (const std::string other :
@@ -97,16 +98,34 @@ TEST_CASE(
   }
 }
 
+TEST_CASE("the lines of 3.1.0 are the veto too") {
+  const Validation_Command any = read_validation_command(
+      "primgr --validate-failover any || test $? != 69 || exit 1; check %n");
+  CHECK((any.asks_primgr() && any.is_lenient && any.limit == any_loss));
+  CHECK(any.operators_own == "check %n");
+  const Validation_Command zero = read_validation_command("primgr --validate-failover 0 || exit 1");
+  CHECK((zero.asks_primgr() && !zero.is_lenient && zero.limit == zero_loss));
+}
+
+TEST_CASE("a limit has a size, a time or both, and no time is shorter than the default") {
+  for (const char* text : {"1GB,30s", "30s,1GB", "1GB 30s", "1 GB, 30 s", "0.5min 1024MB"})
+    CHECK(parse_loss_limit(text) == Loss_Limit{1 << 30, 30s});
+  CHECK(parse_loss_limit("30") == Loss_Limit{30});
+  CHECK(parse_loss_limit("5s") == Loss_Limit{.span = 5s});
+  CHECK(error_of([] { parse_loss_limit("4s"); }).contains("5s"));
+  for (const char* text : {"", ",", "0s", "-30s", "30s,1min", "1MB,2MB", "any,30s", "soon", "30x"})
+    CHECK_MESSAGE(error_of([&] { parse_loss_limit(text); }).contains("a time such as 30s"), text);
+}
+
 TEST_CASE(
-    "a failure of primgr is a veto only with a limit, and the operator's command comes last") {
+    "a failure of primgr is a veto unless it is gone, and the operator's command comes last") {
   const auto status = [](const Loss_Limit& limit, const std::string& primgr, const char* own = "") {
-    return shell(Validation_Command{limit, own}.print("sh -c '" + primgr + "' primgr")).status;
+    return shell(Validation_Command{"sh -c '" + primgr + "' primgr", limit, own}.print()).status;
   };
-  for (const char* failure : {"exit 64", "exit 127", "kill -KILL $$"}) {
-    CHECK(status(zero_loss, failure) == 1);
-    CHECK(status(any_loss, failure) == 0);
-  }
   for (const Loss_Limit limit : {zero_loss, any_loss}) {
+    for (const char* failure : {"exit 64", "exit 78", "exit 126", "kill -KILL $$"})
+      CHECK(status(limit, failure, "true") == 1);
+    CHECK(shell(Validation_Command{"/nonexistent/primgr 2>/dev/null", limit}.print()).status == 0);
     CHECK(status(limit, "exit " + std::to_string(veto_status), "true") == 1);
     CHECK(status(limit, "exit 0") == 0);
     CHECK(status(limit, "exit 0", "exit 3") == 3);

@@ -109,9 +109,17 @@ struct Wait_For_Sql {
 
 // ---- operations on processes
 
+// A file of a unit, as it was before a plan wrote it.
+struct Unit_Change {
+  std::string unit, path;
+  std::optional<std::string> former_text;  // none: it did not exist
+};
+
 struct Control_Unit {
   Strings verb;           // {"restart"}, {"enable", "--now"}
   std::string unit = {};  // empty for daemon-reload
+  // For daemon-reload. Each is taken back if systemd then refuses to load its unit.
+  std::vector<Unit_Change> changes = {};
 };
 
 // The arguments are shown, the environment is not: a password belongs there.

@@ -112,7 +112,22 @@ void perform(const User& user, const Control_Unit& control) {
   Strings arguments = {"systemctl"};
   arguments.append_range(control.verb);
   if (!control.unit.empty()) arguments.push_back(full_unit_name(control.unit));
-  ops::perform(user, Run_Program{arguments, {}, unit_limit});
+  const Run_Program run{arguments, {}, unit_limit};
+  ops::perform(user, run);
+  Strings taken_back;
+  for (const auto& [unit, path, former_text] : control.changes) {
+    if (!inspect_unit(unit).is_invalid) continue;
+    if (former_text) {
+      perform(user, Write_File{path, *former_text});
+    } else {
+      remove_path(path);
+    }
+    taken_back.push_back(path);
+  }
+  if (taken_back.empty()) return;
+  ops::perform(user, run);
+  throw Plan_Error("systemd does not load the unit with the new " + listed(taken_back) +
+                   ", so that change was taken back. `journalctl -b _PID=1` names the setting.");
 }
 
 // A process that has ended needs no signal. `verb` is for the message.

@@ -2,7 +2,10 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <utility>
 
+#include "base/error.hpp"
+#include "base/format.hpp"
 #include "ops/host/actions/auto_conf.hpp"
 #include "ops/host/inspection/logins.hpp"
 #include "ops/host/inspection/setting_files.hpp"
@@ -11,8 +14,29 @@
 
 namespace primgr::ops {
 
+namespace {
+
+// At SIGHUP, repmgrd 5.2 to 5.5.2 copies the list of that setting onto its own end, for ever.
+bool survives_reload(const Host& host) {
+  return host.repmgr.conf.value("tablespace_mapping").empty();
+}
+
+// The unit that this file or drop-in defines. Empty: it is none of a unit.
+std::string find_unit_of_file(const Host& host, const std::string& path) {
+  constexpr std::string_view directory = "/etc/systemd/system/";
+  if (!path.starts_with(directory)) return {};
+  std::filesystem::path name = split(path.substr(directory.size()), '/').front();
+  if (name.extension() == ".d") name = name.stem();
+  if (name.extension() == ".service") name = name.stem();
+  return name == "primgr@" ? host.agent.unit.name : name.string();
+}
+
+}  // namespace
+
 Task Task::with_output() const {
   Task task = *this;
+  if (joined(lines).contains(secret_mask))
+    task.description += " Keep your own values in place of the stars.";
   if (!output.empty())
     task.description +=
         " The error is: " + without_passwords(output) + (output.ends_with('.') ? "" : ".");
@@ -63,6 +87,9 @@ bool Plan::add(Action action) {
       add(std::move(task));
       return false;
     }
+    if (const std::string unit = find_unit_of_file(host_, summary.file);
+        edits_text && !unit.empty())
+      unit_changes_.push_back({unit, summary.file, file.text});
   }
   due_.insert(action.needs.begin(), action.needs.end());
   if (action.completes) due_.erase(*action.completes);
@@ -95,7 +122,7 @@ void Plan::reload_systemd() {
   if (!is_due(Follow_Up::reload_systemd) || !host_.has_systemd) return;
   add(Action{"Reload the units of systemd",
              {},
-             Control_Unit{{"daemon-reload"}},
+             Control_Unit{.verb = {"daemon-reload"}, .changes = std::exchange(unit_changes_, {})},
              {},
              Follow_Up::reload_systemd});
 }
@@ -111,6 +138,8 @@ void Plan::reload_postgres() {
 
 void Plan::reload_repmgrd() {
   if (!is_due(Follow_Up::restart_repmgrd) || host_.repmgrd.pid == 0) return;
+  if (!survives_reload(host_))
+    return restart_repmgrd(host_.repmgrd.unit.exists && !host_.repmgrd.is_stray);
   add(Action{"Reload the configuration of repmgrd",
              host_.postgres.owner,
              Reload_Process{host_.repmgrd.pid},
@@ -177,8 +206,15 @@ bool Plan::set_repmgr_keys(const std::string& description,
   for (const auto& [key, value] : settings) {
     if (repmgr.conf.value(key) == value) continue;
     const auto source = repmgr.conf.files.find(key);
-    const bool is_set = source != repmgr.conf.files.end();
-    by_file[is_set ? source->second : repmgr.conf_path].emplace_back(key, value);
+    const std::string& path = source == repmgr.conf.files.end() ? repmgr.conf_path : source->second;
+    if (value.size() > longest_repmgr_value) {
+      throw Input_Error(
+          formatted("{} in {} would have {} bytes with primgr's part, and repmgr accepts only {}. "
+                    "Nothing was "
+                    "changed. Shorten the value, for example by moving a command into a script",
+                    key, path, value.size(), longest_repmgr_value));
+    }
+    by_file[path].emplace_back(key, value);
   }
   bool are_all_set = true;
   for (const auto& [path, keys] : by_file) {
@@ -191,6 +227,12 @@ bool Plan::set_repmgr_keys(const std::string& description,
     for (const auto& [key, value] : keys) repmgr_settings_[key] = value;
   }
   return are_all_set;
+}
+
+std::string describe_repmgrd_reload(const Host& host) {
+  return survives_reload(host)
+             ? "reload repmgrd"
+             : "restart repmgrd (with tablespace_mapping, a reload makes it take all memory)";
 }
 
 Typed_Command psql_command(const Host& host, const std::string& statement) {

@@ -34,7 +34,8 @@ struct Task {
   // own, it never leaves this host.
   std::string output = {};
 
-  // The task for this host's terminal, with the output at the end of its description.
+  // The task for this host's terminal, with the output at the end of its description, and a word
+  // about the values that `lines` hide.
   Task with_output() const;
 };
 
@@ -83,6 +84,7 @@ class Plan {
   void reload_systemd();
   void reload_postgres();
   // In place of a restart, for changes that repmgrd takes on SIGHUP, such as that of a command.
+  // It is a restart all the same if repmgrd would not survive that signal.
   void reload_repmgrd();
   // Adds a start or restart of repmgrd, unless the plan has one. Without a unit, that is a task.
   void restart_repmgrd(bool has_unit);
@@ -95,7 +97,7 @@ class Plan {
   void reset_server_settings(const Settings& defaults);
 
   // A key of repmgr.conf is set in the included file that sets it now, else in repmgr.conf itself.
-  // Returns as add() does.
+  // Returns as add() does. Throws Input_Error if a value is too long for repmgr.
   bool set_repmgr_keys(const std::string& description,
                        const std::vector<std::pair<std::string, std::string>>& settings);
   // The settings of repmgr.conf as they will be after the plan was applied.
@@ -126,10 +128,14 @@ class Plan {
   std::string requirement_, omission_, skip_reason_;
   std::map<std::string, std::string> repmgr_settings_;
   std::vector<Action> actions_;
+  std::vector<Unit_Change> unit_changes_;  // since the last reload of systemd
   std::vector<Task> tasks_;
   std::vector<Unchecked> unchecked_;
   Strings notes_;
 };
+
+// "reload repmgrd", or what the operator has to do instead.
+std::string describe_repmgrd_reload(const Host& host);
 
 // The psql command with which the server's owner runs a statement in repmgr's database. The
 // owner of that database chooses its search_path, so name the schema of each function.

@@ -8,9 +8,9 @@
 
 #include "ops/host/actions/perform.hpp"
 #include "ops/host/actions/two_phase_files.hpp"
-#include "ops/host/inspection/crash_policy.hpp"
 #include "ops/host/inspection/logs.hpp"
 #include "ops/host/inspection/server.hpp"
+#include "ops/host/inspection/server_unit.hpp"
 #include "ops/host/system/plan_error.hpp"
 
 namespace primgr::ops {
@@ -80,6 +80,14 @@ std::string find_full_directory(const Host& host) {
   return call_as(host.postgres.owner, find).at(0);
 }
 
+// Changes when a postmaster has read its configuration and the control file. Empty: not known.
+std::string stamp_of_last_start(const Host& host) {
+  const auto read = [&] {
+    return Strings{std::to_string(last_start_of(host).time_since_epoch().count())};
+  };
+  return joined(call_all({{host.postgres.owner, read}}).front().values);
+}
+
 }  // namespace
 
 void perform(const Host& host, const Stop_Server& stop) {
@@ -94,7 +102,8 @@ void perform(const Host& host, const Stop_Server& stop) {
   for (const auto& [signal, limit] :
        {std::pair<int, Time>(SIGINT, stop.patience), std::pair<int, Time>(SIGQUIT, 7s),
         std::pair<int, Time>(SIGKILL, 30s)}) {
-    if (signal == SIGKILL && !host.is_root && unit_undoes_kill(host)) begin_stop_with_sudo(host);
+    if (signal == SIGKILL && !host.is_root && read_crash_policy(host).restart_delay())
+      begin_stop_with_sudo(host);
     if (inspect_process(pid)) signal_server(host, pid, signal);
     if (holds_within(limit, [&] { return !inspect_process(pid); })) return;
   }
@@ -112,6 +121,7 @@ void perform(const Host& host, const Start_Server& start) {
   }
   // After a series of crashes, systemd refuses every start for a while.
   if (start.by_root) run_program({}, {"systemctl", "reset-failed", host.postgres.unit.name});
+  const std::string earlier_start = stamp_of_last_start(host);
   // systemctl may wait for ever (TimeoutSec=0). Killing it does not cancel the start job.
   const Program_Result started =
       start.by_root ? run_program({}, start.command, {}, 20s)
@@ -146,6 +156,16 @@ void perform(const Host& host, const Start_Server& start) {
     fail_with_log("PostgreSQL does not start, and the file system of " + full +
                       " is full. Enlarge it or free some space, but delete nothing in pg_wal.",
                   log);
+  }
+  // Only root can lift systemd's start limit, which a clone would meet too.
+  const Unit& unit = host.postgres.unit;
+  const bool may_be_refused = !start.by_root && joined(start.command).contains("systemctl");
+  if (may_be_refused && stamp_of_last_start(host) == earlier_start) {
+    fail_with_log(
+        "systemd has not started PostgreSQL. After a series of crashes, it refuses to: run "
+        "`systemctl reset-failed " +
+            unit.name + "` as root, and then this repair again.",
+        last_lines(started.output));
   }
   constexpr const char* cause = "PostgreSQL does not start; the end of its log says why.";
   if (start.was_rewound) fall_back_to(Repair::clone, cause, log);

@@ -102,7 +102,7 @@ Strings Host::repmgr_command(const Strings& arguments) const {
 
 Strings Host::primgr_command(const Strings& arguments, const std::string& program) const {
   Strings command = {program};
-  if (agent.config_path != "/etc/primgr.conf") command = {program, "--config", agent.config_path};
+  if (agent.config_path != default_config_path) command = {program, "--config", agent.config_path};
   command.append_range(arguments);
   return command;
 }

@@ -17,10 +17,8 @@ namespace primgr::ops {
 
 namespace {
 
-constexpr const char* default_config = "/etc/primgr.conf";
-
 std::string config_path_of(const std::string& config_file) {
-  return config_file.empty() ? default_config
+  return config_file.empty() ? default_config_path
                              : std::filesystem::absolute(config_file).lexically_normal().string();
 }
 
@@ -45,7 +43,7 @@ bool is_instance_config(const std::filesystem::path& path) {
 // if that already uses it, or if it is for the same cluster; else to an instance of its name.
 std::string find_instance(const Host& host) {
   const std::filesystem::path path = host.agent.config_path;
-  if (path == default_config) return {};
+  if (path == default_config_path) return {};
   if (is_instance_config(path)) return path.stem();
   const bool is_in_use = inspect_unit(primgr_name).command.contains(" " + path.string() + " ");
   if (is_in_use) return {};
@@ -173,7 +171,7 @@ std::string find_agent_unit(const std::string& config_file) {
   const std::filesystem::path path = config_path_of(config_file);
   const std::string instance = "primgr@" + path.stem().string();
   const bool is_enabled =
-      path != default_config && std::ranges::contains(find_other_units(""), instance);
+      path != default_config_path && std::ranges::contains(find_other_units(""), instance);
   return (is_instance_config(path) || is_enabled) && is_safe_unit_name(instance) ? instance
                                                                                  : primgr_name;
 }

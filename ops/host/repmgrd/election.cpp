@@ -146,13 +146,6 @@ Wal_Account gather_account(const Host& host, const Wal_Account& reported,
   return account;
 }
 
-bool has_daemon_session(const Host& host) {
-  const Query query{login_by(host, host.repmgr.conf.conninfo),
-                    "SELECT 1 FROM pg_stat_activity"
-                    " WHERE 'primgr' IN (usename::text, application_name)"};
-  return !host.try_query(query, standby_limit).rows.empty();
-}
-
 Election_Evidence gather_election(const Host& host, std::vector<Node_Status> reports) {
   const Login own = login_by(host, host.repmgr.conf.conninfo);
   const std::optional<Repmgrd_State> self = read_repmgrd_state(host, own);

@@ -16,9 +16,6 @@ namespace primgr::ops {
 Wal_Account gather_account(const Host& host, const Wal_Account& reported,
                            const std::vector<Node_Status>& reports);
 
-// Whether a daemon is logged in to this node's server.
-bool has_daemon_session(const Host& host);
-
 // Asks no server whose host is silent according to the daemons' `reports`, which may be empty. It
 // needs only inspect_configuration(). Throws std::runtime_error unless this node's server answers.
 Election_Evidence gather_election(const Host& host, std::vector<Node_Status> reports);

@@ -9,13 +9,19 @@
 
 namespace primgr::ops {
 
-bool is_run_by_repmgrd() {
+int count_repmgrd_descriptors() {
+  int count = 0;
   std::error_code error;
   for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", error)) {
     const std::string name = std::filesystem::read_symlink(entry, error).filename();
-    if (name.starts_with("repmgr_command.")) return true;
+    if (name.starts_with("repmgr_command.")) ++count;
   }
-  return false;
+  return count;
+}
+
+void prolong_failure(const std::function<bool()>& still_fails) {
+  for (int left = count_repmgrd_descriptors() - 1; left > 0 && still_fails(); --left)
+    std::this_thread::sleep_for(1s);
 }
 
 void prolong_veto(const Host& host, const std::function<bool()>& is_vetoed) {

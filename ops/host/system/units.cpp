@@ -34,17 +34,6 @@ bool is_init_script_enabled(const std::string& name) {
 
 }  // namespace
 
-std::vector<Unit_Setting> list_unit_settings(const std::string& text) {
-  std::vector<Unit_Setting> settings;
-  for (const std::string& line : split(text, '\n')) {
-    const std::size_t equals = line.find('=');
-    const std::string_view key = trimmed(std::string_view(line).substr(0, equals));
-    if (equals != line.npos && is_word(key, ""))
-      settings.emplace_back(key, trimmed(std::string_view(line).substr(equals + 1)));
-  }
-  return settings;
-}
-
 bool has_systemd() {
   return access("/run/systemd/system", F_OK) == 0;
 }
@@ -86,23 +75,25 @@ Unit inspect_unit(const std::string& name) {
   }
   const std::string& state = properties["UnitFileState"];
   const std::string& drop_ins = properties["DropInPaths"];
-  return {.name = name,
-          .exists = properties["LoadState"] != "not-found",
-          .active = properties["ActiveState"] == "active",
-          // A static unit has no [Install] section, so it cannot be enabled.
-          .enabled = state == "generated" ? is_init_script_enabled(name)
-                                          : state == "enabled" || state == "static",
-          .main_pid = whole_number(properties["MainPID"]).value_or(0),
-          .user = properties["User"],
-          .command = properties["ExecStart"],
-          .restarts = properties["Restart"] == "always" || properties["Restart"] == "on-failure",
-          .is_failing =
-              properties["ActiveState"] == "failed" || properties["ActiveState"] == "activating",
-          .is_pending = whole_number(properties["Job"]).value_or(0) != 0 ||
-                        properties["ActiveState"] == "activating" ||
-                        properties["ActiveState"] == "deactivating",
-          .drop_ins = drop_ins.empty() ? Strings() : split(drop_ins, ' '),
-          .file = properties["FragmentPath"]};
+  return {
+      .name = name,
+      .exists = properties["LoadState"] != "not-found",
+      .active = properties["ActiveState"] == "active",
+      // A static unit has no [Install] section, so it cannot be enabled.
+      .enabled = state == "generated" ? is_init_script_enabled(name)
+                                      : state == "enabled" || state == "static",
+      .main_pid = whole_number(properties["MainPID"]).value_or(0),
+      .user = properties["User"],
+      .command = properties["ExecStart"],
+      .restarts = properties["Restart"] == "always" || properties["Restart"] == "on-failure",
+      .is_failing =
+          properties["ActiveState"] == "failed" || properties["ActiveState"] == "activating",
+      .is_pending = whole_number(properties["Job"]).value_or(0) != 0 ||
+                    properties["ActiveState"] == "activating" ||
+                    properties["ActiveState"] == "deactivating",
+      .drop_ins = drop_ins.empty() ? Strings() : split(drop_ins, ' '),
+      .file = properties["FragmentPath"],
+      .is_invalid = properties["LoadState"] == "bad-setting" || properties["LoadState"] == "error"};
 }
 
 Unit unit_of_process(int pid) {

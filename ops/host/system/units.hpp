@@ -3,7 +3,6 @@
 #pragma once
 
 #include <string>
-#include <utility>
 #include <vector>
 
 namespace primgr::ops {
@@ -24,13 +23,8 @@ struct Unit {
   bool is_pending = false;
   std::vector<std::string> drop_ins = {};  // their paths, in the order in which they apply
   std::string file = {};                   // the path of the unit file
+  bool is_invalid = false;                 // systemd refuses to load it
 };
-
-using Unit_Setting = std::pair<std::string, std::string>;
-
-// The keys and values of a unit file or a drop-in. A line that continues another one counts as a
-// setting of its own, which is then not recognized.
-std::vector<Unit_Setting> list_unit_settings(const std::string& text);
 
 // Whether systemd runs this host.
 bool has_systemd();
