@@ -24,7 +24,6 @@ Commands that report:
 Commands that change this host (run them as root):
   -I, --install           install or upgrade the health check on this node
                             [--timing NAME] [--keep FILE] [--dry-run] [--remove]
-                            [--max-loss TIME]
   -S, --setup             the same, and configure automatic failover
                             [--outage TIME] [--max-loss LIMIT] [--auto-rejoin]
   -r, --repair            run a repair that --status suggests [--unattended]

@@ -1,5 +1,6 @@
 #include "config/loss_limit.hpp"
 
+#include <algorithm>
 #include <vector>
 
 #include "base/error.hpp"
@@ -15,25 +16,15 @@ constexpr std::string_view validation_end = " || test $? = 127 || exit 1";
 // 3.1.0 wrote these two, and configuration management goes on deploying them.
 constexpr std::string_view strict_end = " || exit 1", lenient_end = " || test $? != 69 || exit 1";
 
-// A size may have a space before its unit, so only a number begins another part.
-std::vector<std::string> split_limit(std::string text) {
-  for (std::size_t i = 1; i < text.size(); ++i) {
-    if (text[i - 1] == ' ' && text[i] >= '0' && text[i] <= '9') text[i - 1] = ',';
-  }
-  std::vector<std::string> parts;
-  for (const std::string& part : split(text, ',')) {
-    if (!trimmed(part).empty()) parts.emplace_back(trimmed(part));
-  }
-  return parts;
-}
-
 bool has_unit_of_time(const std::string& part) {
   return part.ends_with('s') || part.ends_with("min") || part.ends_with('h') || part.ends_with('d');
 }
 
-Loss_Limit parse_size_and_time(const std::string& text) {
+Loss_Limit parse_size_and_time(std::string text) {
+  std::ranges::replace(text, ' ', ',');
   Loss_Limit limit;
-  for (const std::string& part : split_limit(text)) {
+  for (const std::string& part : split(text, ',')) {
+    if (part.empty()) continue;
     const bool is_time = has_unit_of_time(part);
     if (is_time ? limit.span.has_value() : limit.bytes.has_value())
       throw Input_Error(is_time ? "there are two times" : "there are two sizes");

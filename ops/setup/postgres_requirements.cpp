@@ -129,7 +129,7 @@ void replace_default(const Inputs& inputs, const std::string& name, const std::s
 
 void compare_wal_keep_size(const Inputs& inputs, Plan& plan) {
   replace_default(inputs, "wal_keep_size", "1GB",
-                  "Keep enough WAL for pg_rewind and for standbys that follow", plan);
+                  "Keep enough WAL for a switchover, pg_rewind and standbys that follow", plan);
 }
 
 // A second failure loses what the primary has committed before its standbys have reconnected.

@@ -59,6 +59,7 @@ TEST_CASE("the nodes of a recorded answer lead to the same verdict, steps and fo
     for (Cluster_Node& node : members) {
       node.row.host = node.row.name;
       node.version = previous_release;
+      node.conf.times.asks_primgr = true;
     }
     Json made = Json::parse(print_cluster_status(assess_cluster(recorded.from, members, {})));
     remove_times(expected);

@@ -24,6 +24,7 @@ struct Unmanaged_Nodes : Nodes {
       document["rewindable"] = false;
       document["problems"] = Json::array();
       document["repmgr"].update({{"user", "postgres"},
+                                 {"asksPrimgr", true},
                                  {"unit", "postgresql@15-main"},
                                  {"findsRewind", false},
                                  {"reconnectAttempts", 6},

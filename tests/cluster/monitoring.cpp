@@ -23,6 +23,7 @@ Cluster_Status assess(const model::Cluster& cluster) {
   for (const Node_Status& told : model::tell(cluster, {})) {
     Cluster_Node& node = members.emplace_back(Cluster_Node{told, ""});
     node.is_reachable = node.answered;
+    node.conf.times.asks_primgr = true;
     if (node.is_standby()) node.failover = Failover_Votes{{2, 2, 3}, {}};
   }
   return assess_cluster("n1", std::move(members), {});

@@ -18,7 +18,8 @@ namespace {
 struct Judged_Nodes : Nodes {
   Judged_Nodes() {
     for (const int id : {2, 3}) at(id)["failover"] = {{"counted", 2}, {"needed", 2}, {"of", 3}};
-    for (Json& document : documents) document["repmgr"]["user"] = "postgres";
+    for (Json& document : documents)
+      document["repmgr"].update({{"user", "postgres"}, {"asksPrimgr", true}});
   }
 
   // n1 has crashed, n2 is the primary, and n3 follows it.

@@ -9,7 +9,7 @@ TEST_SUITE_BEGIN("stale_standby");
 namespace {
 
 struct Vetoing_Nodes : Settled_Nodes {
-  bool is_healthy() const { return status().verdict.health == Health::healthy; }
+  bool is_healthy() const { return status().verdict.value_or({}).health == Health::healthy; }
 };
 
 }  // namespace

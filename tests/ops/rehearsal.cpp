@@ -30,7 +30,7 @@ struct Rehearsed_Nodes : Nodes {
   Rehearsed_Nodes() {
     for (const int id : {2, 3}) at(id)["failover"] = {{"counted", 2}, {"needed", 2}, {"of", 3}};
     for (Json& document : documents) {
-      document["repmgr"]["user"] = "postgres";
+      document["repmgr"].update({{"user", "postgres"}, {"asksPrimgr", true}});
       document["startedSeconds"] = document["uptimeSeconds"] = 1000;
       document["rehearsal"] = {{"ageSeconds", 10}, {"failures", Json::array()}};
       document["loadBalancers"] = {{{"up", document["name"] == "n1"},

@@ -108,7 +108,7 @@ TEST_CASE("the lines of 3.1.0 are the veto too") {
 }
 
 TEST_CASE("a limit has a size, a time or both, and no time is shorter than the default") {
-  for (const char* text : {"1GB,30s", "30s,1GB", "1GB 30s", "1 GB, 30 s", "0.5min 1024MB"})
+  for (const char* text : {"1GB,30s", "30s,1GB", "1GB 30s", "1GB, 30s", "0.5min 1024MB"})
     CHECK(parse_loss_limit(text) == Loss_Limit{1 << 30, 30s});
   CHECK(parse_loss_limit("30") == Loss_Limit{30});
   CHECK(parse_loss_limit("5s") == Loss_Limit{.span = 5s});

@@ -159,7 +159,8 @@ void perform(const Host& host, const Start_Server& start) {
   }
   // Only root can lift systemd's start limit, which a clone would meet too.
   const Unit& unit = host.postgres.unit;
-  const bool may_be_refused = !start.by_root && joined(start.command).contains("systemctl");
+  const bool may_be_refused =
+      !start.by_root && host.repmgr.conf.value("service_start_command").contains("systemctl");
   if (may_be_refused && stamp_of_last_start(host) == earlier_start) {
     fail_with_log(
         "systemd has not started PostgreSQL. After a series of crashes, it refuses to: run "
