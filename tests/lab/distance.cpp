@@ -7,6 +7,7 @@
 #include <string>
 
 #include "base/json.hpp"
+#include "config/loss_limit.hpp"
 #include "tests/lab/lab.hpp"
 #include "tests/libpq.hpp"
 
@@ -23,7 +24,10 @@ struct Scene {
 };
 
 std::string options_of(const Scene& scene) {
-  return std::string("--timing tolerant --state-file --names n1,n2,n3") +
+  const std::string veto =
+      primgr::Validation_Command{"%d/../primgr --config %d/primgr.conf"}.print();
+  return "--timing tolerant --state-file --names n1,n2,n3 --repmgr-set " +
+         shell_word("failover_validation_command = '" + veto + "'") +
          (scene.is_witness ? " --nodes 2 --witness" : "") + (scene.has_tls ? " --tls" : "") +
          (scene.needs_more_time() ? " --set peer_timeout=1500ms" : "");
 }
