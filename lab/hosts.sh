@@ -18,10 +18,11 @@ known_hosts() {
 # ---- a systemd for each ---------------------------------------------------------------------------
 
 # Its group of processes. Two systemds with one group would end each other's services.
+# LAB_CGROUP is the group of a test job, which counts the CPU time of its hosts (tools/run-job).
 group_of() {
   local root=/sys/fs/cgroup
   [[ ! -d $root/unified ]] || root+=/unified
-  say "$root/$LAB-$1"
+  say "${LAB_CGROUP:-$root}/$LAB-$1"
 }
 
 # start_host NAME KIND [SAVED]
