@@ -280,9 +280,12 @@ start_all() {
 
 # The nodes as hosts, with primgr as an operator installs it.
 start_hosts() {
-  local name saved=''
+  local name other saved=''
   need_netns --hosts
   [[ -z ${LAB_CACHE:-} || $OPT_BARE ]] || LAB_SAVED=$LAB_CACHE/$(cache_key)
+  for other in ${LAB_SAVED:+"$LAB_SAVED"/more/*}; do
+    [[ $OPT_BARE ]] || ! LAB_SAVED=$other is_saved hosts || LAB_SAVED=$other
+  done
   ! is_saved bare || saved=bare
   [[ $OPT_BARE ]] || ! is_saved hosts || saved=hosts
   make_hosts "$saved"
@@ -358,6 +361,7 @@ verb_up() {
 
 ## save FOLDER          end PostgreSQL everywhere, and keep the databases in FOLDER; with --hosts, the hosts. With
 ##                      LAB_SAVED=FOLDER an `up` of the same nodes and settings starts from copies of them, in half of the time.
+##                      It also looks for hosts of other kinds in FOLDER/more/*.
 ##                      With LAB_CACHE=FOLDER, an absolute path, `up --hosts` saves each kind of cluster there by itself
 verb_save() {
   local primary name what=nodes
