@@ -1,6 +1,6 @@
 // The tests: doctest's main, and the rules of voting. Every other subject has a file below tests/.
 //
-// `build/tests` runs everything; `build/tests -tse=lab,lab-long` all that needs no cluster.
+// `build/tests` has all tests, and `build/tests-alone` those that need no cluster.
 
 #define DOCTEST_CONFIG_IMPLEMENT
 #include <doctest/doctest.h>

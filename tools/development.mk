@@ -1,7 +1,7 @@
 # What only developers need: the tests, the linters and the benchmarks. These targets install the packages that they
 # need, through sudo if necessary.
 
-.PHONY: need-root lab-deps test-deps check check-long check-manual check-alone $(CROSS:%=check-%) check-build check-httplib check-deploy check-ansible \
+.PHONY: need-root loopback-deps lab-deps test-deps check check-long check-release check-upgrade check-manual check-alone $(CROSS:%=check-%) check-build check-httplib check-deploy check-ansible \
         check-postgresql check-major-upgrade check-updates check-quiet check-rehearsal check-health-check check-haproxy simulate prove faults robot repairs second-events lifetime forecasts harm fuzz sanitize sanitize-lab demo bench outage developer-programs \
         lint check-style tidy docs pictures format
 
@@ -9,7 +9,7 @@
 
 TEST_FOLDERS = tests $(patsubst %/,%,$(sort $(dir $(wildcard tests/*/*.cpp))))
 TESTS_OF     = $(TEST_FOLDERS:=/all) tests
-# The tests that need no cluster. Only these are built with the sanitizers.
+# The tests that need no cluster. Only these are compiled for `make check`, and built with the sanitizers.
 ALONE        = $(filter-out tests/lab/%,$(TESTS_OF))
 # The model checkers, which the tests run in part: over step(), over what an operator types, and over the limits on loss.
 SEARCHES     = prove/core/all prove/operator prove/operator_model prove/loss prove/lost_span
@@ -19,9 +19,11 @@ SEARCHES     = prove/core/all prove/operator prove/operator_model prove/loss pro
 GCC_LIBRARY = --gcc-install-dir=$(dir $(shell $(CXX) -print-libgcc-file-name))
 CLANG       = clang++-22 $(GCC_LIBRARY) -Wno-cpp
 
-# Some distributions package the sanitizers' libraries with clang, so they are looked for after it is installed.
 $(TOP)/clang.stamp: | $(B)/packages.stamp
 	@$(TOOLCHAIN) tools/prerequisites --sudo require doctest clang
+	@touch $@
+# Some distributions package the sanitizers' libraries with clang, so they are looked for after it is installed.
+$(TOP)/sanitizers.stamp: | $(TOP)/clang.stamp
 	@tools/prerequisites --sudo require sanitizers
 	@touch $@
 
@@ -39,18 +41,20 @@ ASAN       = -fsanitize=address,undefined -fno-sanitize-recover=all
 TSAN       = -fsanitize=thread
 FLAGS_asan = -g1 -Wthread-safety -Werror=thread-safety $(ASAN) -fsanitize=fuzzer-no-link
 FLAGS_tsan = $(filter -g1 -W%,$(FLAGS_asan)) $(TSAN)
-$(foreach f,asan tsan,$(call add-flavor,$(f),$$(CLANG),$(FOLDERS) prove/core $(TEST_FOLDERS),$(TOP)/clang.stamp tools/development.mk))
+$(foreach f,asan tsan,$(call add-flavor,$(f),$$(CLANG),$(FOLDERS) prove/core $(TEST_FOLDERS),$(TOP)/sanitizers.stamp tools/development.mk))
 
 # $(call link-test,compiler and flags). The C library is linked dynamically, which the sanitizers need, except in a cross
 # build, which runs under qemu.
 link-test = @echo '  LINK    $@' && $(1) -pthread $(if $(TRIPLE),-static) $(LDFLAGS) -o $@ $(filter %.o,$^) $(LIBS) $(LDLIBS)
 # tests/allocation_failure.cpp intercepts operator new.
 WRAP_NEW  = -Wl,--wrap=_Znwm
-$(addprefix $(B)/,tests tests-asan tests-tsan primgr-asan primgr-tsan fuzzer bare hold peers outage prove prove-core): $(LIBRARIES)
+$(addprefix $(B)/,tests tests-alone tests-asan tests-tsan primgr-asan primgr-tsan fuzzer bare hold peers outage prove prove-core): $(LIBRARIES)
 
 # The tests link the same objects as the program.
 TEST_OBJECTS = $(call objects,obj,$(UNITS) $(SEARCHES)) $(call objects,test,$(TESTS_OF))
 $(B)/tests: $(B)/obj/primgr.o $(TEST_OBJECTS)
+	$(call link-test,$(CXX) $(WRAP_NEW))
+$(B)/tests-alone: $(call objects,obj,primgr $(UNITS) $(SEARCHES)) $(call objects,test,$(ALONE))
 	$(call link-test,$(CXX) $(WRAP_NEW))
 # Only the program is instrumented, which saves compiling the tests again; and for ThreadSanitizer the tests that use an
 # atomic variable, which it would not see otherwise. What is inline in several objects is taken from the first.
@@ -69,6 +73,7 @@ $(B)/fuzzer: $(call objects,asan,fuzz/fuzz primgr $(UNITS))
 # ---- tests --------------------------------------------------------------------------------------
 
 need-root: ; @tools/need-root
+loopback-deps: ; @lab/lab deps loopback
 lab-deps: ; @lab/lab deps
 
 # Ubuntu has Chromium as a snap only; there the test of the page is skipped.
@@ -78,23 +83,33 @@ test-deps: lab-deps
 
 PROMTOOL = $(TOP)/promtool/promtool
 
-# TESTS=… picks some: make check TESTS="-ts=rules".
-TESTS      =
+# The three tiers are described in CONTRIBUTING.md. ONLY=REGEX selects jobs by name, and LIST=yes prints the names.
+RUN_TESTS  = PROMTOOL=$(PROMTOOL) tools/run-tests $(B)
+LONG_NEEDS = need-root primgr $(B)/tests test-deps $(PROMTOOL)
 LONG       =
 MAX_BYTES  = 16000000
-check: need-root primgr $(B)/tests test-deps $(PROMTOOL) ## run the tests: units, endpoints, and a real cluster; LONG=yes adds check-long
+check: $(if $(LONG),$(LONG_NEEDS)) primgr $(B)/tests-alone loopback-deps ## run the tests without a cluster, and a few on a real one; LONG=yes adds check-long
 	@tools/check-rooms $(B)/obj
 	@size=$$(wc -c <primgr); [ $$size -lt $(MAX_BYTES) ] || { echo "primgr has $$size bytes, and must stay below $(MAX_BYTES)" >&2; exit 1; }
-	$(if $(LONG),LAB_REQUIRED=1) PROMTOOL=$(PROMTOOL) $(if $(TESTS),$(B)/tests $(TESTS),tools/run-tests $(B)/tests $(if $(LONG),all))
+	@$(if $(LONG),$(RUN_TESTS) alone loopback long,tools/run-tests $(B) alone loopback)
 
-check-long: need-root primgr $(B)/tests test-deps ## run the cluster tests that `make check` leaves out because of their length
-	LAB_REQUIRED=1 tools/run-tests $(B)/tests long
+check-long: $(LONG_NEEDS) ## run the other tests of CI: the full searches, and the cluster tests that need root: ONLY=REGEX
+	@$(RUN_TESTS) long
 
 # The major upgrade needs the newer version.
 NEWER_POSTGRESQL = /var/tmp/primgr-postgresql/17/bin/repmgrd
 PLAYERS =
 check-manual: need-root primgr test-deps $(if $(PLAYERS),,$(B)/tests $(NEWER_POSTGRESQL)) ## play every recipe of the manual: PLAYERS="haproxy nodes"
-	LAB_REQUIRED=1 tools/run-tests $(B)/tests manual $(PLAYERS)
+	@$(if $(PLAYERS),ONLY='/($(subst $() ,|,$(strip $(PLAYERS))))[.]sh' tools/run-tests $(B) players,tools/run-tests $(B) players recipes)
+
+# PREVIOUS is a checkout of the previous release, in which `make deb` was run.
+check-release: export RELEASED ?= $(if $(PREVIOUS),$(abspath $(wildcard $(PREVIOUS)/build/primgr_*.deb)))
+check-release: $(LONG_NEEDS) $(if $(ONLY)$(LIST),,$(NEWER_POSTGRESQL)) ## run all tests that CI leaves out, or go on with them: PREVIOUS=../old ONLY=REGEX
+	+@LOGS=$(B)/release-logs $(RUN_TESTS) release
+
+check-upgrade: need-root primgr $(B)/tests lab-deps ## upgrade from the previous release, and roll back to it: PREVIOUS=../old
+	$(if $(PREVIOUS),,$(error set PREVIOUS to a checkout of the previous release, in which `make deb` was run))
+	OLD_PRIMGR='$(PREVIOUS)' $(B)/tests --test-case='an upgrade from*'
 
 SEEDS = 100000
 simulate: $(B)/tests ## simulate many clusters in virtual time: SEEDS=100000
@@ -191,9 +206,9 @@ fuzz: $(B)/fuzzer ## fuzz what reads bytes from outside, each for so long: SECON
 	@tools/run-fuzzers $(B)/fuzzer $(SECONDS) $(FUZZ_SEED) $(FUZZERS)
 
 # With few seeds where an emulator runs them, which is slow.
-check-alone: $(BIN) $(B)/tests ## run the tests that need no cluster: a minute on two cores
+check-alone: $(BIN) $(B)/tests-alone ## run only those tests of `make check` that need no cluster
 	@$(if $(EMULATOR),tools/install-packages qemu-user)
-	$(if $(EMULATOR),SIM_SEEDS=50 $(EMULATOR) $(B)/tests -tse='lab*' --test-case-exclude='each rule*',tools/run-tests $(B)/tests alone)
+	$(if $(EMULATOR),SIM_SEEDS=50 $(EMULATOR) $(B)/tests-alone -tse='lab*' --test-case-exclude='each rule*',tools/run-tests $(B) alone)
 
 $(CROSS:%=check-%): check-%:
 	@$(MAKE) ARCH=$* check-alone
@@ -257,6 +272,7 @@ check-style:
 	@tools/check-style $(FILES)
 # The tests' precompiled header saves a third of the time.
 tidy: $(PCH) $(EMBEDDED) ## run only clang-tidy and the lock analysis
+	@tools/prerequisites --sudo require tidy
 	@tools/tidy $(FILES) -- $(GCC_LIBRARY) $(STD) $(INCLUDES) -D_GLIBCXX_ASSERTIONS -include-pch $(PCH)
 
 docs: $(B)/tests ## write the keys of the man page and the manual from primgr.conf.example, and the fields of doc/http.md from the answers

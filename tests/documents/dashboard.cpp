@@ -182,7 +182,7 @@ std::string expr_of(const std::string& panel) {
 const char* find_promtool() {
   const char* promtool = getenv("PROMTOOL");
   if (!promtool)
-    MESSAGE("deploy/grafana.json is not checked: `make check` says where promtool is in PROMTOOL");
+    MESSAGE("deploy/grafana.json is not checked: `make check-long` names promtool in PROMTOOL");
   return promtool;
 }
 

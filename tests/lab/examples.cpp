@@ -424,7 +424,7 @@ TEST_CASE("on_change: a notification, a fence, PgBouncer; an address that keepal
   check_hanging_program(lab);
   const bool can_move = shell("type keepalived pgbouncer").status == 0;
   if (!can_move)
-    skipped.push_back("keepalived, PgBouncer: they are not installed (make check does)");
+    skipped.push_back("keepalived, PgBouncer: they are not installed (make test-deps)");
   if (can_move) check_address_and_pooler(lab);
 }
 
@@ -486,7 +486,7 @@ TEST_CASE("a drill tells for how long nobody wrote") {
 TEST_CASE("a pooler is refused, and those who share its sessions notice nothing") {
   if (!lab_possible("a pooler")) return;
   if (shell("type pgbouncer").status != 0) {
-    skipped.push_back("a pooler: PgBouncer is not installed (make check does)");
+    skipped.push_back("a pooler: PgBouncer is not installed (make test-deps)");
     return;
   }
   const Lab lab("--nodes 1 --no-repmgrd --no-haproxy");

@@ -201,7 +201,7 @@ class Balancer_Host {
 TEST_CASE("two HAProxy hosts: their address moves to the one that has a Primary") {
   if (!lab_possible("two HAProxy hosts")) return;
   if (shell("type keepalived").status != 0) {
-    skipped.push_back("two HAProxy hosts: keepalived is not installed (make check does)");
+    skipped.push_back("two HAProxy hosts: keepalived is not installed (make test-deps)");
     return;
   }
   const Lab lab("--no-repmgrd --no-haproxy --state-file");

@@ -277,7 +277,7 @@ struct Operator {
 void check_metrics_with_promtool(const Lab& lab) {
   const char* promtool = getenv("PROMTOOL");
   if (!promtool) {
-    MESSAGE("promtool does not check /metrics here: `make check` says where it is in PROMTOOL");
+    MESSAGE("promtool does not check /metrics here: `make check-long` names it in PROMTOOL");
     return;
   }
   for (const char* node : {"n1", "n2"}) {

@@ -3,7 +3,7 @@
 # a built checkout. It ends with status 1 at the first thing that does not hold, and brings its lab down.
 #
 # `make check-manual` runs a player once for each of its lines `# play: ARGUMENTS`, also with `in CI` before the colon.
-# `make check-long` runs those with `in CI` too.
+# `make check-long` runs those with `in CI`, and `make check-release` the others.
 # KEEP=1 leaves the lab up. LAB_CACHE=DIRECTORY keeps each kind of cluster with a past, so that it is made only once.
 set -euo pipefail
 shopt -s inherit_errexit
