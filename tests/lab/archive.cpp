@@ -172,12 +172,12 @@ TEST_CASE("with asynchronous pgBackRest, rejoins keep the discarded WAL and arch
 }
 
 TEST_CASE("with synchronous pgBackRest on Red Hat, rejoins do the same" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   if (hosts_possible("synchronous pgBackRest")) check_rejoins_with_pgbackrest("redhat", "");
 }
 
 TEST_CASE("standbys start in spite of an abandoned timeline in the archive, until it is removed" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   if (!hosts_possible("an abandoned timeline")) return;
   const Archiving_Cluster cluster("--hosts debian", "");
   const Lab& lab = cluster.lab;

@@ -5,7 +5,7 @@
 TEST_SUITE_BEGIN("lab");
 
 TEST_CASE("a primary that admits no client or archives nothing is not HEALTHY, and is repaired" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   if (!hosts_possible("blocked clients")) return;
   const Repair_Lab cluster("--hosts debian");
   const Lab& lab = cluster.lab;

@@ -86,7 +86,7 @@ void play(const Scene& scene) {
 }  // namespace
 
 TEST_CASE("a witness 100 ms away keeps the sessions open and decides a failover, with TLS" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   if (!lab_possible("a distant voter")) return;
   play({.round_trip = 100ms, .has_tls = true, .is_witness = true});
 }

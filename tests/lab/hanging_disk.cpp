@@ -2,7 +2,7 @@
 
 #include "tests/lab/repair_lab.hpp"
 
-TEST_SUITE_BEGIN("lab-long");
+TEST_SUITE_BEGIN("lab-release");
 
 namespace {
 

@@ -1,7 +1,7 @@
 #!/bin/bash
 # own_files.sh: --install, --setup and --check-cluster on custom hosts whose repmgr.conf, follow_command and unit are not the usual ones.
 # As root, in a built checkout.
-# play in CI:
+# play:
 # shellcheck disable=SC2016  # the hosts' shells expand these
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/../manual/player.sh"

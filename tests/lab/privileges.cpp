@@ -116,7 +116,8 @@ TEST_CASE("no command and no service runs code of the role repmgr as a superuser
   CHECK(eventually(10, [&] { return !cluster.trapped("n1").empty(); }));
 }
 
-TEST_CASE("with the manual's grants, a role without SUPERUSER rejoins a node that is starting") {
+TEST_CASE("with the manual's grants, a role without SUPERUSER rejoins a node that is starting" *
+          doctest::test_suite("lab-release")) {
   if (!hosts_possible("a rejoin without SUPERUSER")) return;
   const Repair_Lab cluster(hosts_with_quick_failover);
   const Hosts& hosts = cluster.hosts;

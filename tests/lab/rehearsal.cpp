@@ -273,7 +273,7 @@ TEST_CASE("the rehearsal keeps secrets, leaves no session, and can be turned off
 }
 
 TEST_CASE("--setup follows a moved data directory, and the failover then works" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   if (!hosts_possible("a moved data directory")) return;
   const Repair_Lab cluster(hosts_with_quick_failover);
   for (const std::string& node : cluster.lab.nodes())
@@ -298,7 +298,7 @@ TEST_CASE("--setup follows a moved data directory, and the failover then works" 
 }
 
 TEST_CASE("--setup on a witness gets past old timeouts and passwords in its copy of repmgr.nodes" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   if (!hosts_possible("an old password on a witness")) return;
   const Repair_Lab cluster(
       "--hosts debian --nodes 2 --witness --names n1,n2,w --repmgr-set witness_sync_interval=3600");

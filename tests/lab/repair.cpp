@@ -180,7 +180,7 @@ TEST_CASE("repair: a rejoin that asks on a terminal and needs no daemon; then a 
 }
 
 TEST_CASE("repair: settings and sessions that stop replay or writes" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   if (!hosts_possible("repairs of settings")) return;
   const Repair_Lab cluster("--hosts debian");
   const Lab& lab = cluster.lab;
@@ -236,7 +236,7 @@ TEST_CASE("repair: settings and sessions that stop replay or writes" *
 }
 
 TEST_CASE("repair: the configuration of primgr and repmgr, limits and slots" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   if (!hosts_possible("repairs of configuration")) return;
   const Repair_Lab cluster("--hosts debian");
   const Lab& lab = cluster.lab;

@@ -1,6 +1,6 @@
 // The robot is an operator who knows nothing. It runs the first command that `primgr --status`
 // prints, until the cluster is healthy. `make robot` plays the scenes of a directory (see
-// robot_scene.hpp), and `make check` a few of them. `make robot SEED=7` breaks the cluster as the
+// robot_scene.hpp), and CI a few of them. `make robot SEED=7` breaks the cluster as the
 // model checker does (prove/operator.hpp), and compares the first command.
 
 #include <doctest/doctest.h>
@@ -237,7 +237,8 @@ TEST_CASE("who types what --status prints has a healthy cluster, after a veto" *
   play_own_scene("failover-vetoed", Level::managed);
 }
 
-TEST_CASE("--status names the error of a failed rehearsal, and advises to correct it") {
+TEST_CASE("--status names the error of a failed rehearsal, and advises to correct it" *
+          doctest::test_suite("lab-release")) {
   play_own_scene("rehearsal-fails", Level::managed);
 }
 
@@ -266,7 +267,7 @@ TEST_CASE("a failover works although the primary has failed in the middle of a W
 }
 
 TEST_CASE("a failover works although the standbys have a WAL record up to the end of a segment" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   play_own_scene("failure-at-end-of-segment", Level::managed);
 }
 
@@ -276,31 +277,32 @@ TEST_CASE("a failover works although the archive ends in the middle of a WAL rec
 }
 
 TEST_CASE("a repmgrd that follows before the promotion is registered needs no restart" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   play_own_scene("repmgrd-follows-early", Level::health_check);
 }
 
 TEST_CASE("a standby that follows before the promotion is registered skips its partial record" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   play_own_scene("standby-follows-early-from-archive", Level::health_check);
 }
 
 TEST_CASE("a script that follows before the promotion is registered gets past a partial record" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   play_own_scene("standby-follows-early-by-script", Level::health_check);
 }
 
 TEST_CASE("a failover works although the last WAL reaches the archive late" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   play_own_scene("archive-gets-last-wal-late", Level::managed);
 }
 
 TEST_CASE("without the fallback of follow_command, --status warns, and then advises the follow" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   play_own_scene("follow-without-fallback", Level::health_check);
 }
 
-TEST_CASE("a witness follows the failover after a switchover" * doctest::test_suite("lab-long")) {
+TEST_CASE("a witness follows the failover after a switchover" *
+          doctest::test_suite("lab-release")) {
   play_own_scene("witness-has-old-notice", Level::managed, "--ssh");
 }
 
@@ -310,17 +312,17 @@ TEST_CASE("a witness follows a failover whose notice its repmgrd does not read" 
 }
 
 TEST_CASE("a standby that notices the crash late follows past its partial record" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   play_own_scene("standby-elects-late", Level::managed);
 }
 
 TEST_CASE("--repair follow attaches a standby that waits for the rest of a long WAL record" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   play_own_scene("archive-ends-within-long-record", Level::health_check);
 }
 
 TEST_CASE("a primary that does not listen at its address is replaced" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   play_own_scene("primary-does-not-listen", Level::managed);
 }
 
@@ -335,7 +337,7 @@ TEST_CASE("a primary that the standbys cannot reach is not replaced while client
 }
 
 TEST_CASE("a repmgrd that has reconnected to its primary without registering is restarted" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   play_own_scene("repmgrd-unregistered", Level::health_check);
 }
 
@@ -345,17 +347,17 @@ TEST_CASE("the veto of --max-loss outlasts a reboot of the witness" *
 }
 
 TEST_CASE("the printed lines end the outage that different timings have caused" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   play_own_scene("timing-shorter-in-failover", Level::health_check);
 }
 
 TEST_CASE("a crash at the first HEALTHY after a minor upgrade causes a failover" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   play_own_scene("routine-minor-upgrade", Level::health_check);
 }
 
 TEST_CASE("a crash at the first HEALTHY after a switchover causes a failover" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   play_own_scene("routine-switchover", Level::managed, "--ssh");
 }
 

@@ -181,7 +181,7 @@ TEST_CASE("automatic rejoin follows a boot within 30 s; an operator's stop or pa
 
 // On Debian the daemon itself starts after PostgreSQL, which would hide the race.
 TEST_CASE("automatic rejoin waits until systemd has started PostgreSQL at boot" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   if (!hosts_possible("automatic rejoin")) return;
   Rejoining_Cluster("redhat").check_rejoin_waits_for_slow_start();
 }

@@ -157,7 +157,7 @@ TEST_CASE(
   if (hosts_possible("the manual's commands on Debian")) live_by_manual("debian");
 }
 TEST_CASE("the manual's commands do so where all of a server is in its data directory" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   if (hosts_possible("the manual's commands on Red Hat's layout")) live_by_manual("redhat");
 }
 
@@ -237,7 +237,7 @@ TEST_CASE("--setup shows what it does, misses each right, and --remove leads bac
 }
 
 TEST_CASE("--setup converges with the standbys first, and when it is killed at each step" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   if (!hosts_possible("an interrupted --setup")) return;
   const Bare_Hosts bare("debian");
   const Hosts& hosts = bare.hosts;
@@ -393,7 +393,7 @@ void report_logical_slot(const Bare_Hosts& bare) {
 }  // namespace
 
 TEST_CASE("--setup works on all hosts at once, with --keep, a package and a second cluster" *
-          doctest::test_suite("lab-long")) {
+          doctest::test_suite("lab-release")) {
   if (!hosts_possible("--setup driven by programs")) return;
   const Bare_Hosts bare(
       "debian", "--nodes 3 --names n1,n2,n3,w --witness --postgres-set 'wal_level = logical'");

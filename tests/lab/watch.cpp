@@ -2,7 +2,7 @@
 
 #include "tests/lab/repair_lab.hpp"
 
-TEST_SUITE_BEGIN("lab-long");
+TEST_SUITE_BEGIN("lab-release");
 
 TEST_CASE("the watch keeps one session on a standby, and follows with the PATH of repmgrd") {
   if (!hosts_possible("the service that watches repmgrd")) return;

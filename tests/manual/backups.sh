@@ -2,7 +2,7 @@
 # backups.sh health-check|managed xid|lsn: restores a standby, and then the whole cluster to that kind of target. The backup is from n1,
 # and another node was the primary at the target. The cluster has a witness, which 'Add a witness' in doc/nodes.md adds.
 # play: health-check lsn
-# play in CI: managed xid
+# play: managed xid
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"
 # shellcheck source=tests/manual/library/nodes.sh

@@ -1,7 +1,7 @@
 #!/bin/bash
 # haproxy.sh health-check|managed: plays the recipes of doc/loadbalancer.md that need one host. It ends with a second instance that has
 # slower checks.
-# play in CI: health-check
+# play: health-check
 # play in CI: managed
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"

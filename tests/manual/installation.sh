@@ -2,7 +2,7 @@
 # installation.sh: removes the health check from a cluster with a past, installs it again by hand, which
 # README.md's commands must recognize, and follows the manual up to the managed node. Each level ends with a failover.
 # No guide may change the timing of the running cluster.
-# play in CI:
+# play:
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"
 # shellcheck source=tests/manual/library/options.sh

@@ -1,6 +1,6 @@
 #!/bin/bash
 # pgbouncer.sh health-check|managed fast|tolerant: puts PgBouncer both in front of HAProxy and behind it, as doc/other-load-balancers.md says.
-# play in CI: health-check tolerant
+# play: health-check tolerant
 # play in CI: managed fast
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # redundant_haproxy.sh health-check|managed: gives two hosts the haproxy.cfg of that level, and lets keepalived move an address between
 # them, as doc/loadbalancer.md says.
-# play in CI: health-check
+# play: health-check
 # play in CI: managed
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"

@@ -1,7 +1,7 @@
 #!/bin/bash
 # timing.sh health-check|managed: changes a running cluster to the tolerant timing as doc/loadbalancer.md says, interrupts its network
 # under open sessions, and changes it back. Nodes are upgraded in the middle of both changes.
-# play in CI: health-check
+# play: health-check
 # play: managed
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"

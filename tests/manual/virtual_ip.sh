@@ -1,7 +1,7 @@
 #!/bin/bash
 # virtual_ip.sh health-check|managed fast|tolerant: lets keepalived hold an address on the primary, with a PgBouncer in front of that address, as
 # doc/other-load-balancers.md says.
-# play in CI: health-check tolerant
+# play: health-check tolerant
 # play in CI: managed fast
 # shellcheck source=tests/manual/player.sh
 . "$(dirname "$0")/player.sh"
