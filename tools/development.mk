@@ -103,9 +103,10 @@ check-manual: need-root primgr test-deps $(if $(PLAYERS),,$(B)/tests $(NEWER_POS
 	@$(if $(PLAYERS),ONLY='/($(subst $() ,|,$(strip $(PLAYERS))))[.]sh' tools/run-tests $(B) players,tools/run-tests $(B) players recipes)
 
 # PREVIOUS is a checkout of the previous release, in which `make deb` was run.
+# The recipe has no `+`, with which `make -n` would run it, so each make that it starts gets its own jobs.
 check-release: export RELEASED ?= $(if $(PREVIOUS),$(abspath $(wildcard $(PREVIOUS)/build/primgr_*.deb)))
 check-release: $(LONG_NEEDS) $(if $(ONLY)$(LIST),,$(NEWER_POSTGRESQL)) ## run all tests that CI leaves out, or go on with them: PREVIOUS=../old ONLY=REGEX
-	+@LOGS=$(B)/release-logs $(RUN_TESTS) release
+	@env -u MAKEFLAGS -u MAKELEVEL LOGS=$(B)/release-logs $(RUN_TESTS) release
 
 check-upgrade: need-root primgr $(B)/tests lab-deps ## upgrade from the previous release, and roll back to it: PREVIOUS=../old
 	$(if $(PREVIOUS),,$(error set PREVIOUS to a checkout of the previous release, in which `make deb` was run))
