@@ -44,7 +44,7 @@ FOLDERS = base config cluster cli $(patsubst %/,%,$(wildcard node/*/ ops/*/ daem
 files-of = $(or $(wildcard $(1)/$(2)),$(wildcard $(1)/*/$(2)))
 # The units of the program, except primgr.cpp.
 UNITS   = repmgr_node $(filter-out $(COLD),$(FOLDERS:=/all)) $(COLD)
-# Those that answer no health check and no vote. They are optimized less, which saves a third of their compile time. They
+# Those that answer no health check and no vote. They are optimized less, which halves their compile time. They
 # come last, because the linker takes an inline function from the first object that has it.
 COLD    = $(filter config/% cluster/% cli/% ops/%,$(FOLDERS:=/all))
 
@@ -52,7 +52,11 @@ COLD    = $(filter config/% cluster/% cli/% ops/%,$(FOLDERS:=/all))
 STD      = -std=c++23 -pthread -ffile-prefix-map=$(CURDIR)=. -DPRIMGR_VERSION='"$(VERSION)"'
 WARNINGS = -Wall -Wextra -Wpedantic -Wshadow -Wconversion $(if $(filter-out 0,$(WERROR)),-Werror)
 INCLUDES = -I. -I$(TOP) $(LIBRARY_INCLUDES) $(CPPFLAGS)
-FLAGS_obj = $(WARNINGS) -ffunction-sections -fdata-sections $(if $(filter $(COLD:=.o),$(@:$(B)/obj/%=%)),$(CXXFLAGS:-O2=-O1),$(CXXFLAGS))
+# Of the cold units, only the diagnosis computes for long, in a large cluster.
+OPTIMIZATION = -O2
+$(COLD:%=$(B)/obj/%.o): private OPTIMIZATION = -Og
+$(B)/obj/cluster/all.o: private OPTIMIZATION = -O1
+FLAGS_obj = $(WARNINGS) -ffunction-sections -fdata-sections $(CXXFLAGS:-O2=$(OPTIMIZATION))
 
 # A source file embeds deploy/NAME, web/NAME or ./NAME as a string literal with #include "NAME.inc".
 EMBEDDED := $(addprefix $(TOP)/,$(sort $(shell sed -n 's/^.include "\(.*\.inc\)"$$/\1/p' /dev/null $(foreach d,$(FOLDERS),$(call files-of,$(d),*.?pp)))))
