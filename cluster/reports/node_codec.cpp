@@ -5,6 +5,7 @@
 
 #include "cluster/reports/fields.hpp"
 #include "cluster/reports/node_status.hpp"
+#include "cluster/reports/position_field.hpp"
 #include "config/config.hpp"
 
 namespace primgr {
@@ -267,7 +268,8 @@ void fields(Fields& f, Node_Status& status) {
   f("lastVote", status.last_vote)("unknownLeaseSeconds", status.unknown_lease);
   f("timeline", replication.timeline).position("position", status.position);
   f.position("lastPosition", status.last_position)("primaryPosition", status.primary_position);
-  f("statedPosition", status.stated_position)("transactions", status.transactions);
+  position_field(f, "statedPosition", status.stated_position);
+  f("transactions", status.transactions);
   f.object("replication", status.in_recovery, [&](Fields& r) {
     Lag& lag = status.lag;
     r("streaming", lag.streaming)("streamedAgoSeconds", status.streamed);

@@ -6,6 +6,7 @@
 #include "base/file.hpp"
 #include "base/text.hpp"
 #include "cluster/reports/fields.hpp"
+#include "cluster/reports/position_field.hpp"
 
 namespace primgr {
 
@@ -21,12 +22,7 @@ void fields(Fields& f, Veto_Record& veto) {
   constexpr std::string_view words[] = {"primaryInUse", "loss", "other"};
   std::string cause(words[static_cast<std::size_t>(veto.cause)]);
   f("reason", veto.reason)("cause", cause)("agoSeconds", veto.ago)("lastedSeconds", veto.lasted);
-  bool has_position = veto.primary_position.has_value();
-  Primary_Position seen = veto.primary_position.value_or({});
-  f.object("primaryPosition", has_position, [&](Fields& p) {
-    p("name", seen.name).position("position", seen.position)("ageSeconds", seen.age);
-  });
-  if (has_position) veto.primary_position = std::move(seen);
+  position_field(f, "primaryPosition", veto.primary_position);
   const auto* known = std::ranges::find(words, cause);
   if (known != std::end(words)) veto.cause = static_cast<Veto_Cause>(known - words);
 }

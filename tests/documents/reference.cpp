@@ -360,7 +360,10 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
     told.lag.received_age = 1s;
     told.time_starting = told.unknown_lease = 3s;
     told.certificate_left.reset();
-    told.conf.max_loss = zero_loss;
+    told.conf.max_loss = {0, 30s};
+    told.conf.veto_config = told.config_file;
+    told.veto_fault = {"line 3 of /etc/primgr.conf has an error", "Correct it."};
+    told.stated_position = {"n2", 0x100, 1s};
     told.guesses = {true, {"/var/lib/pgsql/repmgr.conf"}, target, false, 5999};
     told.overtaken = {"n3"};
     told.notes.end.earlier_crashes = {8s};
@@ -380,7 +383,7 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
     Fields writer(written);
     fields(writer, told);
     for (const char* key :
-         {"repair", "replication", "repmgr", "discarded", "archiveGap", "history",
+         {"statedPosition", "repair", "replication", "repmgr", "discarded", "archiveGap", "history",
           "primaryPosition", "rehearsal", "problemDetails", "overtaken", "overtakenBy", "yieldsTo",
           "earlierCrashSeconds", "guesses", "startingSeconds", "abandonedHistory",
           "certificateSeconds", "unknownLeaseSeconds"})

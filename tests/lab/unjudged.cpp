@@ -7,7 +7,7 @@ namespace {
 // The veto gives a restart 21 s with these timeouts, and repmgrd repeats an election after 2 s.
 std::string options_of_checked_cluster() {
   std::string options =
-      "--hosts debian --no-setup --repmgr-set " +
+      "--hosts debian --no-setup --timing fast --repmgr-set " +
       shell_word("conninfo = 'host=%n user=repmgr dbname=repmgr connect_timeout=2 " +
                  std::string(primgr::conninfo_timeouts) + "'");
   for (const char* setting :
@@ -67,10 +67,10 @@ void check_announcements(const Checked_Cluster& cluster) {
   hosts.must("n2", "root", "primgr --install");
   cluster.await_status("(--max-loss 30s)");
 
-  hosts.must("n2", "root", "sed -i '1i listen = *:6000' /etc/primgr.conf");
+  hosts.must("n2", "root", "echo 'listen = *:6000' >/etc/primgr.conf");
   cluster.await_status(
       "primgr vetoes every promotion of n2, because the veto asks the daemon at 127.0.0.1:6000");
-  hosts.must("n2", "root", "sed -i 1d /etc/primgr.conf");
+  hosts.must("n2", "root", "rm /etc/primgr.conf");
   cluster.await_status("HEALTHY");
 }
 
@@ -88,12 +88,12 @@ void check_two_crashes(const Checked_Cluster& cluster) {
 
 void check_veto_after_typo(const Checked_Cluster& cluster) {
   const Hosts& hosts = cluster.hosts;
-  hosts.must("n2", "root", "sed -i '1i log_level = verbose' /etc/primgr.conf");
+  hosts.must("n2", "root", "echo 'log_level = verbose' >/etc/primgr.conf");
   cluster.await_status("primgr vetoes every promotion of n2, because line 1 of /etc/primgr.conf");
   cluster.lab.run("kill n1");
   cluster.await_veto("the loss cannot be determined");
   cluster.await_status("primgr --check-config");
-  hosts.must("n2", "root", "sed -i 1d /etc/primgr.conf");
+  hosts.must("n2", "root", "rm /etc/primgr.conf");
   cluster.await_rows("2");
 }
 
