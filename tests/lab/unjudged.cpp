@@ -78,6 +78,10 @@ void check_announcements(const Checked_Cluster& cluster) {
 void check_two_crashes(const Checked_Cluster& cluster) {
   cluster.await_status("A crashed server is restarted");
   for (const char* rows : {"1", "2"}) {
+    // A crash before the end of the unit's start counts as a start that has failed.
+    REQUIRE(eventually(30, [&] {
+      return cluster.hosts.run("n1", "root", "systemctl -q is-active 'postgresql@*'").status == 0;
+    }));
     cluster.hosts.run("n1", "root", "pkill -STOP -f ': [w]alsender'");
     REQUIRE(cluster.client("INSERT INTO orders VALUES (1)").status == 0);
     cluster.lab.run("crash n1");
