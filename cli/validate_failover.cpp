@@ -68,13 +68,11 @@ Validation judge_once(const ops::Host& host, const Loss_Limit& limit, Election_J
   Validation validation = judge.judge(evidence, boottime());
   if (validation.result != Result::approved) return validation;
   validation.reason = find_lack_of_reports(evidence);
-  validation.error = reply.problem;
-  if (validation.reason.empty()) {
-    validation.reason = judge_loss(host, limit, evidence);
-    validation.cause = Veto_Cause::loss;
-  }
+  if (validation.reason.empty()) validation.reason = judge_loss(host, limit, evidence);
   if (validation.reason.empty()) return {};
   validation.result = Result::vetoed;
+  validation.cause = Veto_Cause::loss;
+  validation.error = reply.problem;
   validation.has_successor = evidence.has_promoted_sibling();
   return validation;
 } catch (const std::exception& error) {

@@ -135,13 +135,16 @@ Advices veto_cannot_judge(const Cluster_View& view) {
   return advices;
 }
 
+bool lacks_veto(const Node_Status& node) {
+  const bool is_known = !node.conf.user.empty();
+  return is_known && !node.conf.has_veto() && node.is_standby() && node.promotes_itself() &&
+         is_electable(node);
+}
+
 Advices veto_is_missing(const Cluster_View& view) {
   Advices advices;
   for (const Node_Status* standby : view.primary ? view.standbys : Node_Pointers()) {
-    const bool is_known = !standby->conf.user.empty();
-    if (!is_known || standby->conf.has_veto() || !standby->promotes_itself() ||
-        !is_electable(*standby))
-      continue;
+    if (!lacks_veto(*standby)) continue;
     advices.emplace_back(
         standby->lacks_setup ? Repair::install : Repair::set_up, *standby,
         "repmgrd would promote {node} however many commits it lacks, because "

@@ -90,7 +90,10 @@ constexpr Prerequisite prerequisites[] = {
      true, "Add repmgr to that setting, and restart PostgreSQL."},
     {[](const Node_Status& n) { return n.notes.repmgrd_paused == true; }, Repair::unpause_repmgrd,
      "repmgrd is paused on {node}."},
-    {[](const Node_Status& n) { return n.repmgrd_is_outdated() && n.notes.repmgrd_runs == true; },
+    // If the change has removed the veto, a restart would take it from repmgrd too.
+    {[](const Node_Status& n) {
+       return n.repmgrd_is_outdated() && n.notes.repmgrd_runs == true && !situations::lacks_veto(n);
+     },
      Repair::restart_repmgrd, "repmgr.conf was changed after repmgrd had read it on {node}.", true,
      "", Symptom::repmgrd_is_outdated},
     {[](const Node_Status& n) {

@@ -135,6 +135,8 @@ Advices failover_is_vetoed(const Cluster_View& view, const Advices& start, const
 Advices loss_limit_is_not_kept(const Cluster_View& view);
 Advices veto_cannot_judge(const Cluster_View& view);
 Advices veto_is_missing(const Cluster_View& view);
+// Whether it is a standby that repmgrd may promote without asking primgr.
+bool lacks_veto(const Node_Status& node);
 
 // ---- timing.cpp: the timing differs between the nodes, or does not suit a load balancer
 

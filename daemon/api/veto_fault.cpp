@@ -1,24 +1,46 @@
 #include "daemon/api/veto_fault.hpp"
 
 #include <algorithm>
+#include <filesystem>
 #include <string>
 #include <vector>
 
 #include "base/error.hpp"
 #include "base/format.hpp"
 #include "base/permissions.hpp"
+#include "cluster/advice/repairs.hpp"
 
 namespace primgr {
 
 namespace {
 
+// The server's owner chooses these paths through repmgr.conf, and root reads the sentences.
+std::string shown_path(const std::string& path) {
+  return is_word(path, "/_-.@+") ? path : "a file with an unusual name";
+}
+
 // The error itself may quote the file, so only the number of its line is published.
 Veto_Fault describe_invalid_config(const std::string& path, const Input_Error& error) {
   const std::vector<std::string> parts = split(error.what(), ':');
   const std::optional<int> line = parts.size() > 1 ? whole_number(parts[1]) : std::nullopt;
-  const std::string option = path == default_config_path ? "" : " --config " + path;
-  return {line ? formatted("line {} of {} has an error", *line, path) : path + " cannot be used",
-          "Run `primgr --check-config" + option + "` there, and correct what it names."};
+  const std::string check = path == default_config_path ? "`primgr --check-config`"
+                            : is_system_config(path)
+                                ? "`primgr --check-config --config " + path + "`"
+                                : "primgr --check-config with that file";
+  return {line ? formatted("line {} of {} has an error", *line, shown_path(path))
+               : shown_path(path) + " cannot be used",
+          "Run " + check + " there, and correct what it names."};
+}
+
+// The daemon has found its repmgr.conf earlier, or by repmgr.nodes, which no command trusts.
+bool lacks_repmgr_conf(const Config& running, const Config& read, const Conf_Notes& repmgr) {
+  const auto is_gone = [](const std::string& path) {
+    std::error_code is_hidden;
+    return !path.empty() && !std::filesystem::exists(path, is_hidden) && !is_hidden;
+  };
+  if (!read.repmgr_conf.empty()) return is_gone(read.repmgr_conf);
+  if (repmgr.has_veto() && repmgr.automatic == true && repmgr.is_hidden_from_commands) return true;
+  return is_gone(running.repmgr_conf) && find_repmgr_confs().empty();
 }
 
 // Without tls_ca, the daemon asks for no certificate, and a client without the key sends none.
@@ -67,13 +89,20 @@ std::optional<Veto_Fault> find_veto_fault(const Config& running, const Conf_Note
   } catch (const Input_Error& error) {
     return describe_invalid_config(path, error);
   }
+  if (lacks_repmgr_conf(running, read, repmgr)) {
+    return Veto_Fault{
+        "the veto finds no repmgr.conf",
+        "Set repmgr_conf in " + shown_path(path) + " to the file of repmgrd, and restart primgr."};
+  }
   if (!repmgr.has_veto() || repmgr.automatic != true) return std::nullopt;
   for (const std::string& file : list_needed_files(running, read, repmgr.user)) {
     if (!is_unreadable_for(repmgr.user, file)) continue;
-    return Veto_Fault{formatted("the veto runs as {}, who cannot read {}", repmgr.user, file),
-                      "Let that user read the file."};
+    return Veto_Fault{
+        formatted("the veto runs as {}, who cannot read {}", repmgr.user, shown_path(file)),
+        "Change the group or the mode of that file. If you add that user to a group instead, "
+        "restart repmgrd."};
   }
-  return find_unreachable_daemon(running, read, path);
+  return find_unreachable_daemon(running, read, shown_path(path));
 }
 
 }  // namespace primgr

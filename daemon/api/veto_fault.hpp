@@ -11,7 +11,8 @@
 namespace primgr {
 
 // `running`: the daemon's configuration. Where repmgrd promotes nothing, only a primgr.conf that
-// does not parse is a fault. It may block on the disk or the name service. Thread-safe.
+// does not parse and a repmgr.conf that is gone are faults. It may block on the disk or the name
+// service. Thread-safe.
 std::optional<Veto_Fault> find_veto_fault(const Config& running, const Conf_Notes& repmgr);
 
 }  // namespace primgr

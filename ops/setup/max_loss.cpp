@@ -81,11 +81,22 @@ void require_usable_span(const Inputs& inputs) {
                     print_duration(shortest));
 }
 
+// primgr's own line with a mistyped limit passes for a command of the operator's. If it stayed, it
+// would veto every failover.
+void require_valid_limit(const Host& host, const Validation_Command& present) {
+  const Strings words = split(present.operators_own, ' ');
+  const auto option = std::ranges::find(words, "--validate-failover");
+  if (option == words.end() || option + 1 == words.end()) return;
+  with_context(formatted("{} in {}: ", validation_key, host.repmgr.conf.files.at(validation_key)),
+               [&] { parse_loss_limit(option[1].substr(0, option[1].find(';'))); });
+}
+
 void plan_validation(const Inputs& inputs, const std::string& description, Plan& plan) {
   const Host& host = inputs.host;
   require_usable_span(inputs);
   require_access(inputs, plan);
   const Validation_Command present = present_validation(host);
+  require_valid_limit(host, present);
   const Validation_Command wanted{quote_command(host.primgr_command({}, host.agent.program)),
                                   wanted_limit(inputs), present.operators_own};
   // A line of 3.1.0 is the veto too, so it is no finding, and no task for whoever keeps the file.

@@ -24,6 +24,9 @@ TEST_CASE("a standby that repmgrd may promote without asking primgr degrades the
   CHECK(nodes.next() == "root@n3 primgr --setup");
   nodes.at(3)["healthCheckOnly"] = true;
   CHECK(nodes.next() == "root@n3 primgr --install");
+  Vetoing_Nodes overwritten = nodes;
+  overwritten.at(3)["repmgr"].update({{"changedSeconds", 1}, {"connectedSeconds", 100}});
+  CHECK(overwritten.next() == "root@n3 primgr --install");
 
   SUBCASE("not if it is never promoted") {
     for (Json& document : nodes.documents) document["nodes"][2]["priority"] = 0;

@@ -83,6 +83,27 @@ TEST_CASE("a file that the veto needs and cannot read is a fault") {
   CHECK(host.cause() == "the veto runs as nobody, who cannot read " + host.running.file);
 }
 
+TEST_CASE("a repmgr.conf that the veto would not find is a fault") {
+  Veto_Host host;
+  host.repmgr.is_hidden_from_commands = true;
+  CHECK(host.cause() == "the veto finds no repmgr.conf");
+  host.write("primgr.conf", "repmgr_conf = " + host.write("repmgr.conf", "") + "\n");
+  CHECK(host.cause() == "");
+  host.repmgr = {};
+  std::filesystem::remove(host.folder.path("repmgr.conf"));
+  CHECK(host.cause() == "the veto finds no repmgr.conf");
+}
+
+TEST_CASE("no path that the server's owner chooses gets into a command for root") {
+  Veto_Host host;
+  for (const char* path : {"/x $(id)", "/tmp/missing.conf"}) {
+    host.repmgr.veto_config = path;
+    const Veto_Fault fault = find_veto_fault(host.running, host.repmgr).value_or({});
+    CHECK(fault.remedy.starts_with("Run primgr --check-config with that file"));
+    CHECK_FALSE(fault.cause.contains('$'));
+  }
+}
+
 TEST_CASE("a line of repmgr.conf is the veto only while its program exists") {
   const Veto_Host host;
   const auto notes_with = [&](const std::string& program) {

@@ -126,6 +126,14 @@ TEST_CASE("the veto's line of 3.1.0 is replaced, but is no finding and no task")
   CHECK_FALSE(node.print_plan({"repmgr.conf"}).all().contains(validation_key));
 }
 
+TEST_CASE("the veto's line with a mistyped limit is not kept as a command of the operator's") {
+  New_Node node;
+  node.set_repmgr_key(validation_key, "primgr --validate-failover 2m || test $? = 127 || exit 1");
+  CHECK(error_of([&] {
+          node.plan();
+        }).starts_with("failover_validation_command in /etc/repmgr.conf: \"2m\""));
+}
+
 TEST_CASE("a repmgrd with tablespace_mapping is restarted, and never reloaded") {
   New_Node node;
   node.set_repmgr_key("tablespace_mapping", "/old=/new");

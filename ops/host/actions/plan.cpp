@@ -87,9 +87,10 @@ bool Plan::add(Action action) {
       add(std::move(task));
       return false;
     }
-    if (const std::string unit = find_unit_of_file(host_, summary.file);
-        edits_text && !unit.empty())
-      unit_changes_.push_back({unit, summary.file, file.text});
+    const std::string unit = edits_text ? find_unit_of_file(host_, summary.file) : "";
+    // The row server-start reports a unit that was invalid before.
+    const bool was_invalid = unit == host_.postgres.unit.name && host_.postgres.unit.is_invalid;
+    if (!unit.empty() && !was_invalid) unit_changes_.push_back({unit, summary.file, file.text});
   }
   due_.insert(action.needs.begin(), action.needs.end());
   if (action.completes) due_.erase(*action.completes);

@@ -14,6 +14,7 @@ void record_veto(const Host& host, const Validation& veto) try {
   const std::string path = veto_path(host.name(), host.agent.config.listen.port);
   Veto_Record record{
       .reason = veto.reason, .cause = veto.cause, .primary_position = veto.primary_position};
+  if (!veto.error.empty()) record.reason += " (repmgrd's log there has the error)";
   if (const std::optional<Veto_Record> earlier = read_veto(path)) {
     const auto state = read_repmgrd_state(host, login_by(host, host.repmgr.conf.conninfo));
     if (state && earlier->ago < state->time_without_upstream() && earlier->cause == veto.cause)
