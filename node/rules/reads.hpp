@@ -126,8 +126,8 @@ class Staleness {
   std::optional<Time> no_primary_until_;
 };
 
-// The last time in which the primary's daemon kept answering that its server is down. No commits of
-// that time can be lost, so the veto leaves it out of the age of the received WAL.
+// The last time in which the primary's daemon kept answering that its server is down. No load
+// balancer routes to it then, so the veto leaves that time out of the age of the received WAL.
 //
 // That happens only once the primary has read another position. The span of a loss ends at the last
 // reading, so a downtime after that reading is no part of the span anyway, and leaving it out again
