@@ -99,6 +99,10 @@ std::optional<Grant> Grant_File::load(std::string& why) {
   text.resize(static_cast<std::size_t>(size));
   auto grant = parse(text, boot_id_, node_, boottime());
   if (!grant && !name_.empty()) grant = parse(text, boot_id_, name_, boottime());
+  // A daemon knows its node_id only while it takes its name from repmgr.conf.
+  if (!grant && !node_.starts_with(node_id_owner)) {
+    if (auto by_id = parse(text, boot_id_, node_id_owner, boottime())) grant = std::move(by_id);
+  }
   if (grant) return *grant;
   why = path_ + " " + grant.error();
   return std::nullopt;
@@ -165,7 +169,7 @@ std::expected<Grant, std::string> Grant_File::parse(std::string_view text, std::
   if (text.size() != record_size || print(grant, boot, owner) != text) return invalid;
   if (boot_id.empty() || boot != boot_id)
     return std::unexpected("was written before the last boot");
-  if (!names_equal(owner, node))
+  if (node == node_id_owner ? !owner.starts_with(node) : !names_equal(owner, node))
     return std::unexpected("belongs to another node, \"" + owner + "\"");
   if (std::max(grant.until, grant.kept_until) > now + longest_promise)
     return std::unexpected("has a vote that is valid for longer than any vote_lease");

@@ -30,6 +30,10 @@ struct State_File_In_Use : std::runtime_error {
 // that clock run 5 % fast in between, so what is left of the promise is lengthened.
 Grant on_kernel_clock(Grant grant, Time now, Time kernel_now);
 
+// The owner of a record is this text and the node_id, or the node's name if the daemon does not
+// know that number. The text alone stands for any node_id.
+inline constexpr std::string_view node_id_owner = "node_id ";
+
 // Stores a voter's grant as one record of fixed size: boot id, voter, and the members of Grant.
 // Times are on CLOCK_BOOTTIME, so they have no meaning after a reboot. The kernel's boot id detects
 // a reboot. A record is ignored if it is of an earlier boot, of another voter, or damaged. The

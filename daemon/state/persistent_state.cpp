@@ -13,7 +13,8 @@ namespace primgr {
 
 int Persistent_State::open(const Config& config) {
   // The node_id outlasts a change of the name.
-  owner_ = config.repmgr_id ? "node_id " + std::to_string(config.repmgr_id) : config.node.node_name;
+  owner_ = config.repmgr_id ? std::string(node_id_owner) + std::to_string(config.repmgr_id)
+                            : config.node.node_name;
   if (config.repmgr_id) other_name_ = config.node.node_name;
   try {
     saved_.authenticator->use_file_keys(read_key_file(config.cluster_key_file));

@@ -250,4 +250,12 @@ TEST_CASE("a state file that is not a regular file is refused, also if it was re
   }
 }
 
+TEST_CASE("a lease that was stored under a node_id is kept by a daemon that knows only its name") {
+  const State_Folder folder;
+  std::string why;
+  REQUIRE(Grant_File(folder.path(), "node_id 2", "n2").save({"n1", boottime() + 30s}).empty());
+  CHECK_FALSE(Grant_File(folder.path(), "node_id 3", "n3").load(why));
+  CHECK(Grant_File(folder.path(), "n2").load(why).value_or(Grant()).to == "n1");
+}
+
 TEST_SUITE_END();
