@@ -121,6 +121,7 @@ play unregister
 await_votes 3
 expect_no_errors
 play
+must n4 root "! systemctl list-unit-files --state=enabled 'primgr*' | grep ^primgr && ! systemctl start $unit 2>&1"
 await_commits
 expect_no_errors
 unset 'nodes[-1]'
