@@ -86,29 +86,41 @@ Json findings_json(const Findings& findings) {
   return json;
 }
 
+Plugin_Result make_plugin_result(Plugin_Status status, const std::string& text,
+                                 const std::string& performance) {
+  constexpr const char* words[] = {"OK", "WARNING", "CRITICAL", "UNKNOWN"};
+  const int number = static_cast<int>(status);
+  return {number, std::string("PRIMGR ") + words[number] + " - " + plugin_text(text) +
+                      (performance.empty() ? "" : " | " + performance)};
+}
+
+std::string print_reachable_nodes(const Cluster_Status& cluster) {
+  const std::vector<const Cluster_Node*> nodes = cluster.nodes();
+  const auto reachable = std::ranges::count_if(nodes, &Cluster_Node::is_reachable);
+  return "reachable_nodes=" + std::to_string(reachable) + ";;;0;" + std::to_string(nodes.size());
+}
+
 Plugin_Result plugin_result(Findings findings, const Cluster_Status& cluster) {
   // Only the first warning is shown, and a lasting one must not hide the others.
   std::ranges::stable_sort(findings, {}, &Finding::may_be_intended);
   for (Finding& finding : findings) {
     if (finding.may_be_intended) finding.level = std::min(finding.level, Level::warning);
   }
-  const std::vector<const Cluster_Node*> nodes = cluster.nodes();
-  const auto reachable = std::ranges::count_if(nodes, &Cluster_Node::is_reachable);
   const Finding* const worst = find_worst(findings);
-  const int status = !worst ? 0 : worst->level == Level::problem ? 2 : 1;
-  constexpr const char* words[] = {"OK", "WARNING", "CRITICAL"};
+  Plugin_Status status = Plugin_Status::ok;
+  if (worst)
+    status = worst->level == Level::problem ? Plugin_Status::critical : Plugin_Status::warning;
   const std::string detail = worst ? worst->text : "the primary is " + cluster.real_primary;
   const auto number = [&](Level level) { return std::to_string(count_level(findings, level)); };
-  // Each value is NAME=VALUE;WARNING;CRITICAL;MINIMUM;MAXIMUM.
-  return {status, std::string("PRIMGR ") + words[status] + " - " + summary_of(findings) + ": " +
-                      plugin_text(detail) + " | problems=" + number(Level::problem) +
-                      ";;0;0 warnings=" + number(Level::warning) +
-                      ";0;;0 unchecked=" + number(Level::unchecked) + ";0;;0 reachable_nodes=" +
-                      std::to_string(reachable) + ";;;0;" + std::to_string(nodes.size())};
+  return make_plugin_result(status, summary_of(findings) + ": " + detail,
+                            "problems=" + number(Level::problem) +
+                                ";;0;0 warnings=" + number(Level::warning) +
+                                ";0;;0 unchecked=" + number(Level::unchecked) + ";0;;0 " +
+                                print_reachable_nodes(cluster));
 }
 
 Plugin_Result plugin_failure(const std::string& reason) {
-  return {3, "PRIMGR UNKNOWN - " + plugin_text(reason)};
+  return make_plugin_result(Plugin_Status::unknown, reason);
 }
 
 }  // namespace primgr::checks

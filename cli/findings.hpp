@@ -43,6 +43,12 @@ struct Plugin_Result {
   int status;
   std::string line;
 };
+enum class Plugin_Status { ok, warning, critical, unknown };
+// Each value of `performance` is NAME=VALUE;WARNING;CRITICAL;MINIMUM;MAXIMUM.
+Plugin_Result make_plugin_result(Plugin_Status status, const std::string& text,
+                                 const std::string& performance = {});
+// The value that --check-cluster and --status both have.
+std::string print_reachable_nodes(const Cluster_Status& cluster);
 // `cluster`: the answer to /cluster, for the performance data.
 Plugin_Result plugin_result(Findings findings, const Cluster_Status& cluster);
 // When no check could be made.

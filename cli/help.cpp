@@ -16,7 +16,7 @@ answers load balancers over HTTP.
 
 Commands that report:
   -s, --status            show the cluster, its problems and the next step
-                            [--watch] [--json] [--url URL]
+                            [--watch] [--json] [--nagios] [--url URL]
   -H, --history           show past state changes, outages and data loss
   -k, --check-cluster     check whether a failover would work [--nagios]
   -1, --once [WHAT]       print this node's state or the primary, for scripts
@@ -58,12 +58,15 @@ Exit status: 0 success, 64 invalid usage, 69 no daemon responds or the command
 was refused or failed, 78 invalid configuration. See also man primgr.
 )";
 
-constexpr const char* status_help = R"(usage: primgr --status [--watch] [--json] [--url URL]
+constexpr const char* status_help =
+    R"(usage: primgr --status [--watch] [--json | --nagios] [--url URL]
 
 Shows the health of the cluster, its nodes, their problems and the next step.
 
   -w, --watch             repeat it every 2 s
   -j, --json              print the response of /cluster
+  -g, --nagios            act as a Nagios plugin, with its exit statuses:
+                          0 healthy, 1 degraded, 2 urgent, 3 no daemon responds
   -u, --url URL           query the daemon at http[s]://HOST[:PORT]
 
 Exit status: 0 exactly one primary has a quorum, even if there are other

@@ -147,8 +147,10 @@ void check_combinations(const Options& options) {
         "--json requires --once, --status, --history, --check-cluster, --install, --setup or "
         "--repair");
   }
-  if (options.nagios && (!options.is({Mode::check_cluster}) || options.json)) {
-    throw Input_Error("--nagios requires --check-cluster, and cannot be used with --json");
+  if (options.nagios &&
+      (!options.is({Mode::status, Mode::check_cluster}) || options.json || options.watch)) {
+    throw Input_Error(
+        "--nagios requires --status or --check-cluster, and cannot be used with --json or --watch");
   }
   const bool installs = options.is({Mode::install, Mode::setup});
   if (!options.keep.empty() && !installs) throw Input_Error("--keep requires --install or --setup");

@@ -45,7 +45,7 @@ struct Options {
   std::string reason;               // of --drain; empty: none
   bool watch = false;
   bool json = false;
-  bool nagios = false;                   // with --check-cluster
+  bool nagios = false;                   // with --status or --check-cluster
   std::vector<std::string> keep;         // with --install and --setup: the files to leave alone
   bool dry_run = false, remove = false;  // with --install and --setup
   std::string timing;                    // with these too; empty: that of the cluster

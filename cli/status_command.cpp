@@ -9,6 +9,7 @@
 #include "cli/client.hpp"
 #include "cli/output.hpp"
 #include "cli/status.hpp"
+#include "cli/status_plugin.hpp"
 #include "ops/host/inspection/host.hpp"
 
 namespace primgr {
@@ -39,11 +40,19 @@ std::string restart_step(Config config) {
          with_prompt("root", node, "systemctl restart " + unit) + "\n";
 }
 
+int answer_nagios(const Cluster_Reply& reply) {
+  const checks::Plugin_Result result =
+      reply.cluster ? rate_for_nagios(*reply.cluster) : checks::plugin_failure(reply.problem);
+  std::cout << result.line << '\n';
+  return result.status;
+}
+
 }  // namespace
 
 int run_status(const Config& config, const Options& options) {
   const bool history = options.mode == Options::Mode::history, terminal = isatty(STDOUT_FILENO);
   const Cluster_Request request = cluster_request(config, options.url);
+  if (options.nagios) return answer_nagios(fetch_cluster(config, request));
   // main() ignores SIGHUP, but this command must end when its terminal closes.
   if (options.watch) signal(SIGHUP, SIG_DFL);
   for (;; std::this_thread::sleep_for(2s)) {

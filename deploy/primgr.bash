@@ -18,7 +18,7 @@ _primgr() {
     -M | --max-loss) words='0 16MB 30s any' ;;
     -L | --log-level) words='error warning info debug' ;;
     -F | --log-format) words='text json' ;;
-    -s | --status) words='--watch --json --url --config' ;;
+    -s | --status) words='--watch --json --nagios --url --config' ;;
     -H | --history) words='--json --url --config' ;;
     -k | --check-cluster) words='--json --nagios --url --config' ;;
     -1 | --once) words='state primary real-primary --json --config --log-level' ;;

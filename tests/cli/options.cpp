@@ -44,6 +44,7 @@ TEST_CASE("the command line") {
   CHECK(parse({"--prepare-follow", "2"}).followed_node == 2);
   CHECK(parse({"--once"}).subject == "state");
   CHECK(parse({"--once", "primary", "--json"}).json);
+  CHECK(parse({"--status", "--nagios"}).nagios);
   CHECK(parse({"--json", "--once", "real-primary"}).subject == "real-primary");
   CHECK(parse({"--config", "a", "--check-config"}).config_file == "a");
   CHECK(parse({"--look", "--listen", "[::]:1"}).mode == Options::Mode::look);
@@ -64,6 +65,8 @@ TEST_CASE("the command line") {
                                              {"--status", "--check-config"},
                                              {"--look", "--once"},
                                              {"--look", "--json"},
+                                             {"--history", "--nagios"},
+                                             {"--status", "--nagios", "--watch"},
                                              {"--look", "x"},
                                              {"--prepare-follow"},
                                              {"--prepare-follow", "%n"},

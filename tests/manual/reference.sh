@@ -48,7 +48,11 @@ check_for_nagios() {
   recipe doc/monitoring.md 'Nagios, Icinga and other systems'
   play 'systemctl restart'
   await 'NRPE answers' on lb root "/usr/lib/nagios/plugins/check_nrpe -H $primary"
-  take check_nrpe
+  take check_primgr
+  await 'the check to page on is OK' on lb root "${taken#*# }"
+  follow <<<"$taken"
+  [[ $said == "PRIMGR OK - $primary accepts writes"*' | primaries=1;'* ]] || fail "the plugin prints the verdict: $said"
+  take audit_primgr
   follow <<<"$taken; test \$? -le 1"
   [[ $said == 'PRIMGR '*' - no problems, '*' | problems=0;'* ]] || fail "the plugin prints its line: $said"
 }
