@@ -151,7 +151,11 @@ void check_own_node(const Lab& lab, Browser& page) {
   page.shows("#stale", "Not live: last answer ");
   page.shows("#stale", " s ago (no connection to primgr)");
   page.shows("#seen", "Last seen from n2 at ");
-  CHECK(page.title() == "Not live: Degraded, primary n2 - primgr");
+  CHECK(page.title() == "Not live - primgr");
+  CHECK(page.text("h1") == "Not live");
+  CHECK(page.text("#summary") + page.text("#next") == "");
+  CHECK(page.run("return document.querySelector('#stale a:last-child').href") ==
+        "http://" + lab.address("n3") + ":5999/");
   page.screenshot("page-not-live");
   lab.run("primgr n2 start");
   page.shows("#seen", "Live, seen from n2 at ");
@@ -304,6 +308,11 @@ TEST_CASE("the page says that no load balancer checks, and has the commands for 
   page.shows("#no-balancer", "no load balancer");
   page.shows("#steps .command code", status.steps.at(0).command);
   CHECK(status.steps.at(0).command.starts_with("sed "));
+  page.emulate(320, 740, "light");
+  CHECK(page.run("return [...document.querySelectorAll('#steps .word')]"
+                 ".filter(word => word.textContent === '--repair')"
+                 ".map(word => word.offsetHeight < 30).includes(false)") == false);
+  CHECK(std::ranges::contains(page.texts("#steps .word"), "--repair"));
 }
 
 namespace {
@@ -392,14 +401,20 @@ TEST_CASE("the page tells what the terminal tells, also on a phone") {
   CHECK(details.size() == compose_history(cluster, most_history_entries).entries.size());
   CHECK_FALSE(std::ranges::contains(details, ""));
   const std::string all = page.text("body");
-  CHECK(count(all, "UTC") == 1);
+  CHECK(count(all, "UTC") == 2);
+  CHECK(page.text("#history h2") == "History (UTC)");
   CHECK_FALSE(all.contains(".000Z"));
   for (const int width : {1280, 720, 320}) {
     CAPTURE(width);
     page.emulate(width, 740, "dark");
     CHECK(is_legible(page, "#history td:first-child, #history .event, #overview .state span"));
     page.shows("#overview tbody .lag", "477 MB, 1 min 15 s");
+    CHECK(page.texts("#overview .lag .whole") ==
+          std::vector<std::string>{"477 MB", "1 min", "15 s"});
+    CHECK(is_legible(page, ".whole"));
   }
+  page.click("#overview small a:not([hidden])");
+  page.shows("li:target .problem", "drained since");
   page.screenshot("page-unfolded");
 
   page.shows("#remarks", "Site frankfurt-am-main: If n2 fails");
