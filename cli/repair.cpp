@@ -17,6 +17,7 @@
 #include "cluster/advice/time_limits.hpp"
 #include "cluster/guards/guards.hpp"
 #include "daemon/state/failed_repair.hpp"
+#include "daemon/state/running_repair.hpp"
 #include "ops/host/actions/lock.hpp"
 #include "ops/host/inspection/server_environment.hpp"
 #include "ops/repair/gather.hpp"
@@ -268,6 +269,9 @@ class Repair_Command : Reporter {
   void begin_action(const ops::Plan& plan, std::size_t number) override {
     if (number == 1) {
       began_ = boottime();
+      running_mark_ = mark_running_repair(
+          running_repair_path(now_->host.name(), now_->host.agent.config.listen.port),
+          find_repair(attempted_)->name);
       const std::string command = command_of(advice_.value());
       log_command(plan.warnings.empty() ? command : command + ": " + joined(plan.warnings, " "));
     }
@@ -316,6 +320,7 @@ class Repair_Command : Reporter {
   std::optional<Advice> advice_;      // the repair that is being planned or run
   Repair attempted_{};                // the last such repair
   Time began_ = boottime();           // its first action
+  Descriptor running_mark_;           // from then on
   Failed_Repair requested_;           // the first repair of this run
   std::string fallback_cause_;  // why the repair before this one could not be used; empty: none
 };

@@ -230,10 +230,15 @@ LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET log_min_
 $$;
 
 -- The settings that wait for a restart. pg_settings hides some from the role primgr, such as
--- shared_preload_libraries.
+-- shared_preload_libraries. PostgreSQL never clears pending_restart of a setting that is in no file
+-- any more, so that counts only if a restart would bring back a different default. The log is turned
+-- off as in faults().
 CREATE OR REPLACE FUNCTION primgr.pending_restart() RETURNS SETOF text
-LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
-  SELECT name FROM pg_settings WHERE pending_restart
+LANGUAGE sql SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET log_min_messages = fatal AS $$
+  SELECT name FROM pg_settings WHERE CASE WHEN pending_restart THEN
+    source = 'configuration file' AND setting IS DISTINCT FROM boot_val
+    OR lower(name) IN (SELECT lower(name) FROM pg_file_settings
+                       WHERE (SELECT set_config('log_min_messages', 'fatal', true)) IS NOT NULL) END
 $$;
 
 -- ---- What a superuser calls

@@ -5,6 +5,7 @@
 
 #include "cluster/advice/guesses.hpp"
 #include "cluster/advice/situations.hpp"
+#include "cluster/reports/contact.hpp"
 
 namespace primgr::situations {
 
@@ -177,7 +178,8 @@ Advices primgr_is_down(const Cluster_View& view) {
   for (const Node_Status* node : nodes) {
     if (node->answered || node->is_claimant) continue;
     const Cause cause = node->error.cause();
-    const bool silent = (is_silence(cause) || cause == Cause::unresolved) && !view.is_heard(*node);
+    const bool silent =
+        (is_silence(cause) || cause == Cause::unresolved) && !has_outlived_daemon(view.all, *node);
     if (silent && !view.is_followed(*node)) continue;
     if (silent && is_missed_recently(view, *node)) {
       if (node == view.last && !view.promotion.veto.empty()) continue;  // waiting would not help

@@ -116,6 +116,29 @@ Advice as_retry(Advice advice) {
   return advice;
 }
 
+// A host runs one repair at a time, and the states through which that one passes need no other.
+Advices with_running_repairs(const Advices& advices) {
+  const auto is_busy = [&](const Node_Status* node) {
+    return node->running_repair && std::ranges::any_of(advices, [&](const Advice& advice) {
+             return advice.on == node && find_repair(advice.repair);
+           });
+  };
+  Advices shown;
+  for (const Advice& advice : advices) {
+    if (!is_busy(advice.on)) {
+      shown.push_back(advice);
+    } else if (!std::ranges::contains(shown, advice.on, &Advice::on)) {
+      const Running_Repair& running = *advice.on->running_repair;
+      Advice& notice = shown.emplace_back(
+          Repair::by_hand, *advice.on,
+          "On {node}, the repair {value}. Let it finish; its output shows its progress.");
+      notice.value = running.name + " has been running for " + describe_duration(running.ago);
+      notice.when = advice.when;
+    }
+  }
+  return shown;
+}
+
 }  // namespace
 
 Advices diagnose(const Cluster_View& view) {
@@ -128,7 +151,7 @@ Advices diagnose(const Cluster_View& view) {
   }
   // These come last, so that the first command is one that can help now.
   advices.append_range(retries);
-  return situations::with_deadline_of_veto(view, advices);
+  return with_running_repairs(situations::with_deadline_of_veto(view, advices));
 }
 
 Advices find_repairs_for(const Cluster_View& view, const Node_Status& node) {
@@ -151,6 +174,11 @@ Advices find_repairs_for(const Cluster_View& view, const Node_Status& node) {
   if (node.is_up() && std::ranges::any_of(view.all, is_paused)) {
     repairs.emplace_back(Repair::unpause_repmgrd, node, "repmgrd is paused.");
     repairs.back().when = "If the pause is no longer needed";
+  }
+  // PostgreSQL ends this conflict by itself, so --status does not advise this.
+  if (node.notes.replay_blocked && node.lag.conflict_ends) {
+    repairs.emplace_back(Repair::cancel_queries, node, "Queries on {node} block WAL replay.");
+    repairs.back().when = "If replay cannot wait for max_standby_streaming_delay";
   }
   // Only its operator knows whether it is meant to be a node, so --status does not advise this.
   if (std::ranges::contains(find_unregistered_replicas(*view.primary), node.row.name)) {

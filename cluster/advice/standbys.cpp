@@ -366,7 +366,8 @@ Advices no_reads(const Cluster_View& view) {
     }
     if (node.is_standby() && !node.clients_blocked.empty()) return admit_clients(node);
     if (node.replication.paused) return resume_replay(view, node);
-    if (node.notes.replay_blocked && node.lag.delay > 10s) return {cancel_queries(node)};
+    if (node.notes.replay_blocked && node.lag.delay > max_late_vote && !node.lag.conflict_ends)
+      return {cancel_queries(node)};
     if (node.drain) {
       return {{Repair::undrain, node,
                "{node} serves no reads, because it was drained. Undrain it when the work there is "

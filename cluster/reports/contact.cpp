@@ -4,6 +4,32 @@
 
 namespace primgr {
 
+namespace {
+
+bool is_heard_within(const std::vector<Node_Status>& nodes, const Node_Status& standby,
+                     Time limit) {
+  return std::ranges::any_of(nodes, [&](const Node_Status& sender) {
+    return std::ranges::any_of(sender.replication.standbys, [&](const Attached_Standby& attached) {
+      // A standby sends a status message every 10 s, and whenever it has flushed new WAL.
+      const Time longest_silence = attached.unsent > 0U ? 3s : 12s;
+      return names_equal(attached.name, standby.row.name) && attached.silent &&
+             *attached.silent < std::min(longest_silence, limit);
+    });
+  });
+}
+
+// For how long the daemon of `other` has not answered `node`. Time::max(): no answer is on record.
+Time find_silence(const Node_Status& node, const Node_Status& other) {
+  if (!std::ranges::contains(node.unanswered, other.row.name, &Missing_Vote::name)) return 0s;
+  Time silence = Time::max();
+  for (const Last_Answer& answer : node.last_answers) {
+    if (answer.name == other.row.name) silence = std::min(silence, answer.ago);
+  }
+  return silence;
+}
+
+}  // namespace
+
 bool reaches(const Node_Status& node, const Node_Status& other) {
   return node.is_up() &&
          !std::ranges::contains(node.unanswered, other.row.name, &Missing_Vote::name);
@@ -14,14 +40,15 @@ bool is_reached(const std::vector<Node_Status>& nodes, const Node_Status& other)
 }
 
 bool is_heard(const std::vector<Node_Status>& nodes, const Node_Status& standby) {
-  return std::ranges::any_of(nodes, [&](const Node_Status& sender) {
-    return std::ranges::any_of(sender.replication.standbys, [&](const Attached_Standby& attached) {
-      // A standby sends a status message every 10 s, and whenever it has flushed new WAL.
-      const Time longest_silence = attached.unsent > 0U ? 3s : 12s;
-      return names_equal(attached.name, standby.row.name) && attached.silent &&
-             *attached.silent < longest_silence;
-    });
-  });
+  return is_heard_within(nodes, standby, Time::max());
+}
+
+bool has_outlived_daemon(const std::vector<Node_Status>& nodes, const Node_Status& standby) {
+  // The daemon may have run until the next request, and the server's figures are of the last probe.
+  constexpr Time inaccuracy = 4s;
+  Time silence = 0s;
+  for (const Node_Status& node : nodes) silence = std::max(silence, find_silence(node, standby));
+  return is_heard_within(nodes, standby, silence - inaccuracy);
 }
 
 const Node_Status* find_cut_off_standby(const std::vector<Node_Status>& nodes,

@@ -16,6 +16,9 @@ bool reaches(const Node_Status& node, const Node_Status& other);
 bool is_reached(const std::vector<Node_Status>& nodes, const Node_Status& other);
 // Whether a server has recently heard from this standby, which is therefore running.
 bool is_heard(const std::vector<Node_Status>& nodes, const Node_Status& standby);
+// Whether a server has heard from this standby after its daemon fell silent. Only that shows that
+// its host is still running.
+bool has_outlived_daemon(const std::vector<Node_Status>& nodes, const Node_Status& standby);
 
 // A standby that neither answers here nor is in contact with the primary, although another node
 // reaches it. Null: there is none.

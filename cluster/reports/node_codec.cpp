@@ -56,6 +56,10 @@ void fields(Fields& f, Missing_Vote& voter) {
   f("name", voter.name).reason("error", "cause", voter.why);
 }
 
+void fields(Fields& f, Last_Answer& answer) {
+  f("name", answer.name)("agoSeconds", answer.ago);
+}
+
 void fields(Fields& f, Authentication& authentication) {
   bool never = false;  // nothing suspends the enforcement, but scripts may read the field
   f("enforced", authentication.enforced)("olderNodesAllowed", never);
@@ -72,6 +76,10 @@ void fields(Fields& f, Failed_Repair& failure) {
   f("name", failure.name)("target", failure.target)("cause", failure.cause);
   f("walDiverged", failure.wal_diverged)("agoSeconds", failure.ago);
   f("needsYes", failure.needs_yes);
+}
+
+void fields(Fields& f, Running_Repair& repair) {
+  f("name", repair.name)("agoSeconds", repair.ago);
 }
 
 void fields(Fields& f, Guesses& guesses) {
@@ -248,7 +256,7 @@ void fields(Fields& f, Node_Status& status) {
     v("leaseSeconds", status.lease)("voters", status.voters)("before", status.former_lists);
   });
   f("failover", status.failover)("unanswered", status.unanswered)("elsewhere", status.elsewhere);
-  f("votesForUnreachable", status.votes_for_unreachable);
+  f("votesForUnreachable", status.votes_for_unreachable)("lastAnswers", status.last_answers);
   bool took_over = status.handover.has_value();
   f.object("handover", took_over, [&](Fields& h) {
     if (!status.handover) status.handover.emplace();
@@ -277,7 +285,7 @@ void fields(Fields& f, Node_Status& status) {
     r("from", replication.from)("receiveLagBytes", lag.receive);
     r("replayLagBytes", lag.replay)("replayLagSeconds", lag.delay)("staleSeconds", lag.stale);
     r.shown("staleBy", to_string(lag.rule))("receivedAgeSeconds", lag.received_age);
-    r("replayPaused", replication.paused);
+    r("replayPaused", replication.paused)("conflictEnds", lag.conflict_ends);
     r("replayBlocked", notes.replay_blocked)("recoveryTarget", notes.recovery_target);
     r("recoveryTargetTimeline", notes.fixed_timeline)("replayAwaitsWal", notes.replay_awaits_wal);
     r("promotionPending", notes.promotion_pending)("promotionWaitsFor", notes.promotion_waits_for);
@@ -300,6 +308,7 @@ void fields(Fields& f, Node_Status& status) {
   f("consensus", status.consensus)("version", status.version)("uptimeSeconds", status.uptime);
   f("slotDetails", notes.slot_details).object("repair", [&](Fields& r) {
     r("config", status.config_file)("failed", status.failed_repair);
+    r("running", status.running_repair);
   });
   f("discarded", status.repairs.discarded)("archiveGap", status.repairs.archive_gap);
   f("abandonedHistory", status.repairs.abandoned_history);

@@ -63,6 +63,12 @@ struct Failed_Repair {
   bool needs_yes = false;  // it was refused, because it would lose what `cause` says
 };
 
+// A `primgr --repair` that is changing its host.
+struct Running_Repair {
+  std::string name;
+  Time ago{};  // since its first action
+};
+
 struct Reported_Change : State_Change {
   Time ago = -1s;         // negative: not known
   std::string time = {};  // `at`, as that node prints it
@@ -135,6 +141,7 @@ struct Node_Status : Report {
   // None: there has been no reload.
   std::optional<Timing> reloaded_timing;
   std::optional<Failed_Repair> failed_repair;
+  std::optional<Running_Repair> running_repair;
   std::optional<Veto_Record> veto;  // the last one, if it is recent or position_of_veto() counts
   std::optional<Veto_Fault> veto_fault;
   Repair_Record repairs;

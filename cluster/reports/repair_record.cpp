@@ -36,7 +36,7 @@ std::string Archive_Gap::describe() const {
 
 void fields(Fields& f, Discarded_Commits& discarded) {
   f("at", discarded.time)("agoSeconds", discarded.ago)("commits", discarded.count);
-  f("preparedTransactions", discarded.prepared);
+  f("preparedTransactions", discarded.prepared)("repmgrCommits", discarded.of_repmgr);
   f("firstCommit", discarded.first)("lastCommit", discarded.last);
   f("timeline", discarded.timeline).position("position", discarded.position);
   f("keptIn", discarded.kept_in)("partlyRecycled", discarded.is_partly_recycled);

@@ -21,8 +21,11 @@ struct Diverged_Commits {
   std::string first = {}, last = {};        // their times, in UTC: "2026-01-31 12:00:00"
   // The two-phase transactions that were prepared and are still open, or whose rollback is lost.
   std::uint64_t prepared = 0;
+  // The commits that changed only repmgr's own tables. They are no loss, and no part of the above.
+  std::uint64_t of_repmgr = 0;
 
   bool are_none() const { return count == 0U && prepared == 0; }
+  bool deserve_keeping() const { return !are_none() || of_repmgr > 0; }
   // "312 commits and 1 prepared transaction, from 2026-01-31 12:03:04 to 12:03:09 UTC".
   std::string describe() const;
 };

@@ -15,6 +15,7 @@
 #include "cluster/failover/failover_loss.hpp"
 #include "cluster/failover/following.hpp"
 #include "cluster/status/remedies.hpp"
+#include "cluster/status/signs_of_life.hpp"
 
 namespace primgr {
 
@@ -273,9 +274,10 @@ Cluster_Status assess_cluster(const std::string& from, std::vector<Cluster_Node>
 
   std::map<std::string, std::vector<Cluster_Node>> sites;
   std::map<std::string, Outage_Finder> outages;
+  Signs_Of_Life signs;
+  for (const Node_Status& node : nodes) signs.add(node);
   for (auto [node, diagnosed] : std::views::zip(members, nodes)) {
-    outages[reporting_site(view, diagnosed)].add(node.row.name,
-                                                 node.past ? node.past->changes : node.history,
+    outages[reporting_site(view, diagnosed)].add(node.row.name, signs.dated_changes(node),
                                                  node.past ? node.past->age : 0s);
     const std::string site = node.row.site;
     sites[site].push_back(std::move(node));

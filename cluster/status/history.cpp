@@ -5,6 +5,7 @@
 
 #include "base/format.hpp"
 #include "cluster/status/cluster_status.hpp"
+#include "cluster/status/signs_of_life.hpp"
 
 namespace primgr {
 
@@ -33,12 +34,13 @@ std::string describe_discarded(const Discarded_Commits& discarded) {
                    discarded.kept_in);
 }
 
-void add_node_entries(History_Entries& entries, const Site_Status& site, const Cluster_Node& node) {
+void add_node_entries(History_Entries& entries, const Site_Status& site, const Cluster_Node& node,
+                      const Signs_Of_Life& signs) {
   const auto add = [&](std::string at, std::string event, std::string details) {
     entries.push_back(
         {std::move(at), site.name, node.row.name, std::move(event), std::move(details)});
   };
-  for (const Reported_Change& change : node.past ? node.past->changes : node.history) {
+  for (const Reported_Change& change : signs.dated_changes(node)) {
     add(change.time, change.to ? to_string(*change.to) : History_Entry::end,
         describe_change(change));
     if (change.lost) add(change.time, History_Entry::data_loss, describe_loss(*change.lost));
@@ -94,9 +96,11 @@ void drop_oldest(History_Entries& entries, std::size_t most, bool (*may_go)(cons
 Cluster_History compose_history(const Cluster_Status& cluster, std::size_t most) {
   Cluster_History history;
   History_Entries& entries = history.entries;
+  Signs_Of_Life signs;
+  for (const Cluster_Node* node : cluster.nodes()) signs.add(*node);
   for (const Site_Status& site : cluster.sites) {
     for (const Cluster_Node& node : site.nodes) {
-      add_node_entries(entries, site, node);
+      add_node_entries(entries, site, node, signs);
       if (!node.answered) history.missing.push_back(describe_missing_history(node));
     }
     for (const Outage& outage : site.outages)

@@ -23,6 +23,7 @@
 #include "config/repmgr_conf.hpp"
 #include "daemon/api/veto_fault.hpp"
 #include "daemon/state/failed_repair.hpp"
+#include "daemon/state/running_repair.hpp"
 #include "node/rules/voting.hpp"
 
 namespace primgr {
@@ -311,6 +312,8 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   status.reloaded_timing = process.reloaded_timing.get();
   status.failed_repair =
       read_failed_repair(failed_repair_path(status.row.name, config.listen.port));
+  status.running_repair =
+      read_running_repair(running_repair_path(status.row.name, config.listen.port));
   status.veto = read_veto(veto_path(status.row.name, config.listen.port));
   if (status.veto && status.veto->ago > veto_lifetime && !status.position_of_veto())
     status.veto.reset();

@@ -4,6 +4,7 @@
 #include <new>
 
 #include "node/core/core_step.hpp"
+#include "node/rules/report.hpp"
 
 namespace primgr {
 
@@ -17,6 +18,16 @@ constexpr Time fetch_interval = 50ms;
 // For this time after the last Read_Wanted, the primary is asked: a load balancer may check less
 // often than once a refresh_interval.
 constexpr Time sync_interest = 20s;
+
+// How long the oldest WAL that a standby has received has been waiting for replay. `otherwise`: if
+// that WAL arrived before this process started.
+std::optional<Time> wait_for_replay(const Core& core, std::optional<Time> otherwise) {
+  const Replication& replication = core.facts.replication;
+  if (!replication.position) return std::nullopt;
+  if (replication.has_awaited_wal) return 0s;
+  const auto waited = core.reads.receipt.delay(core.facts.asked_at, *replication.position);
+  return waited ? waited : otherwise;
+}
 
 // This node, if it checks at its own address whether another process has its name. Null: it does
 // not check.
@@ -138,13 +149,6 @@ void Core_Step::operator()(const Looked& event) {
   if (r.known && r.timeline) core_.timeline = *r.timeline;
   watch_own_wal();
   Core::Reads& reads = core_.reads;
-  if (r.sender_lsn && r.position) {
-    reads.replay.add(r.asked_at, r.end(), *r.position);
-    reads.receipt.add(r.asked_at, std::max(r.received.value_or(0), *r.position), *r.position);
-  } else if (!r.known || !facts.in_recovery) {
-    reads.replay.forget();
-    reads.receipt.forget();
-  }
   if (!r.known || !r.paused) reads.paused_since.reset();
   if (r.known && r.paused && !reads.paused_since) reads.paused_since = r.asked_at;
   if (r.known && std::exchange(reads.server_started, r.server_started) != r.server_started) {
@@ -158,6 +162,16 @@ void Core_Step::operator()(const Looked& event) {
     reads.flushed_wal.holds(*r.position, received, r.timeline);
   }
   reads.primary_end = reads.flushed_wal.missing_position();
+  if (r.sender_lsn && r.position) {
+    reads.replay.add(r.asked_at, std::max(r.end(), reads.primary_end.value_or(0)), *r.position);
+    reads.receipt.add(r.asked_at, std::max(r.received.value_or(0), *r.position), *r.position);
+  } else if (!r.known || !facts.in_recovery) {
+    reads.replay.forget();
+    reads.receipt.forget();
+  }
+  reads.has_conflict =
+      facts.notes.replay_blocked ||
+      (reads.has_conflict && wait_for_replay(core_, r.since_commit) > max_late_vote);
   if (facts.nodes_known) limit_rows();
   if (!facts.nodes_known) return;
   keep_working_rows(before);
@@ -531,7 +545,10 @@ std::optional<Interval> Core::idle_time(Time now) const {
 
 Lag Core::lag_at(Time now) const {
   Lag lag = without_partial_record(measure_lag(facts, reads.replay), facts.replication);
-  lag = with_primary_position(std::move(lag), facts.replication, reads.primary_end);
+  lag = with_primary_position(std::move(lag), facts.replication, reads.primary_end, reads.replay);
+  const std::optional<Time> waited = wait_for_replay(*this, lag.delay);
+  if (reads.has_conflict && waited)
+    lag = with_conflict(std::move(lag), *waited, facts.notes.conflict_limit);
   lag.received_age = reads.flushed_wal.at(now);
   lag.paused = now - reads.paused_since.value_or(now);
   lag.stale = reads.staleness.at(now);
@@ -587,9 +604,8 @@ State_Report Core::state_report(Now at) const {
   const Lag lag = report.state == State::standby ? lag_at(now) : Lag();
   if (lag.delay && r.position) {
     // WAL that has not arrived delays nothing: a new primary sends what it has of it.
-    const Time replay_lag =
-        r.has_awaited_wal ? 0s
-                          : reads.receipt.delay(facts.asked_at, *r.position).value_or(*lag.delay);
+    // A conflict that PostgreSQL ends lengthens a failover, but does not prevent it.
+    const Time replay_lag = lag.conflict_ends ? 0s : wait_for_replay(*this, lag.delay).value_or(0s);
     report.late = std::max({std::min(*lag.delay, replay_lag), r.apply_delay, lag.paused});
   }
   if (!facts.blocked.empty()) {

@@ -307,6 +307,7 @@ struct Core {
     Replay_History replay;
     Replay_History receipt;            // the same for the WAL that has been received
     std::optional<Time> paused_since;  // replay is paused; none: it is not
+    bool has_conflict = false;         // a query has blocked replay, which has not caught up since
     Staleness staleness;
     // The same for the veto: by the times at which the primary read its positions, also without a
     // quorum, and with rules 1 and 2 alone.

@@ -260,8 +260,22 @@ void Journal::note_lost_wal(const Core& core) {
   state_lines.emplace_back(Log_Level::warning, describe_loss(*changes_.back().lost));
 }
 
+void Journal::note_answers(const Core& core) {
+  constexpr std::size_t most_last_answers = 32;
+  for (const auto& [id, member] : core.members.all) {
+    if (member.reported) answered_at_[id] = member.reported->second;
+  }
+  std::erase_if(answered_at_, [&](const auto& answer) {
+    if (core.members[answer.first].reported) return false;
+    last_answers_.emplace_back(answer);
+    if (last_answers_.size() > most_last_answers) last_answers_.pop_front();
+    return true;
+  });
+}
+
 void Journal::decided(const Core& core, Now at, Wall_Time wall) {
   if (!core.looks.first_over) return;
+  note_answers(core);
   note_primary_position(core, at);
   note_lost_wal(core);
   const Time now = at.time;
@@ -522,6 +536,10 @@ Report Journal::report(const Core& core, Now at) const {
     const std::vector<Node_Host> hosts = hosts_of(node);
     const bool listed = node.host == host || std::ranges::contains(hosts, host, &Node_Host::name);
     if (member.reported && !listed) report.elsewhere.push_back({node.name, host, node.host});
+  }
+  for (const auto& [id, answered_at] : last_answers_) {
+    if (const Node* peer = find_node(core.nodes, id))
+      report.last_answers.push_back({peer->name, now - answered_at});
   }
   report.last_vote = last_vote_of(core);
   report.unknown_lease = core.promise.silence_left(now);

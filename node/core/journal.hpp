@@ -3,6 +3,7 @@
 
 #pragma once
 
+#include <deque>
 #include <list>
 #include <map>
 #include <optional>
@@ -66,6 +67,7 @@ class Journal {
   void note_replay_progress(const Facts& facts);
   void note_primary_position(const Core& core, Now now);
   void note_lost_wal(const Core& core);
+  void note_answers(const Core& core);
   const State_Report* recent_state(const Core& core, int peer, Time now) const;
   Reason state_error(const Core& core, int peer, Time now) const;
   Failover_Votes failover_votes(const Core& core, Now now) const;
@@ -99,6 +101,8 @@ class Journal {
   int relay_id_ = 0, relay_watcher_ = 0;
   bool repmgrd_missed_promotion_ = false;
   std::map<int, State_Report> last_states_;  // of each peer that has answered, by node_id
+  std::map<int, Time> answered_at_;  // of each peer whose last request was answered, by node_id
+  std::deque<std::pair<int, Time>> last_answers_;  // as in Report: the node_id, and when
   // What was logged or waits for the log, so that each change is logged once.
   bool superuser_logged_ = false;
   Cause logged_block_ = Cause::none;

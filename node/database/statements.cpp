@@ -176,6 +176,8 @@ constexpr Notes_Column notes_columns[] = {
     {into<&Notes_Row::repmgrd_pid>, "repmgr.get_repmgrd_pid()"},
     {into<&Notes_Row::pending_names>,
      "(SELECT string_agg(name, ' ' ORDER BY name) FROM {pending restart} AS pending (name))"},
+    {into<&Notes_Row::conflict_limit>,
+     "extract(epoch FROM nullif(current_setting('max_standby_streaming_delay'), '-1')::interval)"},
 };
 
 std::string notes_sql() {
@@ -219,6 +221,13 @@ constexpr std::string_view function_body(std::string_view head, std::string_view
 constexpr std::string_view pending_promotion_body =
     function_body("REPLACE FUNCTION primgr.pending_promotion(", "$promotion$");
 constexpr std::string_view faults_body = function_body("REPLACE FUNCTION primgr.faults(", "$$");
+constexpr std::string_view pending_restart_body =
+    function_body("REPLACE FUNCTION primgr.pending_restart(", "$$");
+
+// Without pg_file_settings, only the flag of a setting that came from a file is known to be
+// current.
+constexpr std::string_view unprivileged_pending_restart_sql =
+    "SELECT name FROM pg_settings WHERE pending_restart AND source = 'configuration file'";
 
 // What any role can read of primgr.faults(). The statistics show an archiver that fails, but not
 // one that hangs, so they never show that archiving works. pg_settings omits primary_conninfo
@@ -504,9 +513,10 @@ std::string Database::sql_of(int statement) const {
   if (statement == timeline) return wal_timeline_sql("pg_last_wal_replay_lsn() - '0/1'::pg_lsn");
   std::string sql = statement == notes ? notes_sql() : statements[statement].sql;
   if (constexpr std::string_view place = "{pending restart}"; statement == notes) {
+    const std::string direct(facts_.superuser ? pending_restart_body
+                                              : unprivileged_pending_restart_sql);
     sql.replace(sql.find(place), place.size(),
-                has_restart_function_ ? "primgr.pending_restart()"
-                                      : "(SELECT name FROM pg_settings WHERE pending_restart)");
+                has_restart_function_ ? "primgr.pending_restart()" : "(" + direct + ")");
   }
   if (!has_schema_) return sql;
   for (const auto& [direct, function] : schema_functions) {

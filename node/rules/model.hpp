@@ -251,6 +251,8 @@ struct Server_Notes {
   int repmgrd_pid = 0;             // not positive: none is registered
   Server_End end = {};             // the only note of a server that is down
   std::vector<std::string> pending_restart = {};  // the changed settings that wait for a restart
+  // max_standby_streaming_delay. None: replay waits for a conflicting query for ever.
+  std::optional<Time> conflict_limit = {};
 };
 
 constexpr const char* standby_limits[] = {"max_connections", "max_worker_processes",

@@ -229,12 +229,25 @@ Lag without_partial_record(Lag lag, const Replication& replication) {
   return lag;
 }
 
-Lag with_primary_position(Lag lag, const Replication& replication, std::optional<Lsn> flushed) {
+Lag with_primary_position(Lag lag, const Replication& replication, std::optional<Lsn> flushed,
+                          const Replay_History& history) {
   if (!lag.known || !flushed || !replication.position) return lag;
   const Lsn received = std::max(*replication.position, replication.received.value_or(0));
   if (*flushed <= received) return lag;
   if (lag.receive) lag.receive = std::max(*lag.receive, *flushed - received);
   lag.replay = std::max(lag.replay.value_or(0), *flushed - *replication.position);
+  if (lag.streaming) {
+    const std::optional<Time> delay = history.delay(replication.asked_at, *replication.position);
+    lag.delay = std::max(lag.delay, delay ? delay : replication.since_commit);
+  }
+  return lag;
+}
+
+Lag with_conflict(Lag lag, Time waited, std::optional<Time> limit) {
+  constexpr Time time_to_catch_up = 10s;
+  lag.conflict_ends = limit && waited <= *limit + time_to_catch_up;
+  // The speed of a replay that has stood still predicts nothing.
+  if (lag.conflict_ends) lag.catch_up = std::max(*limit - waited, Time::zero());
   return lag;
 }
 
@@ -272,11 +285,12 @@ std::string lag_problem(const Lag& lag, std::optional<Lsn> max_bytes, std::optio
     return "its replay has been paused for " + milliseconds(lag.paused) + ", more than " +
            milliseconds(*max_delay);
   }
-  if (max_delay && lag.delay > *max_delay) {
+  const Time max_stale = staleness_limit(max_delay, recent, vote_lease);
+  // WAL that has not arrived counts in both, and the staleness comes with its cause.
+  if (max_delay && lag.delay > *max_delay && lag.stale <= max_stale) {
     return "its replay lag is " + milliseconds(*lag.delay) + ", more than " +
            milliseconds(*max_delay);
   }
-  const Time max_stale = staleness_limit(max_delay, recent, vote_lease);
   if (lag.stale && *lag.stale <= max_stale) return {};
   std::string problem = lag.stale ? "its data may be " + milliseconds(*lag.stale) +
                                         " old, more than " + milliseconds(max_stale)

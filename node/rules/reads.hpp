@@ -194,6 +194,8 @@ struct Lag {
   // Primary_Downtime. None: not known.
   std::optional<Time> received_age = {};
   Time paused = {};  // for how long its replay has been paused
+  // Queries have held its replay back, and PostgreSQL cancels them in time. See with_conflict().
+  bool conflict_ends = false;
 };
 
 // REQUIRES: the facts are of a standby.
@@ -205,8 +207,15 @@ Lag without_partial_record(Lag lag, const Replication& replication);
 
 // The position in a sender's message has waited in the same queue as the WAL, so the primary's own
 // report may be further. `flushed` must have been reported before `replication` was read, or a
-// standby that keeps up would seem to lack all that a bulk load writes in between.
-Lag with_primary_position(Lag lag, const Replication& replication, std::optional<Lsn> flushed);
+// standby that keeps up would seem to lack all that a bulk load writes in between. `history` must
+// have those reports too.
+Lag with_primary_position(Lag lag, const Replication& replication, std::optional<Lsn> flushed,
+                          const Replay_History& history);
+
+// The lag of a standby whose replay has met a conflicting query, and has not caught up since.
+// PostgreSQL cancels that query when the WAL has `waited` for `limit` since its arrival. If replay
+// does not catch up soon afterwards, the lag has another cause.
+Lag with_conflict(Lag lag, Time waited, std::optional<Time> limit);
 
 // How much of the old primary's WAL, which ends at `end`, a promoted server lacks at the least. A
 // partial record that it has received holds no commit, and does not count. 0: none, or not known.

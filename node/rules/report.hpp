@@ -123,6 +123,12 @@ struct Elsewhere {
   std::string name, at, listed;
 };
 
+// The last answer of another node's daemon before a request to it failed.
+struct Last_Answer {
+  std::string name;
+  Time ago{};
+};
+
 // What a primary that has had a quorum last reported of its WAL, to another node or to itself.
 struct Primary_Position {
   std::string name = {};
@@ -198,7 +204,8 @@ struct Report {
   std::optional<Drain> drain;                    // it has no effect on a Primary
   std::optional<Failover_Votes> failover;        // for a standby: its votes if it were promoted
   std::vector<Missing_Vote> unanswered;          // registered nodes that do not answer this node
-  // One of these that keeps renewing this node's vote, and so is running; empty: none.
+  std::vector<Last_Answer> last_answers;  // the latest since this process started, oldest first
+  // One of `unanswered` that keeps renewing this node's vote, and so is running; empty: none.
   std::string votes_for_unreachable;
   std::string lost_wal;  // the node whose server has lost WAL, as this voter knows; empty: none
   Last_Vote last_vote;

@@ -9,6 +9,7 @@
 #include "ops/host/inspection/server_settings.hpp"
 #include "ops/repair/compare_wal.hpp"
 #include "ops/repair/server_steps.hpp"
+#include "ops/repair/upstream.hpp"
 
 namespace primgr::ops {
 
@@ -48,7 +49,9 @@ Wal_Keeping::Wal_Keeping(const Repair_Context& context) : context_(context) {
   }
   // This node has then left the cluster's history before the fork, so a count would miss commits.
   if (comparison_.is_different()) return;
-  commits_ = count_diverged_commits(context.host, segments_, *evidence.control, *fork_);
+  repmgr_files_ = find_repmgr_files(context.host, login_to(context, *context.advice.other));
+  commits_ =
+      count_diverged_commits(context.host, segments_, *evidence.control, *fork_, repmgr_files_);
   redo_ = find_common_redo_point(context.host, segments_, *evidence.control, *fork_).value_or(0);
 }
 
@@ -106,8 +109,9 @@ void Wal_Keeping::add_loss_record(const std::string& kept_in, bool is_moved, Pla
   plan.general_risk.clear();
   if (commits_.are_none()) {
     plan.checks.push_back("no commit exists only on " + host.name() +
-                          (is_running ? " so far" : ""));
-    if (!is_running) return;
+                          (is_running ? " so far" : "") +
+                          (commits_.of_repmgr > 0 ? ", except in repmgr's own tables" : ""));
+    if (!is_running && !commits_.deserve_keeping()) return;
   } else {
     const std::string wal = "WAL after " + print_lsn(fork_->position);
     const std::string fate =
@@ -122,12 +126,13 @@ void Wal_Keeping::add_loss_record(const std::string& kept_in, bool is_moved, Pla
     check_loss_limit(plan);
   }
   const bool keeps = !is_moved && !kept_in.empty();
-  plan.add(Action{
-      keeps ? "Keep the WAL of any commits that are discarded in " + kept_in
-            : "Record the commits that are discarded",
-      host.postgres.owner,
-      Record_Diverged_Wal{*fork_, kept_in, keeps, is_running ? Diverged_Commits() : commits_}});
-  if (!host.is_root) plan.note("--history shows the loss only after a repair by root.");
+  plan.add(Action{keeps ? "Keep the WAL of any commits that are discarded in " + kept_in
+                        : "Record the commits that are discarded",
+                  host.postgres.owner,
+                  Record_Diverged_Wal{*fork_, kept_in, keeps,
+                                      is_running ? Diverged_Commits() : commits_, repmgr_files_}});
+  if (!host.is_root && (is_running || !commits_.are_none()))
+    plan.note("--history shows the loss only after a repair by root.");
 }
 
 // The new primary has not archived the WAL that waits here, and point-in-time recovery needs it.
@@ -166,7 +171,7 @@ void Wal_Keeping::add_actions(const Area_Survey& survey, Old_Data old_data,
   note_abandoned_timeline(context_, plan);
   add_archiving(unarchived, old_data == Old_Data::deleted, plan);
   if (old_data != Old_Data::deleted || survey.wal_places.empty()) return;
-  const bool discards_nothing = commits_.are_none() && !may_run(host);
+  const bool discards_nothing = !commits_.deserve_keeping() && !may_run(host);
   plan.add(Action{"Move the WAL that is kept out of pg_wal, and delete the rest",
                   host.postgres.owner,
                   Move_Kept_Wal{*fork_, discards_nothing ? "" : diverged, unarchived}});

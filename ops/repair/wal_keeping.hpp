@@ -48,6 +48,7 @@ class Wal_Keeping {
   std::optional<Timeline_End> fork_;
   Lsn redo_ = 0;
   Wal_Comparison comparison_;
+  Strings repmgr_files_;
   Diverged_Commits commits_;
   std::optional<Timeline_End> archivable_;  // the WAL before it may be archived; none: no WAL
 };

@@ -47,7 +47,8 @@ SELECT NOT EXISTS (SELECT FROM pg_namespace, aclexplode(nspacl)
                   WHERE roleid = 'pg_read_all_stats'::regrole AND member = r.oid
                     AND (grantor = 10 OR current_setting('server_version_num')::int < 160000))
   AND EXISTS (SELECT FROM pg_class WHERE oid = to_regclass('primgr.settings') AND relpersistence = 'u')
-  AND to_regprocedure('primgr.pending_restart()') IS NOT NULL
+  AND EXISTS (SELECT FROM pg_proc WHERE oid = to_regprocedure('primgr.pending_restart()')
+              AND prosrc LIKE '%pg_file_settings%')
 FROM pg_roles AS r WHERE rolname = 'primgr')";
 
 // The same privileges from any other role: that role, the objects, and what revokes them. The table

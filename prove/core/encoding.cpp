@@ -354,8 +354,8 @@ class Encoder {
                  overtaking, precedence, saved, store_again_at, storing, its_promise, awaited,
                  bound_until, freed_at, last_200, decision, complete] = core;
     const auto& [first_over, answered_at, decided_on] = looks;
-    const auto& [server_started, replay, receipt, paused_since, its_staleness, flushed_wal,
-                 downtime, primary_end, followed_site, wanted_at] = reads;
+    const auto& [server_started, replay, receipt, paused_since, has_conflict, its_staleness,
+                 flushed_wal, downtime, primary_end, followed_site, wanted_at] = reads;
     const auto& [lost_voters, declaration, declared_at] = lost;
     const auto& [last, to_forget, outdated, refused, wal] = voted;
     if (settings_.snapshots) {

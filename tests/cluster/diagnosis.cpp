@@ -437,6 +437,11 @@ TEST_CASE("a standby that does not replay") {
     CHECK(nodes.next() == "");
     replication["replayLagSeconds"] = 11;
     CHECK(nodes.next().find("--repair cancel-queries") != std::string::npos);
+    replication["conflictEnds"] = true;
+    CHECK(nodes.next() == "");
+    // The operator may still ask for that repair.
+    const std::vector<Node_Status> told = nodes.told();
+    CHECK(find_repairs_for(Cluster_View(told), told[2]).at(0).repair == Repair::cancel_queries);
   }
   SUBCASE("a promoted node needs its vote, and it cannot know that node") {
     nodes.down(1, "stopped");
@@ -954,6 +959,29 @@ TEST_CASE("a standby whose host is down is not mistaken for a wrong synchronous 
   const Advices advices = diagnose(Cluster_View(told));
   REQUIRE_FALSE(advices.empty());
   CHECK(advices.front().fill(advices.front().why).starts_with("Start the host of n3"));
+}
+
+TEST_CASE("a host is said to answer only if it was heard after its daemon fell silent") {
+  Nodes nodes;
+  nodes.gone(3);
+  nodes.at(1)["standbys"][1]["silentSeconds"] = 5;
+  const auto next_after = [&](int silence) {
+    for (const int id : {1, 2})
+      nodes.at(id)["lastAnswers"] = {{{"name", "n3"}, {"agoSeconds", silence}}};
+    return nodes.next();
+  };
+  CHECK(next_after(6).starts_with("Start the host of n3"));
+  CHECK(next_after(10).starts_with("root@n3 systemctl restart primgr"));
+}
+
+TEST_CASE("a repair that is running is not offered") {
+  Nodes nodes;
+  nodes.down(3, "stopped");
+  nodes.at(2)["repair"]["running"] = {{"name", "register"}, {"agoSeconds", 1}};
+  CHECK(nodes.next() == "root@n3 primgr --repair start");
+  nodes.at(3)["repair"]["running"] = {{"name", "clone"}, {"agoSeconds", 120}};
+  REQUIRE(nodes.steps().size() == 1);
+  CHECK(nodes.next().starts_with("On n3, the repair clone has been running for 2 min"));
 }
 
 TEST_SUITE_END();

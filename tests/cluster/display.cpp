@@ -122,6 +122,16 @@ TEST_CASE("the last sign of life is not given as the time of the stop") {
   INFO(text);
   CHECK(text.contains("was Primary for at least 2 min"));
   CHECK(text.contains("for up to 40.0 s, until n1 became the primary; this time is the primary's"));
+
+  // Only the answer in the middle is of that run, and later than its own sign.
+  for (const int ago : {3050, 2970, 100})
+    nodes.at(2)["lastAnswers"].push_back({{"name", "n1"}, {"agoSeconds", ago}});
+  nodes.at(2)["history"] = Json::array({change_at(2980, "Down", "Standby")});
+  const std::string dated = print_changes(nodes.status(), {});
+  INFO(dated);
+  CHECK(dated.contains("was Primary for at least 2 min 30 s"));
+  CHECK(dated.contains("for up to 10.0 s, until n1 became the primary"));
+  CHECK(dated.find("was Down for") < dated.find("was Primary for"));
 }
 
 TEST_CASE("the history in /cluster is bounded, keeps the losses, and --history has all of it") {

@@ -363,6 +363,8 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
     told.conf.max_loss = zero_loss;
     told.guesses = {true, {"/var/lib/pgsql/repmgr.conf"}, target, false, 5999};
     told.overtaken = {"n3"};
+    told.running_repair = {"clone", 1s};
+    told.last_answers = {{"n3", 1s}};
     told.notes.end.earlier_crashes = {8s};
     told.overtaken_by = told.yields_to = target;
     told.history.emplace_back().lost = {"n2", 4096};
@@ -383,7 +385,7 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
          {"repair", "replication", "repmgr", "discarded", "archiveGap", "history",
           "primaryPosition", "rehearsal", "problemDetails", "overtaken", "overtakenBy", "yieldsTo",
           "earlierCrashSeconds", "guesses", "startingSeconds", "abandonedHistory",
-          "certificateSeconds", "unknownLeaseSeconds"})
+          "certificateSeconds", "unknownLeaseSeconds", "lastAnswers"})
       after_failure[key] = written[key];
     reference.check("/node", after_failure);
   }

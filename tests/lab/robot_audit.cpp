@@ -53,9 +53,9 @@ std::string audit_kept_wal(const Hosts& hosts, const std::string& node,
                    directory + " -t " + std::to_string(discarded.timeline) + " -s " +
                    primgr::print_lsn(*discarded.position) + " 2>/dev/null | grep -c 'desc: COMMIT'")
           .output;
-  if (found == std::to_string(*discarded.count)) return {};
-  return directory + " on " + node + " has " + found + " of " + std::to_string(*discarded.count) +
-         " commits";
+  const std::string expected = std::to_string(*discarded.count + discarded.of_repmgr);
+  if (found == expected) return {};
+  return directory + " on " + node + " has " + found + " of " + expected + " commits";
 }
 
 // Each line of the script's output is a finding.

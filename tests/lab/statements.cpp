@@ -144,6 +144,14 @@ TEST_CASE("the settings that wait for a restart include those that the role may 
     return eventually(20, [&] { return primgr::joined(server.notes().pending_restart) == names; });
   };
   CHECK(has_pending("max_connections, shared_preload_libraries"));
+  // PostgreSQL leaves pending_restart set for a setting that it has not taken from a file.
+  server.run("ALTER SYSTEM SET max_files_per_process = 777");
+  server.run("SELECT pg_reload_conf()");
+  CHECK(has_pending("max_connections, max_files_per_process, shared_preload_libraries"));
+  server.run("ALTER SYSTEM RESET max_files_per_process");
+  server.run("SELECT pg_reload_conf()");
+  CHECK(has_pending("max_connections, shared_preload_libraries"));
+  CHECK(server.notes().conflict_limit == std::chrono::seconds(30));
   server.run("DROP FUNCTION primgr.pending_restart");
   CHECK(has_pending("max_connections"));
 }

@@ -209,4 +209,51 @@ TEST_CASE("a read check without a delay allows for the lease, and one with a del
   CHECK_FALSE(passes(11s, 10s, 14s));
 }
 
+TEST_CASE("lag: a conflict that PostgreSQL will end makes no voter late") {
+  World world{World::named("n2")};
+  Facts facts = standby_facts(0x3000, 0x3000, 0x1000);
+  const auto report_after = [&](Time time) {
+    for (const Time end = world.now + time; world.now < end; world.look(facts)) world.pass(1s);
+    return world.node.get_report();
+  };
+  const auto is_late = [&] { return report_of(world.node).late > max_late_vote; };
+  world.look(standby_facts(0x1000, 0x1000, 0x1000));
+  facts.notes.conflict_limit = 30s;
+  facts.notes.replay_blocked = true;
+  SUBCASE("until it is overdue") {
+    const Lag lag = report_after(21s).lag;
+    CHECK(lag.conflict_ends);
+    CHECK(lag.catch_up == 10s);
+    CHECK_FALSE(is_late());
+    facts.notes.replay_blocked = false;
+    CHECK(report_after(12s).lag.catch_up == 0s);
+    CHECK_FALSE(is_late());
+  }
+  SUBCASE("max_standby_streaming_delay is -1") {
+    facts.notes.conflict_limit.reset();
+  }
+  SUBCASE("replay is slow for another reason") {
+    facts.notes.replay_blocked = false;
+  }
+  CHECK_FALSE(report_after(12s).lag.conflict_ends);
+  CHECK(is_late());
+}
+
+TEST_CASE("lag: behind a slow link, the delay is the age of the primary's WAL") {
+  World world{World::named("n2")};
+  world.primary_reports(0x1000);
+  world.look(standby_facts(0x1000, 0x1000, 0x1000));
+  world.primary_reports(0x900000);
+  // The sender's position has waited in the same queue as the WAL.
+  for (Lsn second = 1; second <= 20; ++second) {
+    const Lsn received = 0x1000 + (second * 0x100);
+    world.pass(1s);
+    world.look(standby_facts(received, received, received));
+    CHECK(world.node.get_report().lag.delay >= std::chrono::seconds(second) - 3s);
+  }
+  CHECK(report_of(world.node).late == 0s);
+  world.look(standby_facts(0x900000, 0x900000, 0x900000));
+  CHECK(world.node.get_report().lag.delay == 0s);
+}
+
 TEST_SUITE_END();

@@ -245,6 +245,12 @@ TEST_CASE("a peer is reported as silent only when its last reply is no longer re
   const primgr::Report late = report_after(3s);
   CHECK(late.unanswered.size() == 1);
   CHECK(lacks_n3(late));
+  // The last answer is remembered after that node is back.
+  world.states["n3"] = {202, R"({"state":"Standby"})", {}};
+  const std::vector<Last_Answer> answers = report_after(10s).last_answers;
+  REQUIRE(answers.size() == 1);
+  CHECK(answers[0].name == "n3");
+  CHECK((answers[0].ago >= 15s && answers[0].ago <= 16s));
 }
 
 TEST_CASE("the last sight of repmgrd is remembered across a restart of the server") {

@@ -1265,17 +1265,22 @@ TEST_CASE("commits are counted only if the WAL is complete from the last one to 
   const auto says = [&](const std::string& text) {
     return one_line(scene.outcome(Repair::rejoin, "n2")).find(text) != std::string::npos;
   };
-  counter_output = "3,0,2026-01-31 12:03:04,2026-01-31 12:03:09,0/00007000";
+  counter_output = "3,0,2026-01-31 12:03:04,2026-01-31 12:03:09,0/00007000,0";
   readable_from = "0/7000";
   CHECK(says("only on n1: 3 commits"));
   readable_from = "0/9000";
   CHECK_FALSE(says("3 commits"));
-  counter_output = "0,1,2026-01-31 12:03:04,2026-01-31 12:03:04,0/00009100";
+  counter_output = "0,1,2026-01-31 12:03:04,2026-01-31 12:03:04,0/00009100,0";
   CHECK(says("only on n1: 1 prepared transaction, at 2026-01-31 12:03:04 UTC. The WAL after"));
-  counter_output = "0,0,,,";
+  counter_output = "0,0,,,,0";
   CHECK_FALSE(says("no commit exists only on n1"));
   readable_from = "0/5000";
   CHECK(says("no commit exists only on n1"));
+  CHECK_FALSE(says("Keep the WAL"));
+  counter_output = "0,0,,,,2";
+  CHECK(says("no commit exists only on n1, except in repmgr's own tables"));
+  CHECK(says("Keep the WAL"));
+  CHECK_FALSE(says("This discards"));
 }
 
 TEST_SUITE_END();

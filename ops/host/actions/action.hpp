@@ -238,6 +238,7 @@ struct Record_Diverged_Wal {
   bool copies;          // false: a later action moves the WAL there, or deletes it
   // The plan's count, if the server was stopped already and so could commit no more.
   Diverged_Commits counted;
+  Strings repmgr_files = {};  // as find_repmgr_files()
 };
 
 // Sets this node's own files aside, and runs pg_rewind.

@@ -15,11 +15,46 @@ namespace {
 // Each of these runs its arguments, and reduces their output, which can have millions of lines.
 // pg_waldump exits with 1 at the end of the WAL.
 
-// Prints "COMMITS,PREPARED,FIRST,LAST,POSITION": the times of the first and the last of these
-// records, and where the last one is. A prepared transaction counts until the same WAL ends it. The
-// rollback of an earlier one counts too, because the primary still has that transaction.
-constexpr const char* commit_counter = R"sh({ "$@" 2>/dev/null; echo "status $?"; } | awk '
+// Prints the IDs of the last committed transactions that changed only certain files. $0 has the
+// position of the fork, with 16 digits, and then those files.
+// - A transaction may have changed others before the dump begins, unless its ID is no older than
+//   the next ID in a record of the dump.
+// - Setting hint bits and pruning change no data, and any reader may do both.
+// - A commit record with details is that of DDL or of subtransactions, which have other IDs.
+// - A file created after the fork may have the number of another one that the primary has created.
+constexpr const char* repmgr_commit_finder = R"sh("$@" 2>/dev/null | awk -v files="$0" '
+  function number_after(label) {
+    return match($0, label " *[0-9]+") ? last_number(substr($0, RSTART, RLENGTH)) : "" }
+  function last_number(text) { sub(/.*[^0-9]/, "", text); return text }
+  function position() { match($0, /lsn: [^,]+/)
+    return substr("0000000", 1, 22 - RLENGTH) substr($0, RSTART + 5, RLENGTH - 5) }
+  BEGIN { split(files, list, " "); fork = list[1]; for (i in list) own[list[i]] = 1 }
+  oldest == "" && /^rmgr: Standby.*desc: RUNNING_XACTS/ { oldest = number_after("nextXid") }
+  oldest == "" && /^rmgr: XLOG.*desc: CHECKPOINT_SHUTDOWN/ { oldest = number_after("; xid [0-9]+:") }
+  /^rmgr: Storage.*desc: CREATE/ && position() >= fork { created[last_number($0)] = 1 }
+  oldest == "" || /^rmgr: (XLOG.*desc: FPI_FOR_HINT|Heap2.*desc: PRUNE)/ { next }
+  { xid = number_after("tx:") }
+  /^rmgr: Transaction.*desc: COMMIT [^;]*(; apply_feedback)?$/ {
+    if (is_own[xid] && (xid - oldest + 2^32) % 2^32 < 2^31) print xid
+    delete is_own[xid]; next }
+  { blocks = split($0, part, /blkref #[0-9]+: rel /) - 1
+    if (!(xid in is_own)) is_own[xid] = 1
+    if (blocks < 1) is_own[xid] = 0
+    for (i = 2; i <= blocks + 1; i++) {
+      sub(/ .*/, "", part[i])
+      if (!(part[i] in own) || last_number(part[i]) in created) is_own[xid] = 0 } }
+  ' | tail -n 5000)sh";
+
+// Prints "COMMITS,PREPARED,FIRST,LAST,POSITION,LISTED": the times of the first and the last of
+// these records, and where the last one is. A prepared transaction counts until the same WAL ends
+// it. The rollback of an earlier one counts too, because the primary still has that transaction.
+// The commits whose IDs $0 lists count only as LISTED.
+constexpr const char* commit_counter =
+    R"sh({ "$@" 2>/dev/null; echo "status $?"; } | awk -v ids="$0" '
+  BEGIN { split(ids, list, " "); for (i in list) is_listed[list[i]] = 1 }
   /^rmgr: Transaction/ { split(substr($0, index($0, "desc: ") + 6), word, /[ :]/); kind = word[1] }
+  /^rmgr: Transaction/ && kind == "COMMIT" && match($0, /[0-9]+, lsn/) &&
+    substr($0, RSTART, RLENGTH - 5) in is_listed { listed++; next }
   /^rmgr: Transaction/ && kind ~ /^(COMMIT|COMMIT_PREPARED|PREPARE|ABORT_PREPARED)$/ {
     if (kind == "PREPARE") { match($0, /[0-9]+, lsn/); open[substr($0, RSTART, RLENGTH - 5)] = 1 }
     else if (kind != "COMMIT" && word[2] in open) delete open[word[2]]
@@ -29,7 +64,7 @@ constexpr const char* commit_counter = R"sh({ "$@" 2>/dev/null; echo "status $?"
     if (first == "") first = last
     match($0, /lsn: [^,]+/); position = substr($0, RSTART + 5, RLENGTH - 5) }
   /^status [01]$/ { for (xid in open) prepared++
-    print count + 0 "," prepared + 0 "," first "," last "," position }')sh";
+    print count + 0 "," prepared + 0 "," first "," last "," position "," listed + 0 }')sh";
 
 // Succeeds if the output has the text $0.
 constexpr const char* record_finder = R"sh("$@" 2>/dev/null | grep -qF "$0")sh";
@@ -45,6 +80,15 @@ constexpr const char* redo_finder = R"sh("$@" 2>/dev/null |
 constexpr const char* xid_finder = R"sh("$@" 2>/dev/null |
   sed -n '1s/^rmgr: XLOG.* desc: CHECKPOINT_.*; xid \([0-9]*:[0-9]*\);.*/\1/p')sh";
 
+constexpr const char* repmgr_files_sql = R"(
+WITH tables AS (
+  SELECT unnest(ARRAY[c.oid, reltoastrelid]) AS oid FROM pg_class AS c
+  JOIN pg_depend ON classid = 'pg_class'::regclass AND objid = c.oid AND deptype = 'e'
+  JOIN pg_extension AS e ON e.oid = refobjid AND extname = 'repmgr' WHERE relkind = 'r')
+SELECT concat_ws('/', coalesce(nullif(reltablespace, 0), dattablespace), d.oid, relfilenode)
+FROM pg_class AS c, pg_database AS d WHERE datname = current_database() AND c.oid IN (
+  TABLE tables UNION SELECT indexrelid FROM pg_index WHERE indrelid IN (TABLE tables)))";
+
 // The WAL of one timeline, up to the end of the file that has `to`; with `is_exact`, up to `to`.
 struct Wal_Range {
   int timeline = 0;
@@ -57,7 +101,8 @@ struct Wal_Range {
 // resource manager, it dumps all records.
 std::optional<Program_Result> dump_wal(const Host& host, const Wal_Segments& segments,
                                        const Wal_Range& range, const char* resource_manager,
-                                       const char* filter, const std::string& pattern = "-") {
+                                       const char* filter, const std::string& pattern = "-",
+                                       Time limit = 1h) {
   const auto containing = [&](Lsn position) {
     return std::ranges::find_if(segments, [&](const Wal_Segment& segment) {
       return segment.timeline == range.timeline && segment.begin <= position &&
@@ -81,7 +126,25 @@ std::optional<Program_Result> dump_wal(const Host& host, const Wal_Segments& seg
   if (resource_manager) command.insert(command.end(), {"-r", resource_manager});
   if (range.is_exact) command.insert(command.end(), {"-e", print_lsn(range.to)});
   command.insert(command.end(), {first->name, last->name});
-  return host.run(postgres.owner, command, {{"LC_ALL", "C"}, {"TZ", "UTC"}}, 1h);
+  return host.run(postgres.owner, command, {{"LC_ALL", "C"}, {"TZ", "UTC"}}, limit);
+}
+
+// The IDs, with spaces between them. This dump has every record, so it gives up on much WAL, which
+// then counts as lost.
+std::string find_repmgr_commits(const Host& host, const Wal_Segments& segments,
+                                const Timeline_End& fork, const Strings& repmgr_files) {
+  constexpr Time limit = 15s;
+  // The segment before that of the fork probably tells which transactions were running.
+  const auto first = std::ranges::find_if(segments, [&](const Wal_Segment& segment) {
+    const Lsn size = segment.end - segment.begin;
+    return segment.timeline == fork.timeline && segment.end + size > fork.position;
+  });
+  if (repmgr_files.empty() || first == segments.end()) return {};
+  const std::string pattern = formatted("{:08X}/{:08X} {}", fork.position >> 32,
+                                        fork.position & 0xffffffff, joined(repmgr_files, " "));
+  const auto found = dump_wal(host, segments, {fork.timeline, first->begin, segments.back().end},
+                              nullptr, repmgr_commit_finder, pattern, limit);
+  return found && found->succeeded() ? joined(split(found->output, '\n'), " ") : "";
 }
 
 // As pg_waldump prints the position of a record.
@@ -114,20 +177,31 @@ bool is_partly_recycled(const Wal_Segments& segments, const Timeline_End& fork) 
   return !segments.empty() && !have_wal(segments, fork.position, segments.back().end);
 }
 
+Strings find_repmgr_files(const Host& host, const Login& login) {
+  Strings files;
+  for (const Strings& row : host.try_query({login, repmgr_files_sql}).rows) {
+    if (row.size() == 1 && is_word(row[0], "/")) files.push_back(row[0]);
+  }
+  return files;
+}
+
 Diverged_Commits count_diverged_commits(const Host& host, const Wal_Segments& segments,
-                                        const Control_Data& control, const Timeline_End& fork) {
+                                        const Control_Data& control, const Timeline_End& fork,
+                                        const Strings& repmgr_files) {
   // pg_waldump reads only one timeline.
   if (segments.empty() || segments.back().timeline != fork.timeline) return {};
   const Lsn end = segments.back().end;
   if (end <= fork.position) return {0};
   if (is_partly_recycled(segments, fork)) return {};
   const auto counted =
-      dump_wal(host, segments, {fork.timeline, fork.position, end}, "Transaction", commit_counter);
+      dump_wal(host, segments, {fork.timeline, fork.position, end}, "Transaction", commit_counter,
+               find_repmgr_commits(host, segments, fork, repmgr_files));
   const Strings values = split(counted ? one_line(counted->output) : "", ',');
-  if (values.size() != 5 || !counted->succeeded()) return {};
+  if (values.size() != 6 || !counted->succeeded()) return {};
   const Diverged_Commits commits{whole_number<std::uint64_t>(values[0]), printable(values[2]),
                                  printable(values[3]),
-                                 whole_number<std::uint64_t>(values[1]).value_or(0)};
+                                 whole_number<std::uint64_t>(values[1]).value_or(0),
+                                 whole_number<std::uint64_t>(values[5]).value_or(0)};
   // A damaged record ends the dump as the end of the WAL does. Recovery would stop there too,
   // unless it starts from a later checkpoint.
   const Lsn read_to = parse_lsn(values[4]).value_or(fork.position);
@@ -198,8 +272,8 @@ void perform(const Host& host, const Record_Diverged_Wal& record) {
   const Wal_Segments segments = host.own_wal();
   Diverged_Commits commits = record.counted;
   if (const auto control = commits.count ? std::nullopt : read_control_data(host))
-    commits = count_diverged_commits(host, segments, *control, fork);
-  if (commits.are_none()) return;
+    commits = count_diverged_commits(host, segments, *control, fork, record.repmgr_files);
+  if (!commits.deserve_keeping()) return;
   if (record.copies) {
     const auto keep = [&] {
       const std::string wal = host.postgres.data_directory + "/pg_wal";
@@ -217,6 +291,7 @@ void perform(const Host& host, const Record_Diverged_Wal& record) {
     if (!error.empty())
       fall_back_to(Repair::clone, "The diverged WAL cannot be kept: " + error + ".");
   }
+  if (commits.are_none()) return;
   change_repair_record(host, [&](Repair_Record& repairs) {
     constexpr std::size_t most_records = 10;
     std::vector<Discarded_Commits>& all = repairs.discarded;

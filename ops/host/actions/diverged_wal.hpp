@@ -14,9 +14,15 @@ namespace primgr::ops {
 
 // These do no I/O except through Host. `segments`: those of Host::own_wal().
 
-// Counts the commits and prepared transactions after `fork` with pg_waldump.
+// The files of the tables of the extension repmgr, with their indexes and TOAST tables, as
+// pg_waldump names them: "1663/16385/16390". Empty: that server does not tell.
+Strings find_repmgr_files(const Host& host, const Login& login);
+
+// Counts the commits and prepared transactions after `fork` with pg_waldump. A commit is repmgr's
+// only if the WAL proves that its transaction has changed nothing but `repmgr_files`.
 Diverged_Commits count_diverged_commits(const Host& host, const Wal_Segments& segments,
-                                        const Control_Data& control, const Timeline_End& fork);
+                                        const Control_Data& control, const Timeline_End& fork,
+                                        const Strings& repmgr_files);
 
 // Where recovery starts after a rewind: at the redo point of the last checkpoint before the fork.
 // None: this server no longer has that checkpoint's record on that timeline.
