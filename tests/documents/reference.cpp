@@ -384,11 +384,26 @@ TEST_CASE("documents: the manual has each field, with its type, and when it is n
     Json written;
     Fields writer(written);
     fields(writer, told);
-    for (const char* key :
-         {"statedPosition", "repair", "replication", "repmgr", "discarded", "archiveGap", "history",
-          "primaryPosition", "rehearsal", "problemDetails", "overtaken", "overtakenBy", "yieldsTo",
-          "earlierCrashSeconds", "guesses", "startingSeconds", "abandonedHistory",
-          "certificateSeconds", "unknownLeaseSeconds", "lastAnswers"})
+    for (const char* key : {"statedPosition",
+                            "repair",
+                            "replication",
+                            "repmgr",
+                            "discarded",
+                            "archiveGap",
+                            "history",
+                            "primaryPosition",
+                            "rehearsal",
+                            "problemDetails",
+                            "overtaken",
+                            "overtakenBy",
+                            "yieldsTo",
+                            "earlierCrashSeconds",
+                            "guesses",
+                            "startingSeconds",
+                            "abandonedHistory",
+                            "certificateSeconds",
+                            "unknownLeaseSeconds",
+                            "lastAnswers"})
       after_failure[key] = written[key];
     reference.check("/node", after_failure);
   }
