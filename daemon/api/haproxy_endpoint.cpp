@@ -104,6 +104,17 @@ Answer answer_lines(const Request& request, const Routed_Cluster& cluster) {
                       make(cluster.nodes, cluster.config, cluster.peers, cluster.resolve, *wanted));
 }
 
+Answer answer_data(const Routed_Cluster& cluster) {
+  Haproxy_Cluster data =
+      find_haproxy_cluster(cluster.nodes, cluster.config, cluster.peers, cluster.resolve);
+  for (Haproxy_Server& server : data.servers) {
+    server.is_primary = std::ranges::any_of(cluster.primaries, [&](const std::string& name) {
+      return find_server_name(cluster.nodes, name) == server.name;
+    });
+  }
+  return {200, print_haproxy_cluster(data), "application/json"};
+}
+
 Answer answer_addition(const std::string& name, const Routed_Cluster& cluster) {
   const Node* node = find_node(cluster.nodes, name);
   if (!node) return refusal(404, "repmgr.nodes has no node of that name");
@@ -138,6 +149,7 @@ Answer answer_haproxy_cfg(const Request& request, Routed_Cluster cluster) {
     std::erase_if(cluster.nodes, [&](const Node& node) { return node.site != site; });
     if (cluster.nodes.empty()) return refusal(404, "repmgr.nodes has no location of that name");
   }
+  if (params.contains("json")) return answer_data(cluster);
   if (params.contains("add")) return answer_addition(param(params, "add"), cluster);
   if (params.contains("remove")) return answer_removal(param(params, "remove"), cluster);
   return answer_lines(request, cluster);

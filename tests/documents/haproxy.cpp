@@ -234,11 +234,18 @@ void check_generated_times(int check_ms, int switchover_ms) {
 
 }  // namespace
 
+TEST_CASE("documents: the examples of HAProxy's lines are those of a cluster with the defaults") {
+  for (const auto& [path, lines] :
+       {std::pair("deploy/haproxy.cfg", make_cfg(example_nodes())),
+        std::pair("deploy/haproxy-sections.cfg", make_sections(example_nodes()))}) {
+    if (std::getenv("WRITE_DOCUMENTS")) std::ofstream(path) << lines;
+    INFO(path, " is not what its template gives. `make docs` writes it");
+    CHECK(read_file(path) == lines);
+  }
+}
+
 TEST_CASE("/haproxy.cfg is the shipped file with the nodes of the cluster") {
   std::vector<Node> nodes = example_nodes();
-  const std::string shipped = read_file("deploy/haproxy.cfg");
-  CHECK(make_cfg(nodes) == shipped);
-
   nodes.push_back(make_node(4, "w", "witness"));
   nodes[1].host = "db2.example.com,10.9.9.9";
   nodes[1].hostaddr = "fd00::2,";

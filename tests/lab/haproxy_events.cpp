@@ -30,8 +30,6 @@ struct Configuration {
   std::string text;
   // The check_delay that its checks need, in seconds.
   double check_delay = 0;
-  // Whether the primary serves reads while no standby is up.
-  bool reads_fall_back = false;
 };
 
 // A few of them delay the first checks of the nodes. With many, those begin almost together.
@@ -48,8 +46,7 @@ Configuration short_sections(const std::string& sections, double check_delay) {
   // Front expects these two paths.
   own += "global\n    stats socket /run/haproxy.sock level admin\n    # /run/haproxy.state\n";
   return {.text = own + primgr::read_file("lab/templates/quickstart/haproxy-wiki.cfg"),
-          .check_delay = check_delay,
-          .reads_fall_back = false};
+          .check_delay = check_delay};
 }
 
 Configuration fast_short_sections() {
@@ -62,9 +59,7 @@ Configuration tolerant_short_sections() {
 
 Configuration generated_file(const std::string& text, double check_delay) {
   const std::string own_defaults = "defaults\n    timeout connect 5s\n    timeout server 50s\n";
-  return {.text = text + own_defaults + web_servers("images", 3),
-          .check_delay = check_delay,
-          .reads_fall_back = true};
+  return {.text = text + own_defaults + web_servers("images", 3), .check_delay = check_delay};
 }
 
 Front::Edits whole_file(const std::string& text) {
@@ -139,7 +134,6 @@ void check_restart(const Configuration& configuration, int primary, int old_prim
   CHECK(count(front.log(), "config :") == 0);  // HAProxy's warnings about its files
   CHECK(writers.on("n2") == 0);
   CHECK(cluster[old_primary].connections() == 0);
-  CHECK((configuration.reads_fall_back || readers.on(name) == 0));
 }
 
 void restart_with_primary(const Configuration& configuration) {
@@ -353,7 +347,7 @@ void late_standby(const Configuration& configuration) {
   const auto reader = open_session(read_port, "n2");
   cluster[2].late();
   CHECK(front.has("postgres_read/n2 NOLB"));
-  CHECK(Session(read_port).server() == (configuration.reads_fall_back ? "n1" : ""));
+  CHECK(Session(read_port).server() == "n1");
   // More checks than would mark a server as down.
   const std::size_t checks = cluster[2].checks("/replica").size();
   CHECK(eventually(20, [&] { return cluster[2].checks("/replica").size() > checks + 4; }));
@@ -377,10 +371,10 @@ void primary_answers_404(const Configuration& configuration) {
   Front front(whole_file(configuration.text));
   start_plainly(front);
   const auto writer = open_session(write_port, "n1");
-  const auto reader = configuration.reads_fall_back ? open_session(read_port, "n1") : nullptr;
+  const auto reader = open_session(read_port, "n1");
   cluster[1].not_found();
   CHECK(writer->ends(20));
-  CHECK((!reader || reader->ends(20)));
+  CHECK(reader->ends(20));
 }
 
 std::string without_n3(const std::string& text) {
@@ -427,7 +421,7 @@ void added_standby(const Configuration& configuration) {
   cluster[3].primary();
   CHECK(new_reader->ends(20));
   const auto new_writer = open_session(write_port, "n3");
-  if (configuration.reads_fall_back) open_session(read_port, "n3");
+  open_session(read_port, "n3");
   cluster[3].unknown();
   CHECK(new_writer->ends(20));
 }
