@@ -187,8 +187,8 @@ void check_read_sections(const Cluster_Status& cluster, Findings& findings) {
         {Level::warning, "load-balancers",
          "the HAProxy " + section +
              " checks /replica without disable-on-404, so read sessions either stay on a promoted "
-             "or cut-off standby, or are closed by every drain. Fetch its lines again, as in "
-             "doc/loadbalancer.md#change-the-list-of-servers."});
+             "or cut-off standby, or are closed by every drain. Renew its sections, as in "
+             "doc/loadbalancer.md#renew-the-sections."});
   }
 }
 

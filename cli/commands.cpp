@@ -7,6 +7,7 @@
 #include "cli/check_cluster.hpp"
 #include "cli/check_config.hpp"
 #include "cli/client.hpp"
+#include "cli/haproxy.hpp"
 #include "cli/help.hpp"
 #include "cli/notes.hpp"
 #include "cli/once.hpp"
@@ -63,6 +64,7 @@ int run_command(const Options& options, const char* httplib_version) {
   if (options.help) return print_result(help_for(mode));
   if (options.is({Mode::install, Mode::setup})) return run_setup(options);
   if (mode == Mode::look) return options.watch ? run_repmgrd_watch(options) : run_look(options);
+  if (mode == Mode::haproxy) return run_haproxy(options);
   if (mode == Mode::repair) return run_repair(options);
   if (mode == Mode::validate_failover) return run_validate_failover(options);
   if (mode == Mode::prepare_follow) return run_prepare_follow(options);

@@ -26,8 +26,8 @@ Commands that change this host (run them as root):
                             [--timing NAME] [--keep FILE] [--dry-run] [--remove]
   -S, --setup             the same, and configure automatic failover
                             [--outage TIME] [--max-loss LIMIT] [--auto-rejoin]
-  -r, --repair            run a repair that --status suggests [--unattended]
-                            [NAME [NODE [HOST[:PORT]]]] [--yes] [--dry-run]
+  -a, --haproxy NODE      configure this host's HAProxy for the cluster of NODE
+  -r, --repair            run a repair that --status suggests [--yes] [--dry-run]
 
 Commands that control this host's daemon:
   -d, --drain [REASON...] stop reads on this standby
@@ -148,6 +148,25 @@ constexpr const char* installation_options =
                           off. repmgr's other settings stay
   -N, --dry-run           only show the steps
   -j, --json              print the steps as JSON
+)";
+
+constexpr const char* haproxy_help = R"(usage: primgr --haproxy NODE [OPTION]...
+
+Configures this host's HAProxy for the cluster of NODE, which is HOST[:PORT] or
+a URL such as https://n1:5999/?site=west. Run it as root. The first run adds
+sections for writes and reads to haproxy.cfg, and restarts HAProxy, which closes
+all its sessions. A later run adds, removes and moves servers without a restart.
+It stops at a section that conflicts with primgr's.
+
+  -b, --bind ADDRESS[:PORT]
+                          accept writers there; * stands for every IPv4 address.
+                          Readers get the next port, or a second --bind. The
+                          default is the address that reaches the nodes
+  -G, --dedicated SERVICE replace the whole file of that service, such as
+                          haproxy, with the file that primgr generates
+  -y, --yes               go on beside an old section, or with a change of the
+                          servers that is refused without this option
+  -N, --dry-run           only check the files, and show the steps
 )";
 
 constexpr const char* repair_help =
@@ -272,6 +291,8 @@ std::string help_for(Options::Mode mode) {
       return install_help + std::string(installation_options);
     case Mode::setup:
       return setup_help + std::string(installation_options);
+    case Mode::haproxy:
+      return haproxy_help;
     case Mode::repair:
       return repair_help + list_repairs();
     case Mode::drain:

@@ -13,6 +13,7 @@
 #include "base/error.hpp"
 #include "base/file.hpp"
 #include "base/text.hpp"
+#include "cli/haproxy_source.hpp"
 #include "cluster/advice/repairs.hpp"
 #include "config/loss_limit.hpp"
 #include "config/repmgrd_times.hpp"
@@ -35,6 +36,11 @@ void check_kept_file(const std::string& value) {
                                           "postgresql.conf", "postgresql.auto.conf"};
   if (value.starts_with('/') || std::ranges::contains(names, value)) return;
   throw Input_Error("\"" + value + "\" is neither an absolute path nor one of " + joined(names));
+}
+
+void check_service_name(const std::string& value) {
+  if (ops::is_safe_unit_name(value)) return;
+  throw Input_Error("\"" + value + "\" is not the name of a service, such as haproxy");
 }
 
 struct Option {
@@ -94,6 +100,10 @@ constexpr Option option_table[] = {
     {'I', "install", Mode::install, nullptr, 9},
     {'t', "timing", &Options::timing, [](const std::string& value) { parse_timing_name(value); },
      9},
+    {'a', "haproxy", Mode::haproxy, nullptr, 10},
+    {'b', "bind", &Options::binds, [](const std::string& value) { parse_client_address(value); },
+     10},
+    {'G', "dedicated", &Options::dedicated, check_service_name, 10},
     {'h', "help", &Options::help}};
 
 // Whether this beginning of the option's name stands for it. It does if it did when the option was
@@ -152,16 +162,21 @@ void check_combinations(const Options& options) {
   }
   const bool installs = options.is({Mode::install, Mode::setup});
   if (!options.keep.empty() && !installs) throw Input_Error("--keep requires --install or --setup");
-  if (options.dry_run && !installs && !options.is({Mode::repair})) {
-    throw Input_Error("--dry-run requires --install, --setup or --repair");
+  if (options.dry_run && !installs && !options.is({Mode::haproxy, Mode::repair})) {
+    throw Input_Error("--dry-run requires --install, --setup, --haproxy or --repair");
   }
   if (options.remove && !installs) throw Input_Error("--remove requires --install or --setup");
   if (!options.timing.empty() && (!installs || options.remove)) {
     throw Input_Error("--timing requires --install or --setup, and cannot be used with --remove");
   }
-  if ((options.yes || options.unattended) && !options.is({Mode::repair})) {
-    throw Input_Error("--yes and --unattended require --repair");
-  }
+  if (options.yes && !options.is({Mode::haproxy, Mode::repair}))
+    throw Input_Error("--yes requires --haproxy or --repair");
+  if (options.unattended && !options.is({Mode::repair}))
+    throw Input_Error("--unattended requires --repair");
+  if ((!options.binds.empty() || !options.dedicated.empty()) && !options.is({Mode::haproxy}))
+    throw Input_Error("--bind and --dedicated require --haproxy");
+  if (options.binds.size() > 2)
+    throw Input_Error("--bind may be given twice at most: for writes, and for reads");
   if (!options.outage.empty() && (!options.is({Mode::setup}) || options.remove)) {
     throw Input_Error("--outage requires --setup, and cannot be used with --remove");
   }
@@ -285,6 +300,11 @@ Options parse_options(int argc, char** argv) {
     }
   }
   if (options.mode == Mode::repair) read_repair(options, argc, argv);
+  if (options.mode == Mode::haproxy) {
+    if (optind == argc) throw Input_Error("--haproxy needs a database node, as in --haproxy n1");
+    options.haproxy_node = argv[optind++];
+    with_context("--haproxy: ", [&] { parse_haproxy_source(options.haproxy_node); });
+  }
   if (options.mode == Mode::validate_failover) {
     if (optind == argc) throw Input_Error("--validate-failover needs the value of --max-loss");
     options.validated_limit = argv[optind++];

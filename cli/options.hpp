@@ -28,6 +28,7 @@ struct Options {
     example_config,
     install,
     setup,
+    haproxy,
     repair,
     validate_failover,
     prepare_follow,
@@ -56,8 +57,11 @@ struct Options {
   std::string repair;                    // of --repair: its name; empty: whichever is due
   std::string repair_target;             // the node that the repair names; empty: none
   Address repair_address;                // of that node's server; without a host: none
+  std::string haproxy_node;              // of --haproxy
+  std::vector<std::string> binds;        // with --haproxy: for writes, and for reads
+  std::string dedicated;                 // with --haproxy: a service whose whole file is primgr's
   bool auto_rejoin = false;              // with --setup
-  bool yes = false, unattended = false;  // with --repair
+  bool yes = false, unattended = false;  // with --repair; `yes` also with --haproxy
 
   bool is(std::initializer_list<Mode> modes) const { return std::ranges::contains(modes, mode); }
 };

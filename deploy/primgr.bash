@@ -14,7 +14,9 @@ _primgr() {
       mapfile -t COMPREPLY < <(compgen -f -- "$word")
       return
       ;;
-    -l | --listen | -o | --outage | -u | --url | -v | --validate-failover | -P | --prepare-follow) return ;;
+    -b | --bind | -l | --listen | -o | --outage | -u | --url | -v | --validate-failover | -P | --prepare-follow) return ;;
+    -a | --haproxy) words=$(compgen -A hostname) ;;
+    -G | --dedicated) words='haproxy haproxy-postgres' ;;
     -M | --max-loss) words='0 16MB 30s any' ;;
     -L | --log-level) words='error warning info debug' ;;
     -F | --log-format) words='text json' ;;
@@ -33,7 +35,7 @@ _primgr() {
         clear-recovery-target clear-apply-delay cancel-queries unlock-nodes allow-writes commit-without-standby
         wait-for-any-standby drop-slots archive-wal --yes --dry-run --json --unattended --config --help'
       ;;
-    *) words='--install --setup --timing --keep --auto-rejoin --nagios --outage --max-loss --validate-failover --prepare-follow --rehearse --dry-run --remove --config --listen --log-level --log-format --once --status --watch --history --check-cluster --url --json --look --lost --found --forget-timeline --drain --undrain --check-config --example-config --repair --yes --unattended --version --help' ;;
+    *) words='--install --setup --haproxy --bind --dedicated --timing --keep --auto-rejoin --nagios --outage --max-loss --validate-failover --prepare-follow --rehearse --dry-run --remove --config --listen --log-level --log-format --once --status --watch --history --check-cluster --url --json --look --lost --found --forget-timeline --drain --undrain --check-config --example-config --repair --yes --unattended --version --help' ;;
   esac
   mapfile -t COMPREPLY < <(compgen -W "$words" -- "$word")
 }

@@ -199,6 +199,7 @@ make_hosts() {
   for name in "${NODES[@]}" lb; do eventually is_booted "$name" || fail "no systemd on $name: see $DIR/hosts/$name.log"; done
   for name in "${NODES[@]}"; do link_files "$name"; done
   [[ -z $OPT_SSH ]] || for name in "${NODES[@]}"; do let_in_by_ssh "$name"; done
+  must_on lb root 'cp /run/lab/primgr .'
   if [[ $saved ]]; then start_saved_hosts "$1"; return; fi
   # So that the lab sees what HAProxy makes of the nodes.
   must_on lb root "echo 'EXTRAOPTS=\"-S /run/haproxy-master.sock -f /run/lab/haproxy-lab.cfg\"' >/etc/default/haproxy; rm -f /etc/haproxy/*.cfg"
@@ -425,6 +426,7 @@ verb_add_host() {
   start_host "$name" "$system"
   eventually is_booted "$name" || fail "no systemd on $name: see $DIR/hosts/$name.log"
   link_files "$name"
+  [[ $kind != plain ]] || must_on "$name" root 'cp /run/lab/primgr .'
   for other in "${NODES[@]}" lb; do
     first_pid "$other" >/dev/null || continue
     [[ $other == "$name" ]] || must_on "$other" root "echo '${ADDRESS[$name]} $(host_name "$name")' >>/etc/hosts"

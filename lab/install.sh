@@ -21,7 +21,7 @@ follow_commands() {
 
 # run_printed HOST USER SIGN COMMAND [eventually]
 run_printed() {
-  local command=${4//n1:/$(host_name "${NODES[0]}"):}
+  local command=${4//--haproxy n1/--haproxy $(host_name "${NODES[0]}")}
   say "$2@$1$3 $command"
   "${@:5}" on_host "$1" "$2" "$command" >>"$DIR/lab.log" 2>&1 || fail "$1: this failed: $command"$'\n'"$(tail -n 50 "$DIR/lab.log")"
 }
@@ -120,29 +120,23 @@ install_service() {
   on_host "$1" root "grep -qs '^follow_command.* standby follow' $(conf_on_hosts)" || wrap_follow_command "$1"
 }
 
-# Writes HAProxy's sections to $DIR/sections.cfg. Errors: status 1 if the daemons report no primary.
-fetch_sections() {
-  local command
-  command=$(readme_command '?sections')
-  if ! (run_printed lb root '#' "$command >/run/lab/sections.cfg"); then
-    [[ $(tail -n 1 "$DIR/lab.log") == *'curl: (22) '*503* ]] || exit 1
-    return 1
+# configure_haproxy: README's command. If it stops at old_write, that section is removed, and the command that keeps its address is run.
+# Errors: status 1 if the daemons report no primary. The file is then as it was.
+configure_haproxy() {
+  local command said file=/etc/haproxy/haproxy.cfg
+  command=$(readme_command --haproxy)
+  command=${command/n1/$(host_name "${NODES[0]}")}
+  must_on lb root "cp $file /run/lab/before.cfg"
+  if on_host lb root "grep -qx 'listen old_write' $file"; then
+    said=$(on_host lb root "$command --dry-run" 2>&1) || true
+    said=$(sed -n '/listen old_write/ { n; s/^ *root@[^ ]* //p }' <<<"$said")
+    command=${said:-$command}
+    must_on lb root "awk '/^[a-z]/ { is_old = /^listen old_write\$/ } !is_old' /run/lab/before.cfg >$file"
   fi
-}
-
-# Edits haproxy.cfg as README.md says: removes old_write, and inserts primgr's sections before the first defaults, unless they are there.
-# The section for writes keeps the address and port of old_write.
-replace_write_section() {
-  local file old
-  file=/proc/$(first_pid lb)/root/etc/haproxy/haproxy.cfg
-  ! grep -q '^listen postgres_write' "$file" || return 0
-  old=$(awk '/^[a-z]/ { is_old = ($0 == "listen old_write") } is_old && $1 == "bind" { print $2; exit }' "$file")
-  {
-    sed '/^defaults/,$d' "$file"
-    sed "s|bind .*:5000\b.*|${old:+bind }${old:-&}|" "$DIR/sections.cfg"
-    sed -n '/^defaults/,$p' "$file" | awk '/^[a-z]/ { is_old = ($0 == "listen old_write") } !is_old'
-  } >"$DIR/edited.cfg"
-  cat "$DIR/edited.cfg" >"$file"
+  (run_printed lb root '#' "$command") && return
+  must_on lb root "cp /run/lab/before.cfg $file"
+  [[ $(tail -n 1 "$DIR/lab.log") == *'primgr --status'* ]] || exit 1
+  return 1
 }
 
 ## install-health-check after run-own-services: only the health check, by the commands of README.md, which it prints, up to the
@@ -150,14 +144,8 @@ replace_write_section() {
 ##                      failure of this verb: repeat it when the cause is removed. A host whose repmgr.conf was moved gets
 ##                      `install-by-hand`
 verb_install_health_check() {
-  local host command
+  local host
   need_hosts install-health-check
   for host in "${NODES[@]}"; do install_service "$host"; done
-  if ! fetch_sections; then
-    say 'lab: primgr is installed, but reports no primary, so HAProxy has not been restarted' >&2
-    return
-  fi
-  replace_write_section
-  command=$(readme_command 'systemctl restart haproxy')
-  run_printed lb root '#' "$command"
+  configure_haproxy || say 'lab: primgr is installed, but reports no primary, so HAProxy has not been restarted' >&2
 }

@@ -109,11 +109,12 @@ std::string Left_Out_Node::describe() const {
   if (is_reached) {
     return balancer + " checks " + node->row.name +
            ", but not in its section for writes. Add that server as in "
-           "doc/loadbalancer.md#add-a-server.";
+           "doc/loadbalancer.md#change-the-list-of-servers.";
   }
   return balancer + " checks other nodes, but no check reaches " + node->row.name +
          ". If HAProxy has no server for that node, add one as in "
-         "doc/loadbalancer.md#add-a-server. Otherwise check the network between them, for a "
+         "doc/loadbalancer.md#change-the-list-of-servers. Otherwise check the network between "
+         "them, for a "
          "firewall or a round trip that makes the checks time out.";
 }
 

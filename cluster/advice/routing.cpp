@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <set>
 
-#include "base/format.hpp"
 #include "base/text.hpp"
 #include "cluster/advice/doubts.hpp"
 #include "node/peers/places.hpp"
@@ -22,10 +21,11 @@ Lack_Of_Checks find_lack_of_checks(const std::vector<Node_Status>& nodes) {
   return {shortest.value_or(0s), is_since_start};
 }
 
-std::string print_runtime_command(const Url& daemon, const std::string& query) {
-  return formatted(
-      "curl --noproxy '*' -fsS '{}/haproxy.cfg?{}' | socat - UNIX-CONNECT:/run/haproxy.sock",
-      print_url(daemon), query);
+std::string print_haproxy_command(const Url& daemon) {
+  Address address = daemon.address;
+  if (address.port == Peer_Addresses().port) address.port = 0;
+  const std::string node = (daemon.tls ? "https://" : "") + print_address(address);
+  return "./primgr --haproxy " + (node.contains('[') ? "'" + node + "'" : node);
 }
 
 }  // namespace primgr
@@ -128,10 +128,8 @@ Advices remove_second_server(const Cluster_View& view, const Write_Routes& route
                 "now belongs to another cluster. With primgr's lines, HAProxy rejects new writers "
                 "meanwhile, and would send them to that server if {node} failed.");
   advice.value = listed({routes.shared.begin(), routes.shared.end()});
-  advice.remark = "HAProxy's `show stat` has its NAME. On HAProxy's host, run `" +
-                  print_runtime_command(daemon_of(*view.primary), "remove=NAME") +
-                  "`, and delete its lines in haproxy.cfg: see "
-                  "doc/loadbalancer.md#remove-a-server.";
+  advice.remark = "On HAProxy's host, run `" + print_haproxy_command(daemon_of(*view.primary)) +
+                  "` as root: see doc/loadbalancer.md#change-the-list-of-servers.";
   return {advice};
 }
 
@@ -206,13 +204,10 @@ Advices standby_is_left_out(const Cluster_View& view) {
                   "Add {node} to the HAProxy {value}, which would send it no writes after a "
                   "failover.");
     advice.value = left_out.balancer;
-    advice.remark =
-        "On HAProxy's host, run `" +
-        print_runtime_command(daemon_of(standby), "add=" + url_encoded(standby.row.name)) +
-        "`, which closes no session. If your servers have another port, such as a pooler's, change "
-        "it in those commands. Then put the node's `server` lines into both sections of "
-        "haproxy.cfg: see doc/loadbalancer.md#add-a-server. If curl cannot connect, check the "
-        "network.";
+    advice.remark = "On HAProxy's host, run `" + print_haproxy_command(daemon_of(standby)) +
+                    "` as root, which closes no session: see "
+                    "doc/loadbalancer.md#change-the-list-of-servers. If it cannot connect, check "
+                    "the network.";
     return {advice};
   }
   return {};

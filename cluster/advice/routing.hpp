@@ -20,9 +20,9 @@ struct Lack_Of_Checks {
 
 Lack_Of_Checks find_lack_of_checks(const std::vector<Node_Status>& nodes);
 
-// The command for HAProxy's host that sends the answer of /haproxy.cfg?QUERY to the running
-// HAProxy. REQUIRES: the daemon's host and `query` have no single quote.
-std::string print_runtime_command(const Url& daemon, const std::string& query);
+// The command for HAProxy's host that brings its servers in step with what that daemon knows.
+// REQUIRES: the daemon's host is one word for a shell.
+std::string print_haproxy_command(const Url& daemon);
 
 }  // namespace primgr
 

@@ -91,6 +91,18 @@ std::string describe_pending_restarts(const Cluster_Status& cluster) {
 
 // What a failover would do, the replicas that take no part in it, the settings that wait for a
 // restart, the timing, and whether the nodes authenticate each other.
+// HAProxy does not report whether such a section has a fallback, so this is no verdict.
+std::string describe_empty_read_sections(const Cluster_Status& cluster) {
+  std::vector<std::string> empty;
+  for (const Balancer_Section& section : cluster.balancers) {
+    if (section.reports_use && section.up.empty() && section.request.ends_with(" /replica"))
+      empty.push_back(section.name + " (" + section.section + ")");
+  }
+  if (empty.empty()) return {};
+  return "No standby gets new readers from " + listed(empty) +
+         ". Reads fail there, unless the section falls back to the primary.";
+}
+
 std::vector<Display_Note> compose_notes(const Cluster_Status& cluster) {
   std::vector<Display_Note> notes;
   const auto add = [&](const std::string& text, bool is_warning = false) {
@@ -105,6 +117,7 @@ std::vector<Display_Note> compose_notes(const Cluster_Status& cluster) {
     add(failover.unrehearsed);
     add(failover.caveat, true);
   }
+  add(describe_empty_read_sections(cluster), true);
   add(cluster.other_replicas);
   add(describe_pending_restarts(cluster));
   add(describe_cluster_timing(cluster));

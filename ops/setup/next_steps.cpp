@@ -70,9 +70,7 @@ void add_server_step(const Inputs& inputs, Plan& plan) {
   if (!inputs.host.row() || inputs.is_witness() || !joins_cluster(inputs)) return;
   const std::string& name = inputs.host.row()->name;
   plan.note("When " + name + " has joined, add it to HAProxy. On HAProxy's host, run `" +
-            print_runtime_command(own_daemon(inputs), "add=" + url_encoded(name)) +
-            "`, which closes no session. Then put the node's `server` lines into both sections of "
-            "haproxy.cfg: see doc/loadbalancer.md#add-a-server.");
+            print_haproxy_command(own_daemon(inputs)) + "` as root, which closes no session.");
 }
 
 void add_next_steps(const Inputs& inputs, const Timing& timing, Plan& plan) {
@@ -89,9 +87,8 @@ void add_next_steps(const Inputs& inputs, const Timing& timing, Plan& plan) {
             describe_price(timing));
   add_server_step(inputs, plan);
   if (!inputs.has_membership && !joins_cluster(inputs)) {
-    plan.note("When every node has primgr, put the lines of " + print_url(own_daemon(inputs)) +
-              "/haproxy.cfg?sections into haproxy.cfg, in place of the section that routes writes "
-              "today.");
+    plan.note("When every node has primgr, copy the program to HAProxy's host, and run `" +
+              print_haproxy_command(own_daemon(inputs)) + "` there as root.");
   }
   std::string check =
       "`" + quote_command(host.primgr_command({"--status"})) +

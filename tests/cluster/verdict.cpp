@@ -1,6 +1,7 @@
 // The verdict on a cluster, from what its nodes report.
 
 #include "cluster/status/verdict.hpp"
+#include "cluster/status/display.hpp"
 
 #include <doctest/doctest.h>
 
@@ -402,7 +403,7 @@ TEST_CASE("verdict: a standby that may be promoted needs the check of a section 
   check["forWrites"] = false;
   nodes.at(3)["httpPort"] = 6999;
   CHECK(nodes.verdict() == "degraded: n1 accepts writes, but a failover may not work.");
-  CHECK(count(nodes.status().steps.at(0).why, "'http://n3:6999/haproxy.cfg?add=n3' | socat") == 1);
+  CHECK(count(nodes.status().steps.at(0).why, "`./primgr --haproxy n3:6999`") == 1);
   for (Json& document : nodes.documents) document["nodes"][2]["priority"] = 0;
   CHECK(find_left_out(nodes.reports()).empty());
 }
@@ -416,12 +417,31 @@ TEST_CASE("verdict: a section for writes has a second server up, which is no nod
   nodes.at(1)["loadBalancers"][0]["sharedSeconds"] = 6;
   CHECK(count(nodes.verdict(), "a second server up for writes") == 1);
   CHECK(nodes.judged().cannot_write);
-  CHECK(count(nodes.status().steps.at(0).why, "?remove=NAME") == 1);
+  CHECK(count(nodes.status().steps.at(0).why, "`./primgr --haproxy n1`") == 1);
 
   nodes.checked_by("lb2", true);
   CHECK(count(nodes.verdict(), "a second server up for writes") == 1);
   CHECK_FALSE(nodes.judged().cannot_write);
   CHECK(count(nodes.status().steps.at(0).why, "lb1 (write)") == 1);
+}
+
+TEST_CASE("--status says when a section for reads has no server to use") {
+  Judged_Nodes nodes;
+  nodes.checked_by("lb1", true);
+  Json& checks = nodes.at(2)["loadBalancers"];
+  checks.push_back({{"name", "lb1"},
+                    {"server", "read/n2"},
+                    {"request", "OPTIONS /replica"},
+                    {"up", true},
+                    {"ageSeconds", 0.1}});
+  const auto is_reported = [&] {
+    return std::ranges::any_of(compose_display(nodes.status()).notes, [](const Display_Note& note) {
+      return note.text.contains("from lb1 (read). Reads fail");
+    });
+  };
+  CHECK_FALSE(is_reported());
+  checks.back()["up"] = false;
+  CHECK(is_reported());
 }
 
 TEST_CASE("--check-cluster warns of an HAProxy that checks /replica without disable-on-404") {

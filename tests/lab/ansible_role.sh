@@ -53,9 +53,11 @@ echo "$again"
 binds() { lab/lab on lb root "ss -Hltn 'sport = :5000'" | awk '{ print $4 }' | sort | xargs; }
 [[ $(binds) == '10.99.0.254:5000 127.0.0.1:5000' ]]
 play --limit lb -e primgr_check=false -e "'primgr_haproxy_bind=*'"
-lab/lab on lb root 'grep -q "bind [*]:5000" /etc/haproxy/haproxy.cfg'
-lab/lab on lb root 'mkdir /etc/haproxy/conf.d && printf "listen old\n    bind :5000\n" >/etc/haproxy/conf.d/old.cfg'
+[[ $(binds) == '0.0.0.0:5000' ]]
+lab/lab on lb root '! systemctl -q is-active primgr'
+lab/lab on lb root 'mkdir /etc/haproxy/conf.d && printf "listen old\n    bind :5000\n" >/etc/haproxy/conf.d/old.cfg &&
+  sed -i "s|^EXTRAOPTS=.|&-f /etc/haproxy/conf.d |" /etc/default/haproxy && systemctl stop haproxy'
 # A node that is down does not end a play that leaves it out.
 lab/lab on n3 root 'systemctl stop ssh && { pkill -x "sshd|sshd-session" || true; }'
 if refusal=$(play --limit n2,lb -e primgr_check=false 2>&1); then exit 1; fi
-[[ $refusal == *'are bound in /etc/haproxy/conf.d/old.cfg'* ]]
+[[ $refusal == *'/etc/haproxy/conf.d/old.cfg:2'* ]]

@@ -82,12 +82,11 @@ create_second_cluster() {
   done
 }
 
-# The sections of both clusters share a file as they are printed.
+# The sections of both clusters share a file.
 route_both_clusters() {
-  local url
-  url=$(quoted doc/health-check.md 'A second cluster on the same hosts' '?sections')
-  must lb root "curl -fsS 'http://n1:5999/haproxy.cfg?sections' '$url' >both.cfg && haproxy -c -f both.cfg"
-  [[ -z $(on lb root "grep -E '^ +bind ' both.cfg | sort | uniq -d") ]] || fail 'the clusters have different ports'
+  must lb root "printf 'global\\n    user haproxy\\n' >/etc/haproxy/haproxy.cfg && ./primgr --haproxy n1"
+  must lb root "$(quoted doc/health-check.md 'A second cluster on the same hosts' --haproxy)"
+  [[ $(on lb root "ss -Hltn 'sport = :5000 or sport = :7000'" | wc -l) == 2 ]] || fail 'the clusters have different ports'
 }
 
 forget_peer_port() {

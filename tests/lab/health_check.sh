@@ -61,8 +61,7 @@ check_web() {
   web_answers /admin 503 || fail 'the web application blocks its path'
 }
 
-# The manual's command.
-count_listeners() { on lb root "$(commands_of doc/loadbalancer.md 'Two sections on one port' | cut -d '#' -f 2- | sed "s/5000/$write_port/")" | wc -l; }
+count_listeners() { on lb root "ss -Hltn 'sport = :$write_port'" | wc -l; }
 
 # refuses_second_listener FILE BIND: README's commands report a section that was left in that file, and do not restart HAProxy.
 refuses_second_listener() {
@@ -70,7 +69,7 @@ refuses_second_listener() {
   before=$(on lb root 'systemctl show -P MainPID haproxy')
   on lb root "printf '%s\n' 'listen forgotten' '    bind $2' >>$file"
   ! output=$(lab/lab install-health-check 2>&1) || fail "README's commands refuse a second listener in $1"
-  [[ $output == *"two binds on port $write_port"* ]] || fail "README's commands say why they stop: $output"
+  [[ $output == *"$file:"*"listen forgotten"* ]] || fail "README's commands say why they stop: $output"
   [[ $(on lb root 'systemctl show -P MainPID haproxy') == "$before" ]] || fail 'HAProxy is not restarted'
   on lb root "sed -i '/^listen forgotten/,\$d' $file"
 }

@@ -35,7 +35,9 @@ class Upgrade {
                       " && primgr --setup" + (limit ? " --max-loss " + shell_word(limit) : ""));
     }
     REQUIRE(eventually(30, [&] { return lab_.metric("n1", "primgr_votes") == 3; }));
-    hosts_.follow(haproxy_installation());
+    hosts_.must("lb", "root",
+                "curl -fo /etc/haproxy/haproxy.cfg http://n1:5999/haproxy.cfg && "
+                "systemctl restart haproxy");
     REQUIRE(eventually(
         60, [&] { return hosts_.run("n1", "root", "primgr --status").status == 0 && serves(); }));
     lab_.run("write 'CREATE TABLE written (n bigint PRIMARY KEY)'");

@@ -12,30 +12,27 @@
 
 readonly page=doc/loadbalancer.md
 
-play_listeners() {
-  recipe $page 'Two sections on one port'
+play_fetched_lines() {
+  recipe $page 'Manage the file yourself'
   play
-  # The generated file also binds localhost.
-  [[ $(grep -cv ' 127.0.0.1:' <<<"$said") == 1 && $said == *haproxy* ]] || fail "one section listens: $said"
+  [[ $said == *'bind 10.0.0.9:5000 transparent'* ]] || fail "a node prints the sections: $said"
 }
 
-# A node is removed from the running HAProxy, which then lacks it as after adding one.
+# 'Change the list of servers', after a node was taken out of the file and of the running HAProxy.
 play_list_of_servers() {
   local node=${standbys[0]} port printed
-  recipe $page 'Change the list of servers'
-  fetch_configuration
-  is_managed || add_admin_socket
-  instead[n4]=$node
-  remove_server "$node"
+  renew_configuration
+  edit_haproxy "s/^ +server $node .*\\n//mg"
+  must lb root "curl -fsS 'http://$primary:5999/haproxy.cfg?remove=$node' | socat - UNIX-CONNECT:/run/lab/haproxy.admin"
   await "--check-cluster misses $node" says "$primary" "primgr --check-cluster | tr -s ' \n' ' '" \
     "but no check reaches $node. If HAProxy has no server"
-  await "--status prints the command that adds $node" says "$primary" 'primgr --status' "?add=$node"
-  printed=$(on "$primary" root 'primgr --status' | tr '`' '\n' | grep '^curl ') || true
+  await "--status prints the command that adds $node" says "$primary" 'primgr --status' "--haproxy $node"
+  printed=$(on "$primary" root 'primgr --status' | tr '`' '\n' | grep -e --haproxy) || true
   for port in 5000 5001; do open_session $port; done
   forget_errors
-  add_server
   must lb root "$printed"
-  [[ $said == *'Already exists'* ]] || fail "the command of --status is the same: $said"
+  change_servers
+  [[ $said == *'Nothing was changed'* ]] || fail "the command of --status has done all: $said"
   await_healthy
   for port in 5000 5001; do await_answer $port; done
   expect_no_errors
@@ -46,7 +43,7 @@ play_invalid_change() {
   local before
   before=$(on lb root 'systemctl show -P MainPID haproxy')
   recipe $page 'Apply a change'
-  take 'haproxy -c'
+  take --dry-run
   edit_haproxy 's/\z/mistake\n/'
   ! on lb root "${taken#* }" &>/dev/null || fail 'an invalid file is refused'
   [[ $(on lb root 'systemctl show -P MainPID haproxy') == "$before" ]] || fail 'HAProxy is not restarted with an invalid file'
@@ -90,12 +87,15 @@ play_second_instance() {
   if is_managed; then
     sed '/^listen old_write/,$d' lab/templates/quickstart/haproxy.cfg | put lb /etc/haproxy/haproxy.cfg
   else
-    edit_haproxy 's/^(listen|backend) postgres_\w+\n( .*\n)+//mg; s/^ +(hard-stop-after|stats socket) .*\n//mg'
+    delete_sections
+    edit_haproxy 's/^ +(hard-stop-after|stats socket) .*\n//mg'
   fi
-  apply_change
+  restart_haproxy
   copy_examples lb haproxy-postgres.service haproxy-reload
   play
   await_commits
+  change_servers
+  [[ $said == *'Nothing was changed'* ]] || fail "a later run finds the second instance: $said"
   await 'the other instance serves its application' on lb root 'curl -fs http://lb:8080'
 }
 
@@ -114,7 +114,7 @@ play_slower_checks() {
 
 cluster_with_past "$1"
 start_client
-play_listeners
+play_fetched_lines
 play_invalid_change
 play_list_of_servers
 play_ipv6

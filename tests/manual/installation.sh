@@ -13,7 +13,7 @@ play_removal() {
   recipe doc/setup.md 'Remove the health check'
   sed '/^listen old_write/,$ { /^ *server /d }' lab/templates/quickstart/haproxy.cfg | put lb /etc/haproxy/haproxy.cfg
   must lb root "echo '    server $primary $primary:5432' >>/etc/haproxy/haproxy.cfg"
-  apply_change
+  restart_haproxy
   must "$primary" root 'mkdir -p /etc/systemd/system/primgr.service.d /var/lib/primgr-repair'
   start_client
   take --remove

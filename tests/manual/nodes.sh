@@ -6,8 +6,6 @@
 . "$(dirname "$0")/player.sh"
 # shellcheck source=tests/manual/library/nodes.sh
 . tests/manual/library/nodes.sh
-# shellcheck source=tests/manual/library/sections.sh
-. tests/manual/library/sections.sh
 # shellcheck source=tests/manual/library/sessions.sh
 . tests/manual/library/sessions.sh
 
@@ -25,7 +23,7 @@ expect_undisturbed() {
   must lb root 'systemctl stop session-5000 session-5001'
 }
 
-# after_change [COMMAND…]: the command updates HAProxy. By default, that is a restart with the registered nodes.
+# after_change [COMMAND…]: the command updates HAProxy, and must disturb no client. Without it, clients may have had errors.
 after_change() {
   "${@:-change_servers}"
   recipe doc/nodes.md 'After each change'
@@ -61,7 +59,6 @@ move_standby() {
 }
 
 LAB_TIMING=$2 cluster_with_past "$1"
-is_managed || add_admin_socket
 start_client
 open_sessions
 
@@ -78,7 +75,7 @@ await_votes 4
 expect_timing
 expect_no_errors
 find_primary
-after_change add_server
+after_change change_servers
 expect_undisturbed
 
 step "doc/nodes.md: 'Replace a node'"
@@ -114,7 +111,7 @@ await_votes 4
 after_change
 
 must n4 root 'primgr --drain to be removed'
-await 'n4 gets no new readers' says lb "echo 'show stat' | socat - /run/haproxy.sock | grep ^postgres_read,n4," NOLB
+await 'n4 gets no new readers' says lb "echo 'show stat' | socat - /run/lab/haproxy.admin | grep ^postgres_read,n4," NOLB
 open_sessions
 recipe doc/nodes.md 'Remove a node'
 play unregister
@@ -125,7 +122,7 @@ await_commits
 expect_no_errors
 unset 'nodes[-1]'
 find_primary
-after_change remove_server n4
+after_change change_servers
 expect_undisturbed
 
 step 'a move of the primary, by a switchover'

@@ -19,6 +19,12 @@ prepare() {
   apply_change "$1"
 }
 
+add_socket() {
+  { block $page "$heading" 'stats socket' && on "$1" root 'cat /etc/haproxy/haproxy.cfg'; } >"$LAB_DIR/with-socket.cfg"
+  put "$1" /etc/haproxy/haproxy.cfg <"$LAB_DIR/with-socket.cfg"
+  apply_change "$1"
+}
+
 refuses_without_socket() {
   recipe $page "$heading"
   take_installation keepalived
@@ -41,13 +47,14 @@ has_moved_from() { [[ $(print_active) == lb[12] && $(print_active) != "$1" ]]; }
 cluster_with_past "$1"
 for host in lb1 lb2; do lab/lab add-host $host plain; done
 instead+=([10.0.0.100]=$address)
-fetch_configuration "$(quoted $page "$heading" bind=)"
+renew_configuration "$(quoted $page "$heading" --bind)"
 must lb root 'systemctl stop haproxy'
 prepare lb1 lb2
 prepare lb2 lb1
 if ! is_managed; then
   refuses_without_socket
-  for host in lb1 lb2; do add_admin_socket $host; done
+  add_socket lb1
+  add_socket lb2
 fi
 for host in lb1 lb2; do await "HAProxy on $host listens without the address" says $host 'ss -Hltn' "$address:5000"; done
 recipe $page "$heading"

@@ -28,14 +28,7 @@ rotate_key_file() {
 await_turn_for_tls
 LAB_TIMING=tolerant cluster_with_past "$1" --nodes 3 --witness --names n1,n2,n3,w
 start_client
-if is_managed; then
-  # The file names the node from which it was fetched.
-  instead[n1]=n1
-  recipe doc/security.md 'A fetched haproxy.cfg'
-  play
-  call_primary_n1
-  rotate_key_in_database
-fi
+! is_managed || rotate_key_in_database
 use_key_file
 rotate_key_file
 create_certificates

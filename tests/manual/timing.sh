@@ -94,7 +94,7 @@ play_to_tolerant() {
   edit_nodes "$edit" "${standbys[@]}" "$primary"
   await_healthy
   expect_checks 'inter 500ms fastinter 40ms fall 11'
-  fetch_configuration
+  renew_configuration
   await_reconnection
 }
 
@@ -139,7 +139,7 @@ play_to_fast() {
   for node in "${standbys[@]}" "$primary"; do upgrade "$node" 4; done
   await_healthy
   expect_checks "$checks"
-  fetch_configuration
+  renew_configuration
   await_reconnection
 }
 

@@ -98,7 +98,7 @@ expire_certificate_of_haproxy() {
   step "HAProxy's certificate expires"
   issue lb 0
   must lb root 'cat unfit.crt lb.key >/etc/haproxy/primgr.pem'
-  apply_change
+  restart_haproxy
   await 'the daemon logs the reason' has_logged "$primary" '(certificate has expired): if that is a load balancer'
 }
 

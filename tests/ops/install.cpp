@@ -349,7 +349,7 @@ TEST_CASE("--install ends with the timing, its price, and what is next") {
   const std::string text = node.print_next_steps();
   for (const char* part :
        {"root@n1,n3# primgr --install --timing tolerant", "the tolerant timing", "at least 7s",
-        "http://n2:5999/haproxy.cfg?sections", "repmgr pg_bindir and timeouts in conninfo"}) {
+        "`./primgr --haproxy n2`", "repmgr pg_bindir and timeouts in conninfo"}) {
     CHECK_MESSAGE(count(text, part) == 1, text);
   }
   CHECK(count(text, "firewall") == 0);
@@ -363,12 +363,12 @@ TEST_CASE("--install ends with the timing, its price, and what is next") {
 }
 
 TEST_CASE("--install on a node that joins a cluster prints the command that adds it to HAProxy") {
-  CHECK(count(New_Node().print_next_steps(), "?add=") == 0);
+  CHECK(count(New_Node().print_next_steps(), "has joined") == 0);
   New_Node node({member("n1", tolerant_timing), member("n3", tolerant_timing)});
-  CHECK(count(node.print_next_steps(), "'http://n2:5999/haproxy.cfg?add=n2' | socat") == 1);
-  CHECK(count(node.print_next_steps(), "?sections") == 0);
+  CHECK(count(node.print_next_steps(), "`./primgr --haproxy n2`") == 1);
+  CHECK(count(node.print_next_steps(), "every node has primgr") == 0);
   node.inputs.has_membership = true;
-  CHECK(count(node.print_next_steps(), "haproxy.cfg") == 0);
+  CHECK(count(node.print_next_steps(), "--haproxy") == 0);
 }
 
 TEST_CASE("--install warns of two voters, and does not promise HEALTHY") {

@@ -165,7 +165,7 @@ Operation_Summary describe(
                  Delete_Old_Data, Install_Copy, Archive_Wal, Edit_Primary_Conninfo,
                  Record_Diverged_Wal, Archive_Kept_Wal, Fit_Standby_Settings, Skip_Partial_Record,
                  Unshare_Kept_Wal, Hide_Timeline, Resume_Restore_Command, Move_Kept_Wal,
-                 Adopt_Repmgrd_Pause> auto& /*procedure*/) {
+                 Adopt_Repmgrd_Pause, Command_Haproxy> auto& /*procedure*/) {
   return {"procedure"};
 }
 

@@ -19,6 +19,7 @@
 #include "ops/host/server_files/edits.hpp"
 #include "ops/host/server_files/kept_files.hpp"
 #include "ops/host/server_files/wal_segments.hpp"
+#include "ops/host/system/admin_socket.hpp"
 #include "ops/host/system/files.hpp"
 #include "ops/host/system/sql.hpp"
 
@@ -145,6 +146,13 @@ struct Reload_Process {
 
 // Waits until the server knows the process of repmgrd.
 struct Wait_For_Repmgrd {};
+
+// Sends commands to HAProxy's runtime API, and fails unless the answer contains `expected`.
+struct Command_Haproxy {
+  Admin_Socket socket;
+  Strings commands;
+  std::string expected = {};
+};
 
 // ---- operations on this host's server, as its owner
 
@@ -288,22 +296,27 @@ struct Install_Copy {
   Data_Areas areas;
 };
 
-using Operation =
-    std::variant<Set_Keys, Remove_Key, Add_Peer_Rule, Remove_Peer_Rule, Allow_Unit_Control,
-                 Write_File, Install_Program, Make_Link, Remove_Path, Run_Sql, Copy_Value,
-                 Alter_System, Wait_For_Sql, Control_Unit, Run_Program, End_Process,
-                 Wait_For_Repmgrd, Stop_Server, Start_Server, Remove_Pid_File, Wait_For_Streaming,
-                 End_Replay_Conflicts, Recover_Server, Rewind_Data, Restore_Own_Files,
-                 Delete_Old_Data, Take_Base_Backup, Install_Copy, Archive_Wal, Rewrite_Auto_Conf,
-                 Edit_Primary_Conninfo, Append_Line, Record_Diverged_Wal, Archive_Kept_Wal,
-                 Fit_Standby_Settings, Skip_Partial_Record, Unshare_Kept_Wal, Hide_Timeline,
-                 Resume_Restore_Command, Move_Kept_Wal, Reload_Process, Adopt_Repmgrd_Pause>;
+using Operation = std::variant<
+    Set_Keys, Remove_Key, Add_Peer_Rule, Remove_Peer_Rule, Allow_Unit_Control, Write_File,
+    Install_Program, Make_Link, Remove_Path, Run_Sql, Copy_Value, Alter_System, Wait_For_Sql,
+    Control_Unit, Run_Program, End_Process, Wait_For_Repmgrd, Stop_Server, Start_Server,
+    Remove_Pid_File, Wait_For_Streaming, End_Replay_Conflicts, Recover_Server, Rewind_Data,
+    Restore_Own_Files, Delete_Old_Data, Take_Base_Backup, Install_Copy, Archive_Wal,
+    Rewrite_Auto_Conf, Edit_Primary_Conninfo, Append_Line, Record_Diverged_Wal, Archive_Kept_Wal,
+    Fit_Standby_Settings, Skip_Partial_Record, Unshare_Kept_Wal, Hide_Timeline,
+    Resume_Restore_Command, Move_Kept_Wal, Reload_Process, Adopt_Repmgrd_Pause, Command_Haproxy>;
 
 template <class Type, class... Types>
 concept One_Of = (std::is_same_v<Type, Types> || ...);
 
 // What a change needs in order to take effect.
-enum class Follow_Up { reload_systemd, reload_postgres, restart_primgr, restart_repmgrd };
+enum class Follow_Up {
+  reload_systemd,
+  reload_postgres,
+  restart_primgr,
+  restart_repmgrd,
+  restart_haproxy
+};
 using Follow_Ups = std::set<Follow_Up>;
 
 struct Action {

@@ -28,7 +28,8 @@ constexpr std::pair<Follow_Up, const char*> follow_up_names[] = {
     {Follow_Up::reload_systemd, "units"},
     {Follow_Up::reload_postgres, "rules"},
     {Follow_Up::restart_primgr, "primgr"},
-    {Follow_Up::restart_repmgrd, "repmgrd"}};
+    {Follow_Up::restart_repmgrd, "repmgrd"},
+    {Follow_Up::restart_haproxy, "haproxy"}};
 
 void perform(const User& user, const One_Of<Set_Keys, Remove_Key, Add_Peer_Rule, Remove_Peer_Rule,
                                             Append_Line, Write_File> auto& edit) {
@@ -148,6 +149,19 @@ void perform(const User& user, const End_Process& end) {
 
 void perform(const User& user, const Reload_Process& reload) {
   send_signal(user, reload.pid, SIGHUP, "reload");
+}
+
+void perform(const User& /*root*/, const Command_Haproxy& send) {
+  // HAProxy deletes a server only when its sessions have finished closing.
+  std::optional<std::string> answer;
+  holds_within(5s, [&] {
+    answer = ask_haproxy(send.socket, send.commands);
+    return !answer || !send.commands.back().starts_with("del server") ||
+           !answer->contains("still has connections");
+  });
+  if (!answer) throw std::runtime_error("HAProxy does not answer at " + send.socket.path);
+  if (answer->contains(send.expected)) return;
+  throw std::runtime_error("HAProxy answers: " + answer->substr(0, answer->find('\n')));
 }
 
 void perform(const Host& host, const Wait_For_Repmgrd& /*wait*/) {

@@ -106,9 +106,18 @@ edit_haproxy() {
   put lb /etc/haproxy/haproxy.cfg <"$LAB_DIR/after.cfg"
 }
 
-# apply_change [HOST]: "Apply a change" in doc/loadbalancer.md.
+# restart_haproxy [HOST]: after an edit that takes primgr's sections out, or while the nodes may not answer.
 # shellcheck disable=SC2120  # players pass it
-apply_change() { lab/commands doc/loadbalancer.md 'Apply a change' | sed "s/^root@lb#/root@${1:-lb}#/" | follow; }
+restart_haproxy() { must "${1:-lb}" root 'systemctl restart haproxy'; }
+
+# follow_for_haproxy HEADING [HOST [OPTIONS]]: the command of that section of doc/loadbalancer.md, which asks the primary.
+follow_for_haproxy() {
+  follow < <(lab/commands doc/loadbalancer.md "$1" | sed "s/^root@lb#/root@${2:-lb}#/; s/--haproxy n1/--haproxy $primary ${3:-}/")
+}
+
+# apply_change [HOST]
+# shellcheck disable=SC2120  # players pass it
+apply_change() { follow_for_haproxy 'Apply a change' "$@"; }
 
 # The section of haproxy.cfg from "Remove" in doc/setup.md. `instead` must call the primary n2, at 10.0.0.2.
 route_without_primgr() {
@@ -121,7 +130,7 @@ route_without_primgr() {
     /^listen postgres_write/ { print ENVIRON["SECTION"] }
     !is_replaced' >"$LAB_DIR/without.cfg"
   put lb /etc/haproxy/haproxy.cfg <"$LAB_DIR/without.cfg"
-  apply_change
+  restart_haproxy
   await_commits
   forget_errors
 }
@@ -164,22 +173,8 @@ start_pgbouncer() {
   must "$1" root 'systemctl restart pgbouncer'
 }
 
-# change_servers: "Change the list of servers" in doc/loadbalancer.md, for the nodes that are registered now.
-change_servers() {
-  local servers
-  if is_managed; then
-    lab/commands doc/loadbalancer.md 'The generated file' | sed "s|//n1:|//$primary:|g" | follow
-    return
-  fi
-  servers=$(sql "$primary" "SELECT string_agg(node_name || ' ' || substring(conninfo FROM 'host=(\\S+)'), ' ' ORDER BY node_id)
-    FROM repmgr.nodes WHERE type <> 'witness'" repmgr)
-  # shellcheck disable=SC2016  # for perl
-  on lb root 'cat /etc/haproxy/haproxy.cfg' | SERVERS=$servers perl -0777 -pe '
-    s{^(?: +server \S+ \S+:5432 (.*)\n)+}{my $options = $1; $ENV{SERVERS} =~ s/(\S+) (\S+) ?/    server $1 $2:5432 $options\n/gr}mge' \
-    >"$LAB_DIR/changed.cfg"
-  put lb /etc/haproxy/haproxy.cfg <"$LAB_DIR/changed.cfg"
-  apply_change
-}
+# change_servers: for the nodes that are registered now.
+change_servers() { follow_for_haproxy 'Change the list of servers'; }
 
 # The table `spaced` has 1000 rows, in the tablespace `space` at ~postgres/space.
 add_tablespace() {

@@ -88,7 +88,8 @@ enable_tls() {
   for node in "${nodes[@]}"; do must "$node" root "echo '$settings' >>/etc/primgr.conf"; done
   take --check-config
   on_all_nodes "$taken"
-  play check-ssl
+  play primgr.pem
+  CHECKS=$(quoted doc/security.md 'Enable TLS in a running cluster' check-ssl) edit_haproxy "s/default-server port 5999 .*/\$& \$ENV{CHECKS}/g"
   take 'systemctl restart primgr'
   on_all_nodes "$taken"
   apply_change

@@ -1,10 +1,16 @@
-- name: Prepare the nodes
-  when: inventory_hostname in primgr_nodes
+- name: Prepare the hosts
+  when: inventory_hostname in primgr_nodes + primgr_load_balancers
   block:
     - name: Require one source
       ansible.builtin.assert:
         that: (primgr_package | length > 0) != (primgr_binary | length > 0)
         fail_msg: Set either primgr_package or primgr_binary.
+        quiet: true
+
+    - name: Refuse a variable that would be ignored
+      ansible.builtin.assert:
+        that: primgr_haproxy_file | default('/etc/haproxy/haproxy.cfg') == '/etc/haproxy/haproxy.cfg'
+        fail_msg: Set primgr_haproxy_service to the service that reads this file, and remove primgr_haproxy_file.
         quiet: true
 
     - name: Copy the package or the program

@@ -2,16 +2,8 @@
   # In check mode, a new file has not been copied.
   when: inventory_hostname == primgr_node and not (ansible_check_mode and primgr_copy is changed)
   block:
-    - name: Install the Debian package
-      ansible.builtin.apt:
-        deb: "{{ primgr_staged }}"
-      when: primgr_package.endswith('.deb')
-
-    - name: Install the RPM package
-      ansible.builtin.dnf:
-        name: "{{ primgr_staged }}"
-        disable_gpg_check: true
-      when: primgr_package.endswith('.rpm')
+    - name: Install the package
+      ansible.builtin.include_tasks: package.yml
 
     - name: Find out where the node would get its timing, unless the operator chooses it
       ansible.builtin.command:
