@@ -381,6 +381,20 @@ tests:
         exp_samples:
           - {labels: 'ALERTS{alertname="PrimgrLoadBalancer", alertstate="firing", severity="warning", job="primgr", instance="n1"}', value: 1}
 
+  - name: a section for reads has no server
+    interval: 15s
+    input_series:
+      - {series: 'primgr_load_balancer_up{balancer="lb1", server="postgres_read/n2", instance="n2"}', values: 1 0x80}
+      - {series: 'primgr_load_balancer_up{balancer="lb1", server="postgres_read/n3", instance="n3"}', values: 1 0x80}
+      - {series: 'primgr_load_balancer_up{balancer="lb2", server="postgres_read/n2", instance="n2"}', values: 0x80}
+      - {series: 'primgr_load_balancer_up{balancer="lb2", server="postgres_read/n3", instance="n3"}', values: 1x80}
+    promql_expr_test:
+      - {eval_time: 5m, expr: 'ALERTS{alertname="PrimgrNoStandbyForReads", alertstate="firing"}'}
+      - eval_time: 5m15s
+        expr: ALERTS{alertname="PrimgrNoStandbyForReads", alertstate="firing"}
+        exp_samples:
+          - {labels: 'ALERTS{alertname="PrimgrNoStandbyForReads", alertstate="firing", severity="warning", balancer="lb1"}', value: 1}
+
   # That of cluster b goes on with another node, and that of c with one of two HAProxies.
   - name: nobody can write
     interval: 15s

@@ -336,6 +336,17 @@ groups:
             on it. Two nodes could then receive writes during a failover. `primgr --status` shows which load balancer
             it is and what to change.
 
+      - alert: PrimgrNoStandbyForReads
+        expr: max by (cluster, balancer) (primgr_load_balancer_up{server=~"postgres_read(_[0-9]+)?/.+"}) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          runbook: /usr/share/doc/primgr/doc/runbook.md#replication-lag
+          summary: The HAProxy {{ $labels.balancer }} has no standby for new readers
+          description: >-
+            Every standby is down, drained or lagging. New read sessions go to the primary, or fail if the section for
+            reads has no such fallback. `primgr --status` shows the state of each standby.
+
       # The look at the database, not the database: a hung one is Down after db_timeout. At cache_ttl (20 s)
       # the node answers 503.
       - alert: PrimgrCacheStale
@@ -418,7 +429,7 @@ groups:
           max by (cluster) (1 - primgr_verdict{health="healthy"} == 1
                             unless on (cluster, instance) primgr_verdict_may_be_intended == 1)
           unless on (cluster) ALERTS{alertstate="firing", alertname=~"Primgr.+",
-            alertname!~"Primgr(Degraded|Failover|PrimariesOverlapped|OnChangeFails|CertificateExpires)"}
+            alertname!~"Primgr(Degraded|Failover|NoStandbyForReads|PrimariesOverlapped|OnChangeFails|CertificateExpires)"}
         for: 15m
         labels: {severity: warning}
         annotations:
