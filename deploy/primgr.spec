@@ -54,12 +54,11 @@ getent passwd primgr >/dev/null ||
 %post
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload
-  # The host's policy decides whether it is enabled: on most, the administrator does that.
-  [ "$1" -gt 1 ] || systemctl --quiet preset primgr.service
 fi
 if [ "$1" -eq 1 ]; then
   echo 'primgr: for the health check alone, run as root: primgr --install'
   echo 'primgr: for a managed node, with automatic failover, run as root instead: primgr --setup'
+  echo 'primgr: on the host of HAProxy, run as root: primgr --haproxy NODE'
 fi
 
 %preun

@@ -57,7 +57,7 @@ hand_out_package 2.7.0
 remove_primgr
 must "$primary" root 'apt-get install ./primgr_*.deb'
 [[ $said == *'primgr --install'* ]] || fail "the package offers the health check: $said"
-await '--status offers it too' on "$primary" root 'primgr --status | grep -e --install -e User=postgres'
+must "$primary" root '! systemctl -q is-active primgr'
 
 recipe doc/setup.md 'The health check from a package'
 play
