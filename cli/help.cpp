@@ -27,7 +27,7 @@ Commands that change this host (run them as root):
   -S, --setup             the same, and configure automatic failover
                             [--outage TIME] [--max-loss LIMIT] [--auto-rejoin]
   -a, --haproxy NODE      configure this host's HAProxy for the cluster of NODE
-  -r, --repair            run a repair that --status suggests [--yes] [--dry-run]
+  -r, --repair            run a repair that --status suggests [--unattended]
 
 Commands that control this host's daemon:
   -d, --drain [REASON...] stop reads on this standby

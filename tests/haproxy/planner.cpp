@@ -255,7 +255,7 @@ TEST_CASE_FIXTURE(Balancer_Host, "a later run needs --yes for a restart or a dou
 TEST_CASE_FIXTURE(Balancer_Host, "a later run remembers the site") {
   wishes.site = "west";
   install();
-  CHECK(count(file(), " server n") == 2);
+  CHECK(count(file(), ":5432 check") == 2);
   wishes.site.clear();
   CHECK(run().empty());
   wishes.site = "north";
