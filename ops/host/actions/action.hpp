@@ -73,6 +73,7 @@ struct Make_Link {
   std::string path, target;
 };
 
+// A unit's last drop-in takes its directory with it.
 struct Remove_Path {
   std::string path;
 };

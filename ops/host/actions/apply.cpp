@@ -2,6 +2,7 @@
 
 #include <fcntl.h>
 #include <signal.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <cstring>
@@ -68,6 +69,9 @@ void perform(const User& user, const Make_Link& link) {
 
 void perform(const User& /*root*/, const Remove_Path& remove) {
   remove_path(remove.path);
+  // This fails while the unit has another drop-in.
+  const std::filesystem::path directory = std::filesystem::path(remove.path).parent_path();
+  if (directory.string().ends_with(".service.d")) rmdir(directory.c_str());
 }
 
 void perform(const User& user, const Unshare_Kept_Wal& unshare) {
