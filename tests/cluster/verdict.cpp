@@ -425,8 +425,10 @@ TEST_CASE("verdict: a section for writes has a second server up, which is no nod
   CHECK(count(nodes.status().steps.at(0).why, "lb1 (write)") == 1);
 }
 
-TEST_CASE("--status says when a section for reads has no server to use") {
-  Judged_Nodes nodes;
+namespace {
+
+// The checks that n2 has seen. The last one is that of a section for reads.
+Json& check_standby_for_reads(Judged_Nodes& nodes) {
   nodes.checked_by("lb1", true);
   Json& checks = nodes.at(2)["loadBalancers"];
   checks.push_back({{"name", "lb1"},
@@ -434,6 +436,14 @@ TEST_CASE("--status says when a section for reads has no server to use") {
                     {"request", "OPTIONS /replica"},
                     {"up", true},
                     {"ageSeconds", 0.1}});
+  return checks;
+}
+
+}  // namespace
+
+TEST_CASE("--status says when a section for reads has no server to use") {
+  Judged_Nodes nodes;
+  Json& checks = check_standby_for_reads(nodes);
   const auto is_reported = [&] {
     return std::ranges::any_of(compose_display(nodes.status()).notes, [](const Display_Note& note) {
       return note.text.contains("from lb1 (read). Reads fail");
@@ -446,13 +456,7 @@ TEST_CASE("--status says when a section for reads has no server to use") {
 
 TEST_CASE("--check-cluster warns of an HAProxy that checks /replica without disable-on-404") {
   Judged_Nodes nodes;
-  nodes.checked_by("lb1", true);
-  Json& checks = nodes.at(2)["loadBalancers"];
-  checks.push_back({{"name", "lb1"},
-                    {"server", "read/n2"},
-                    {"request", "OPTIONS /replica"},
-                    {"up", true},
-                    {"ageSeconds", 0.1}});
+  Json& checks = check_standby_for_reads(nodes);
   const auto warnings = [&] {
     return count(findings("load-balancers", nodes.status(), nodes.status()),
                  "warning: the HAProxy lb1 (read) checks /replica without");
