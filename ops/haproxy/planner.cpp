@@ -324,7 +324,7 @@ class Planner {
       lines.append_range(section.find("hard-stop-after"));
     if (lines.empty() || lines.back().word(1) == "100ms") return;
     plan_.warnings.push_back(lines.back().place() +
-                             ": with this hard-stop-after, sessions can go on writing to an old "
+                             ": this hard-stop-after can keep write sessions open on an old "
                              "primary after a reload. Remove that line, and restart HAProxy.");
   }
 
