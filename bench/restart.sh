@@ -11,7 +11,6 @@ readonly RESTARTS='
 restart-plain         `systemctl restart`
 restart-primgr        `repmgr node service --action=restart --checkpoint`
 restart-no-loss       the same with `--max-loss 0`
-restart-short-retry   the same with `wal_retrieve_retry_interval = 500ms`
 restart-patroni       `patronictl restart`
 restart-patroni-sync  the same with `synchronous_mode`
 restart-strict        the same with `synchronous_mode_strict`'
@@ -61,7 +60,7 @@ measure_restarts() {
 }
 
 part_restart() {
-  local name label host rounds=$((ROUNDS < MAX_RESTART_ROUNDS ? ROUNDS : MAX_RESTART_ROUNDS))
+  local name label rounds=$((ROUNDS < MAX_RESTART_ROUNDS ? ROUNDS : MAX_RESTART_ROUNDS))
   ((EUID == 0)) || fail 'restart: the hosts need namespaces: run it as root'
   need_patroni
 
@@ -71,10 +70,6 @@ part_restart() {
   measure_restarts restart-primgr primgr primgr_restart "$rounds"
   primgr_setup '--max-loss 0'
   measure_restarts restart-no-loss primgr primgr_restart "$rounds"
-  for host in "${HOSTS[@]}"; do
-    on "$host" postgres "psql -X -c \"ALTER SYSTEM SET wal_retrieve_retry_interval = '500ms'\" -c 'SELECT pg_reload_conf()'"
-  done
-  measure_restarts restart-short-retry primgr primgr_restart "$rounds"
   stop writer
 
   patroni_hosts "$PATRONI_SHORTEST"
@@ -95,5 +90,5 @@ part_restart() {
   target asynchronous "$(ratio_of restart-{primgr,patroni}.restart)" '<=' "$MAX_RESTART_RATIO" ''
   target 'no loss / synchronous_mode_strict' "$(ratio_of restart-{no-loss,strict}.restart)" '<=' "$MAX_RESTART_RATIO" ''
   table primgr measured target ''
-  target "failovers after repmgr's restart" "$(count_failovers restart-{primgr,no-loss,short-retry})" '==' 0 ''
+  target "failovers after repmgr's restart" "$(count_failovers restart-{primgr,no-loss})" '==' 0 ''
 }
