@@ -6,6 +6,7 @@
 #include <sys/sysmacros.h>
 
 #include <cstdint>
+#include <cstdio>
 #include <cstring>
 #include <filesystem>
 #include <fstream>
@@ -66,6 +67,47 @@ std::string read_file(const std::string& path) {
   }
   if (text.starts_with("\xEF\xBB\xBF")) text.erase(0, 3);
   return text;
+}
+
+std::string Write_Error::describe() const {
+  return "cannot write " + path + ": " + std::strerror(error);
+}
+
+std::expected<void, Write_Error> replace_atomically(const std::string& path,
+                                                    std::string_view contents,
+                                                    const Replace_Options& options) {
+  const int in = options.directory;
+  const std::string& temporary = options.temporary;
+  const auto failed = [&](const std::string& file) {
+    const int error = errno;
+    unlinkat(in, temporary.c_str(), 0);
+    return std::unexpected(Write_Error{file, error});
+  };
+  // Removes a file that a killed process has left. O_EXCL follows no link that is in its place.
+  unlinkat(in, temporary.c_str(), 0);
+  const Descriptor file(
+      openat(in, temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
+  if (!file) return failed(temporary);
+  while (!contents.empty()) {
+    const ssize_t size = TEMP_FAILURE_RETRY(write(file.get(), contents.data(), contents.size()));
+    if (size <= 0) return failed(temporary);
+    contents.remove_prefix(static_cast<std::size_t>(size));
+  }
+  const bool has_attributes =
+      options.set_attributes ? options.set_attributes(file) : fchmod(file.get(), options.mode) == 0;
+  if (!has_attributes) return failed(temporary);
+  if (options.is_durable && fsync(file.get()) != 0) return failed(path);
+  if (renameat(in, temporary.c_str(), in, path.c_str()) != 0) return failed(path);
+  if (!options.is_durable) return {};
+
+  const std::string parent = path.contains('/') ? path.substr(0, path.rfind('/') + 1) : ".";
+  Descriptor opened;
+  if (in == AT_FDCWD) {
+    opened.reset(open(parent.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    if (!opened) return failed(parent);
+  }
+  if (fsync(opened ? opened.get() : in) != 0) return failed(parent);
+  return {};
 }
 
 std::string folder_problem(const std::string& path) {

@@ -2,12 +2,16 @@
 
 #pragma once
 
+#include <fcntl.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <chrono>
+#include <expected>
+#include <functional>
 #include <string>
+#include <string_view>
 #include <utility>
 
 namespace primgr {
@@ -57,6 +61,35 @@ class Wake_Up {
 // is larger than 1 MB, has a NUL byte, or is not a regular file: a pipe could block the reader for
 // ever.
 std::string read_file(const std::string& path);
+
+// How replace_atomically() makes the new file.
+struct Replace_Options {
+  // Its path until it is complete, in the same directory. Whatever has that name is removed first.
+  // If two processes may replace the file at once, each needs its own name.
+  std::string temporary;
+  mode_t mode = 0600;  // whatever the umask is
+  // Called instead of setting `mode`, with the new file. Returns false, with errno, if it fails.
+  std::function<bool(const Descriptor&)> set_attributes = {};
+  // The new contents survive a power loss: the file and its directory are flushed with fsync(2).
+  bool is_durable = false;
+  // The file's directory, open for reading. If it is given, both paths are names in it.
+  int directory = AT_FDCWD;
+};
+
+struct Write_Error {
+  std::string path;  // of the temporary file, the file itself, or its directory
+  int error = 0;     // an errno
+
+  // "cannot write PATH: REASON"
+  std::string describe() const;
+};
+
+// Replaces a file or creates it, so that a reader never sees a part of the contents. A symbolic
+// link at either path is replaced, not followed. After a failure no temporary file remains, and the
+// old file is unchanged unless only the flush of the directory has failed.
+std::expected<void, Write_Error> replace_atomically(const std::string& path,
+                                                    std::string_view contents,
+                                                    const Replace_Options& options);
 
 // Why this process can write no files in the folder, or cannot make it; empty: it can.
 std::string folder_problem(const std::string& path);

@@ -1,8 +1,8 @@
 #include "daemon/state/failed_repair.hpp"
 
 #include <filesystem>
-#include <fstream>
 #include <nlohmann/json.hpp>
+#include <tuple>
 
 #include "base/error.hpp"
 #include "base/file.hpp"
@@ -43,18 +43,16 @@ void record_failed_repair(const std::string& path, const std::optional<Failed_Re
   }
   constexpr std::size_t longest_cause = 600;
   const fs::path directory = fs::path(path).parent_path();
-  const std::string temporary = path + ".new";
   // The daemon must be able to read it, whatever the umask is.
   if (fs::create_directory(directory, ignored))
     fs::permissions(directory, fs::perms{0755}, ignored);
-  std::ofstream(temporary) << dump({{"name", failure->name},
-                                    {"target", failure->target},
-                                    {"cause", failure->cause.substr(0, longest_cause)},
-                                    {"walDiverged", failure->wal_diverged},
-                                    {"needsYes", failure->needs_yes},
-                                    {"boottime", in_seconds(kernel_boottime() - failure->ago)}});
-  fs::permissions(temporary, fs::perms{0644}, ignored);
-  fs::rename(temporary, path, ignored);
+  const std::string record = dump({{"name", failure->name},
+                                   {"target", failure->target},
+                                   {"cause", failure->cause.substr(0, longest_cause)},
+                                   {"walDiverged", failure->wal_diverged},
+                                   {"needsYes", failure->needs_yes},
+                                   {"boottime", in_seconds(kernel_boottime() - failure->ago)}});
+  std::ignore = replace_atomically(path, record, {.temporary = path + ".new", .mode = 0644});
 }
 
 }  // namespace primgr

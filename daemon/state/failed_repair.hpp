@@ -19,8 +19,8 @@ std::string failed_repair_path(const std::string& node_name, int port);
 // None: there is no valid record, or it has expired.
 std::optional<Failed_Repair> read_failed_repair(const std::string& path);
 
-// Replaces the record, or removes it if there is no failure. Does nothing if this user may not: the
-// failure has been shown to the operator in any case.
+// Replaces the record, or removes it if there is no failure. Does nothing if this user may not, or
+// if the disk is full: the failure has been shown to the operator in any case.
 void record_failed_repair(const std::string& path, const std::optional<Failed_Repair>& failure);
 
 }  // namespace primgr
