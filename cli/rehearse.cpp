@@ -1,6 +1,5 @@
 #include "cli/rehearse.hpp"
 
-#include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -99,13 +98,8 @@ std::optional<Attempt> make_attempt(const ops::Host& host, const std::string& co
 // A reader must never see a part of the file.
 void write_whole(const std::string& path, const std::string& text, mode_t mode) {
   const std::string temporary = path + "." + std::to_string(getpid());
-  const Descriptor file(open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600));
-  if (!file || fchmod(file.get(), mode) != 0 ||
-      write(file.get(), text.data(), text.size()) != std::ssize(text)) {
-    fs::remove(temporary);
-    throw std::runtime_error("cannot write " + temporary);
-  }
-  fs::rename(temporary, path);
+  const auto replaced = replace_atomically(path, text, {.temporary = temporary, .mode = mode});
+  if (!replaced) throw std::runtime_error(replaced.error().describe());
 }
 
 void record(const ops::Host& host, const std::optional<Attempt>& attempt) {

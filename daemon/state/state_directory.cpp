@@ -107,24 +107,9 @@ void State_Directory::log_problems() {
 
 std::string State_Directory::write(const std::string& path, const std::string& contents,
                                    unsigned mode) {
-  const std::string fresh = path + ".new", folder = path.substr(0, path.rfind('/') + 1);
-  const auto failed = [&](const std::string& file) {
-    std::string why = "cannot write " + file + ": " + std::strerror(errno);
-    unlink(fresh.c_str());
-    return why;
-  };
-  // Removes a file that a killed process has left. O_EXCL follows no link that is in its place.
-  unlink(fresh.c_str());
-  const Descriptor fd(open(fresh.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode));
-  if (!fd || fchmod(fd.get(), mode) != 0) return failed(fresh);
-  for (std::string_view rest = contents; !rest.empty();) {
-    const ssize_t n = TEMP_FAILURE_RETRY(::write(fd.get(), rest.data(), rest.size()));
-    if (n <= 0) return failed(fresh);
-    rest.remove_prefix(static_cast<std::size_t>(n));
-  }
-  if (fsync(fd.get()) != 0 || rename(fresh.c_str(), path.c_str()) != 0) return failed(path);
-  const Descriptor in(open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  return in && fsync(in.get()) == 0 ? "" : failed(folder);
+  const auto replaced = replace_atomically(
+      path, contents, {.temporary = path + ".new", .mode = mode, .is_durable = true});
+  return replaced ? "" : replaced.error().describe();
 }
 
 void State_Directory::work(Shared& shared) {

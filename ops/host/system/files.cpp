@@ -111,24 +111,15 @@ class Directory_Entry {
   void replace(std::string_view bytes, mode_t mode) const {
     // The name is fixed, so a file that a killed run has left behind does not stay. sudo, systemd
     // and include_dir ignore such a name.
-    const std::string temporary = "." + name_ + ".primgr-new";
-    const int in = directory_.get();
-    unlinkat(in, temporary.c_str(), 0);
-    const Descriptor fresh(
-        openat(in, temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600));
-    bool ok = static_cast<bool>(fresh);
-    while (ok && !bytes.empty()) {
-      const ssize_t size = TEMP_FAILURE_RETRY(write(fresh.get(), bytes.data(), bytes.size()));
-      ok = size > 0;
-      if (ok) bytes.remove_prefix(static_cast<std::size_t>(size));
-    }
-    ok = ok && (file_ ? copy_attributes(fresh) : fchmod(fresh.get(), mode) == 0) &&
-         fsync(fresh.get()) == 0 && renameat(in, temporary.c_str(), in, name_.c_str()) == 0 &&
-         fsync(in) == 0;
-    if (ok) return;
-    const int error = errno;
-    unlinkat(in, temporary.c_str(), 0);
-    errno = error;
+    Replace_Options options{.temporary = "." + name_ + ".primgr-new",
+                            .mode = mode,
+                            .is_durable = true,
+                            .directory = directory_.get()};
+    if (file_)
+      options.set_attributes = [this](const Descriptor& to) { return copy_attributes(to); };
+    const auto replaced = replace_atomically(name_, bytes, options);
+    if (replaced) return;
+    errno = replaced.error().error;
     fail_on(path_, "write");
   }
 
