@@ -26,6 +26,7 @@
 #include "base/error.hpp"
 #include "base/file.hpp"
 #include "base/mutex.hpp"
+#include "base/socket_address.hpp"
 #include "base/threads.hpp"
 #include "cli/commands.hpp"
 #include "daemon/http/http.hpp"
@@ -142,16 +143,12 @@ Reason describe_error(httplib::Error error) {
 // refuses a connection is alive, and must not be counted as lost. So this tries the connection once
 // more, for `limit` at most. A host that refuses will refuse again in that time.
 Reason describe_unconnected(const Address& address, Time limit) {
-  addrinfo hints{};
-  hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
-  const std::string port = std::to_string(address.port);
-  if (getaddrinfo(address.host.c_str(), port.c_str(), &hints, &found) != 0) return Cause::no_route;
-  const std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> at(found, freeaddrinfo);
-  const Descriptor socket(::socket(at->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
+  const auto found = find_socket_addresses(address.host, address.port, Host_Form::ip_only);
+  if (found.empty()) return Cause::no_route;
+  const Socket_Address& at = found.front();
+  const Descriptor socket(::socket(at.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0));
   int error = 0;
-  if (!socket || ::connect(socket.get(), at->ai_addr, at->ai_addrlen) != 0) error = errno;
+  if (!socket || ::connect(socket.get(), at.get(), at.size) != 0) error = errno;
   if (error == EINPROGRESS) {
     pollfd connected{socket.get(), POLLOUT, 0};
     socklen_t size = sizeof error;

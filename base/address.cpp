@@ -1,6 +1,5 @@
 #include "base/address.hpp"
 
-#include <netdb.h>
 #include <sys/socket.h>
 
 #include <algorithm>
@@ -8,6 +7,7 @@
 #include "base/error.hpp"
 #include "base/file.hpp"
 #include "base/format.hpp"
+#include "base/socket_address.hpp"
 #include "base/text.hpp"
 
 namespace primgr {
@@ -44,15 +44,11 @@ std::string print_address(const Address& address) {
 int count_addresses(const std::string& hosts) {
   int count = 0;
   for (const std::string& host : split(hosts, ',')) {
-    addrinfo hints{};
-    hints.ai_socktype = SOCK_DGRAM;
-    addrinfo* found = nullptr;
-    if (host.empty() || getaddrinfo(host.c_str(), "9", &hints, &found) != 0) continue;
-    for (const addrinfo* each = found; each; each = each->ai_next) {
-      const Descriptor socket(::socket(each->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
-      if (::connect(socket.get(), each->ai_addr, each->ai_addrlen) == 0) ++count;
+    if (host.empty()) continue;
+    for (const Socket_Address& address : find_socket_addresses(host, 9)) {
+      const Descriptor socket(::socket(address.family(), SOCK_DGRAM | SOCK_CLOEXEC, 0));
+      if (::connect(socket.get(), address.get(), address.size) == 0) ++count;
     }
-    freeaddrinfo(found);
   }
   return std::max(count, 1);
 }

@@ -1,7 +1,6 @@
 #include "config/haproxy_cluster.hpp"
 
 #include <arpa/inet.h>
-#include <netdb.h>
 #include <sys/socket.h>
 
 #include <array>
@@ -11,6 +10,7 @@
 #include "base/error.hpp"
 #include "base/file.hpp"
 #include "base/json.hpp"
+#include "base/socket_address.hpp"
 #include "base/text.hpp"
 
 namespace primgr {
@@ -93,21 +93,14 @@ bool is_loopback_address(const std::string& address) {
 }
 
 std::string address_towards(const std::string& other) {
-  addrinfo hints{}, *found = nullptr;
-  hints.ai_flags = AI_NUMERICHOST;
-  hints.ai_socktype = SOCK_DGRAM;
-  if (getaddrinfo(other.c_str(), "9", &hints, &found) != 0) return {};
-  const Descriptor socket(::socket(found->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
-  sockaddr_storage own{};
-  socklen_t size = sizeof own;
-  char text[NI_MAXHOST] = "";
-  if (::connect(socket.get(), found->ai_addr, found->ai_addrlen) == 0 &&
-      ::getsockname(socket.get(), reinterpret_cast<sockaddr*>(&own), &size) == 0) {
-    getnameinfo(reinterpret_cast<sockaddr*>(&own), size, text, sizeof text, nullptr, 0,
-                NI_NUMERICHOST);
-  }
-  freeaddrinfo(found);
-  return text;
+  const auto found = find_socket_addresses(other, 9, Host_Form::ip_only);
+  if (found.empty()) return {};
+  const Socket_Address& target = found.front();
+  const Descriptor socket(::socket(target.family(), SOCK_DGRAM | SOCK_CLOEXEC, 0));
+  Socket_Address own;
+  const bool has_route = ::connect(socket.get(), target.get(), target.size) == 0 &&
+                         ::getsockname(socket.get(), own.get(), &own.size) == 0;
+  return has_route ? own.ip() : "";
 }
 
 std::string print_haproxy_cluster(const Haproxy_Cluster& cluster) {

@@ -1,8 +1,8 @@
 #include <arpa/inet.h>
-#include <netdb.h>
 
 #include <new>
 
+#include "base/socket_address.hpp"
 #include "base/threads.hpp"
 #include "daemon/http/http.hpp"
 
@@ -12,22 +12,14 @@ namespace {
 
 // Blocks without a limit.
 std::optional<std::vector<std::string>> look_up(const std::string& name) {
-  addrinfo hints{};
-  hints.ai_socktype = SOCK_STREAM;
-  addrinfo* found = nullptr;
   std::vector<std::string> addresses;
-  if (getaddrinfo(name.c_str(), nullptr, &hints, &found) != 0) return std::nullopt;
   try {
-    for (const addrinfo* a = found; a; a = a->ai_next) {
-      char text[NI_MAXHOST];
-      if (!getnameinfo(a->ai_addr, a->ai_addrlen, text, sizeof text, nullptr, 0, NI_NUMERICHOST)) {
-        addresses.emplace_back(text);
-      }
+    for (const Socket_Address& address : find_socket_addresses(name, 0)) {
+      if (std::string ip = address.ip(); !ip.empty()) addresses.push_back(std::move(ip));
     }
   } catch (const std::bad_alloc&) {
     // Out of memory: the addresses found so far are used.
   }
-  freeaddrinfo(found);
   return addresses.empty() ? std::nullopt : std::optional(std::move(addresses));
 }
 

@@ -1,17 +1,17 @@
 // What this node's own server will need at its next start or promotion.
 
 #include <fcntl.h>
-#include <netdb.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include <array>
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <filesystem>
 
 #include "base/file.hpp"
 #include "base/format.hpp"
+#include "base/socket_address.hpp"
 #include "base/text.hpp"
 #include "ops/setup/database_needs.hpp"
 #include "ops/setup/probes.hpp"
@@ -118,21 +118,12 @@ std::string probe_disk(const Host& host) {
 // Whether the name has an address of this host at which other hosts can connect.
 bool is_outer_address(const std::string& name) {
   if (name == "*") return true;
-  addrinfo hints{}, *found = nullptr;
-  hints.ai_socktype = SOCK_STREAM;
-  if (getaddrinfo(name.c_str(), "0", &hints, &found) != 0) return false;
-  bool is_outer = false;
-  for (const addrinfo* address = found; address; address = address->ai_next) {
-    std::array<char, NI_MAXHOST> text{};
-    getnameinfo(address->ai_addr, address->ai_addrlen, text.data(), text.size(), nullptr, 0,
-                NI_NUMERICHOST);
-    const std::string_view number = text.data();
-    const Descriptor unused(socket(address->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0));
-    is_outer |= !number.starts_with("127.") && number != "::1" &&
-                bind(unused.get(), address->ai_addr, address->ai_addrlen) == 0;
-  }
-  freeaddrinfo(found);
-  return is_outer;
+  return std::ranges::any_of(find_socket_addresses(name, 0), [](const Socket_Address& address) {
+    const std::string ip = address.ip();
+    const Descriptor unused(socket(address.family(), SOCK_STREAM | SOCK_CLOEXEC, 0));
+    return !ip.starts_with("127.") && ip != "::1" &&
+           bind(unused.get(), address.get(), address.size) == 0;
+  });
 }
 
 // The trial start opens no port. The other nodes' logins try the present value.
