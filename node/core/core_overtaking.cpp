@@ -240,6 +240,11 @@ bool is_recorded_as_overtaken(const Core& core, int id) {
   return lists::has(overtaken_among(core, core.voted.last.overtaken), id);
 }
 
+bool has_void_promotion(const Core& core, int id) {
+  const auto& reported = core.members[id].reported;
+  return core.is_overtaken(id) || (reported && reported->first.claim.is_void);
+}
+
 // Like the timeline, the record takes effect at once, even if it cannot be stored.
 void Core_Step::watch_overtaking() {
   Core::Overtaking& known = core_.overtaking;

@@ -57,14 +57,15 @@ class Core_Step {
   void take_vote(const Replied& event);
   void take_state(const Replied& event, const State_Report& report);
   void hand_votes_back();
+  // That node, as it asks for a vote.
+  Caller as_caller(int id) const;
+  // In node/core/core_timelines.cpp.
   void forget_timeline();
   void take_timeline();
   void watch_own_wal();
   void watch_wal();
   std::optional<const Node*> named_for(int candidate);
   void begin_history(std::uint64_t system);
-  // That node, as it asks for a vote.
-  Caller as_caller(int id) const;
   // In node/core/core_lists.cpp. It applies the rule for lists of voters (node/rules/lists.hpp).
   lists::Participant& part_of(std::vector<lists::Participant>& parts, const lists::Scope& scope);
   Voter_List wished_voters() const;
@@ -141,6 +142,10 @@ bool has_unbroken_quorum(const Core& core, Now now);
 
 // Whether that node is in this node's record of void promotions, and nothing has cleared it since.
 bool is_recorded_as_overtaken(const Core& core, int id);
+
+// Whether that node's promotion is void: by this voter's record, or by that node's own report if it
+// is in another site.
+bool has_void_promotion(const Core& core, int id);
 
 // Whether this node is a primary that returns, and has yet to ask a node for its state.
 bool has_to_look(const Core& core);

@@ -123,7 +123,8 @@ TEST_CASE("the core has no clock, thread, lock, log, file or socket") {
   std::set<std::string> files;
   for (const char* unit :
        {"node/core/core.cpp", "node/core/core_votes.cpp", "node/core/core_lists.cpp",
-        "node/core/core_overtaking.cpp", "node/core/core_sites.cpp", "node/core/journal.cpp"}) {
+        "node/core/core_overtaking.cpp", "node/core/core_sites.cpp", "node/core/core_timelines.cpp",
+        "node/core/journal.cpp"}) {
     files.merge(files_behind(unit));
   }
   CHECK(files.contains("node/rules/voting.cpp"));
