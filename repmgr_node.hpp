@@ -27,6 +27,8 @@
 #include "node/database/address_probe.hpp"
 #include "node/database/database.hpp"
 #include "node/peers/wire.hpp"
+#include "node/rules/facts.hpp"
+#include "node/rules/history.hpp"
 #include "node/rules/model.hpp"
 #include "node/rules/promise.hpp"
 #include "node/rules/report.hpp"

@@ -13,6 +13,7 @@
 #include "base/time.hpp"
 #include "cluster/status/verdict.hpp"
 #include "daemon/api/node_document.hpp"
+#include "node/rules/history.hpp"
 #include "node/rules/model.hpp"
 #include "node/rules/report.hpp"
 

@@ -9,6 +9,7 @@
 #include "base/error.hpp"
 #include "base/file.hpp"
 #include "base/threads.hpp"
+#include "node/rules/history.hpp"
 #include "node/rules/model.hpp"
 
 namespace primgr {

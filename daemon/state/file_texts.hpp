@@ -8,6 +8,7 @@
 #include <string>
 
 #include "node/auth/authenticator.hpp"
+#include "node/rules/history.hpp"
 #include "node/rules/model.hpp"
 #include "node/rules/report.hpp"
 

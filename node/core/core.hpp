@@ -23,6 +23,7 @@
 #include "base/error.hpp"
 #include "node/peers/known_nodes.hpp"
 #include "node/peers/wire.hpp"
+#include "node/rules/facts.hpp"
 #include "node/rules/model.hpp"
 #include "node/rules/overtaking.hpp"
 #include "node/rules/precedence.hpp"

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/file.hpp"
+#include "node/rules/facts.hpp"
 #include "node/rules/model.hpp"
 
 namespace primgr {

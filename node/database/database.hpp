@@ -21,6 +21,7 @@
 #include "base/mutex.hpp"
 #include "node/database/libpq_versions.hpp"
 #include "node/database/prepared_statements.hpp"
+#include "node/rules/facts.hpp"
 #include "node/rules/model.hpp"
 
 namespace primgr {

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "node/peers/wire.hpp"
+#include "node/rules/facts.hpp"
 #include "node/rules/model.hpp"
 #include "node/rules/reads.hpp"
 

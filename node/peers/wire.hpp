@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "base/json.hpp"
+#include "node/rules/facts.hpp"
 #include "node/rules/model.hpp"
 #include "node/rules/overtaking.hpp"
 #include "node/rules/precedence.hpp"

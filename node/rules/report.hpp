@@ -13,6 +13,8 @@
 #include <string_view>
 #include <vector>
 
+#include "node/rules/facts.hpp"
+#include "node/rules/history.hpp"
 #include "node/rules/model.hpp"
 #include "node/rules/promise.hpp"
 #include "node/rules/reads.hpp"

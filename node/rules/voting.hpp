@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "node/rules/facts.hpp"
 #include "node/rules/model.hpp"
 
 namespace primgr {

@@ -2,6 +2,8 @@
 
 #include <doctest/doctest.h>
 
+#include "node/rules/facts.hpp"
+#include "node/rules/history.hpp"
 #include "tests/world.hpp"
 
 using namespace primgr;
