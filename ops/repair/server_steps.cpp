@@ -154,6 +154,21 @@ int find_abandoned_timeline(const Host& host, int timeline, Plan& plan) {
                    "timeline out of the archive, and delete that file in pg_wal on each standby.");
 }
 
+int find_timeline_to_hide(const Repair_Context& context, Plan& plan) {
+  const Host& host = context.host;
+  const Evidence& evidence = context.evidence;
+  const Server_Evidence* writer = find_only_writer(evidence);
+  const bool can_follow = writer && evidence.has_standby_signal && evidence.control &&
+                          evidence.control->timeline <= writer->timeline;
+  if (!can_follow) return 0;
+  if (!is_named_by_majority(evidence, *writer)) {
+    const std::string command = read_server_setting(host, "restore_command");
+    if (!is_suspended(command) && !has_replayed_past_fork(host, command, writer->timeline + 1))
+      return 0;
+  }
+  return find_abandoned_timeline(host, writer->timeline, plan);
+}
+
 void add_standby_start(const Host& host, int abandoned_timeline, Plan& plan, bool was_rewound) {
   if (abandoned_timeline == 0) return add_start(host, plan, was_rewound);
   const std::string abandoned_history = history_file_name(abandoned_timeline);

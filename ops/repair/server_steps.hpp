@@ -36,7 +36,15 @@ void add_start(const Host& host, Plan& plan, bool was_rewound = false);
 // abandoned_timeline.hpp. 0: there is none, or the plan says that this is not known. Throws
 // Plan_Error if no repair can get past it.
 int find_abandoned_timeline(const Host& host, int timeline, Plan& plan);
-// add_start() for a standby, with the result of that function.
+// A timeline after that of a primary with a quorum has never had a quorum itself, because its
+// voters would refuse the older one. If the primary lacks its quorum, that timeline may be the
+// right one, so it is hidden only from a standby that cannot follow it. That standby has streamed
+// nothing of it, and returns to where it was before it stopped; whom it votes for is up to its
+// daemon.
+//
+// A standby that has replayed the timeline needs its files until it is rewound. 0: there is none.
+int find_timeline_to_hide(const Repair_Context& context, Plan& plan);
+// add_start() for a standby, with the result of one of those functions.
 void add_standby_start(const Host& host, int abandoned_timeline, Plan& plan,
                        bool was_rewound = false);
 void add_reload(const Host& host, Plan& plan);
