@@ -87,6 +87,8 @@ struct Repmgrd_Times {
   Time longest_validation() const;
   // The shortest restart or crash recovery that can cause a failover.
   Time shortest_fatal_restart() const;
+  // The shortest interruption of the network that can cause an election.
+  Time shortest_fatal_interruption() const;
   // The mean write downtime if the server is shut down or recovers, and is not back in time.
   Time after_failed_restart() const;
   // From the last sight of the primary until the winner's notice, at most, unless WAL is replayed.
@@ -111,6 +113,8 @@ struct Child_Node_Limits {
 Repmgrd_Times read_times(const Repmgr_Settings& settings);
 // None: there is no child_nodes_disconnect_command.
 std::optional<Child_Node_Limits> read_child_node_limits(const Repmgr_Settings& settings);
+// Whether a Boolean setting is there, and true.
+bool setting_is_on(const Repmgr_Settings& settings, const char* name);
 
 // The times with which the loss of the primary's host stops writes for about `outage` at most.
 // None: `outage` is shorter than shortest_outage.
@@ -119,6 +123,8 @@ std::optional<Repmgrd_Times> times_for(Time outage);
 // The settings that `--outage` puts into a repmgr.conf which has the `present` ones. Throws
 // Input_Error if repmgrd would not fail over with both together.
 Repmgr_Settings settings_for_outage(Time outage, const Repmgr_Settings& present);
+
+// ---- in words: downtime_text.cpp
 
 // Sentences that give the write downtime after a crash and after the loss of the host, and how to
 // shorten it if it is long and the nodes use --setup.
@@ -133,8 +139,5 @@ constexpr const char* use_one_address =
 // a failover, and which network they need. One sentence or two on each line. The settings of a
 // witness do not tell whether the standbys wait for a restart.
 std::string describe_failover(const Repmgrd_Times& times, bool is_witness = false);
-
-// Whether a Boolean setting is there, and true.
-bool setting_is_on(const Repmgr_Settings& settings, const char* name);
 
 }  // namespace primgr
