@@ -17,7 +17,7 @@
 #include "cluster/failover/following.hpp"
 #include "cluster/reports/contact.hpp"
 #include "config/repmgr_commands.hpp"
-#include "daemon/api/node_document.hpp"
+#include "daemon/api/host_notes.hpp"
 #include "ops/host/actions/abandoned_timeline.hpp"
 #include "ops/host/inspection/rehearsal_marks.hpp"
 #include "ops/setup/rehearsal.hpp"

@@ -16,6 +16,7 @@
 #include "base/text.hpp"
 #include "base/time.hpp"
 #include "daemon/api/haproxy_endpoint.hpp"
+#include "daemon/api/host_notes.hpp"
 #include "daemon/api/metrics.hpp"
 #include "daemon/hook/change_hook.hpp"
 #include "node/rules/reads.hpp"

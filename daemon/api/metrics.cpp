@@ -5,6 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "base/format.hpp"
+#include "daemon/api/host_notes.hpp"
 #include "node/database/conninfo.hpp"
 #include "node/rules/voting.hpp"
 

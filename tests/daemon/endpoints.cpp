@@ -7,6 +7,7 @@
 
 #include "base/file.hpp"
 #include "daemon/api/endpoints.hpp"
+#include "daemon/api/host_notes.hpp"
 #include "node/rules/report.hpp"
 #include "tests/served.hpp"
 #include "tests/state_folder.hpp"

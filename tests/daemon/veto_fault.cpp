@@ -8,7 +8,7 @@
 #include <fstream>
 #include <nlohmann/json.hpp>
 
-#include "daemon/api/node_document.hpp"
+#include "daemon/api/host_notes.hpp"
 #include "tests/state_folder.hpp"
 
 using namespace primgr;
