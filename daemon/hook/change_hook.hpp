@@ -14,9 +14,6 @@
 
 namespace primgr {
 
-// The limits of the output that is logged in one run: lines, and bytes of a line.
-inline constexpr std::size_t max_output_lines = 100, max_output_line = 1000;
-
 // Runs the program with
 //     arguments    OLD NEW NODE PRIMARY REASON
 //     environment  PRIMGR_OLD, PRIMGR_NEW, PRIMGR_NODE, PRIMGR_PRIMARY, PRIMGR_REASON,

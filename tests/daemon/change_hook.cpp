@@ -15,6 +15,7 @@
 #include <sstream>
 #include <vector>
 
+#include "daemon/hook/hook_program.hpp"
 #include "tests/state_folder.hpp"
 #include "tests/support.hpp"
 
