@@ -294,7 +294,7 @@ class Database {
   const Logger log_;
   const std::function<void(std::vector<std::string>)> use_keys_;
   bool has_schema_ = false;  // the role may use the schema primgr (deploy/primgr.sql)
-  // The schema of the previous release lacks pending_restart(), until primgr.sql is run again.
+  // A schema from before 3.1.0 lacks pending_restart(), until primgr.sql is run again.
   bool has_restart_function_ = false;
   std::optional<Commit_Wait> commit_wait_;    // as last read, also before a restart of the server
   std::size_t user_ = 0;                      // 0: that of conninfo; n: the nth of other_users

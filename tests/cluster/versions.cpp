@@ -25,7 +25,7 @@ struct Mixed_Nodes : Settled_Nodes {
 }  // namespace
 
 TEST_CASE("only a version before the previous release is too old") {
-  for (const char* version : {"", "1.0.0", "2.9.0", "2.15.0", "2.100.0", "2.15.0-1", "2"})
+  for (const char* version : {"", "1.0.0", "2.9.0", "2.15.0", "2.100.0", "2.15.0-1", "2", "3.0.0"})
     CHECK_MESSAGE(precedes_previous_release(version), version);
   for (const char* version : {PRIMGR_VERSION, "3.100.0", "3.1.0~rc1", "10.0", "unreleased"})
     CHECK_MESSAGE(!precedes_previous_release(version), version);

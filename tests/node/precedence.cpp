@@ -376,7 +376,7 @@ TEST_CASE("the standing that version 3.0 has stored opens, and its Primary keeps
     lists.voted.standing = standing;
     const Json written = Json::parse(print_held(lists))["voted"]["standing"];
     CHECK(read(written) == standing);
-    // Version 3.0 requires these keys, and ignores all others.
+    // After a rollback, the previous release requires these keys.
     for (const char* key : {"served", "newer", "voided", "yieldsTo"})
       CHECK(written.at(key).is_number_unsigned());
   }
