@@ -176,7 +176,7 @@ void check_read_sections(const Cluster_Status& cluster, Findings& findings) {
   std::set<std::string> outdated;
   for (const Cluster_Node* node : cluster.nodes()) {
     for (const Load_Balancer& check : node->balancers) {
-      if (!check.state || !check.is_recent() || check.takes_404 != false) continue;
+      if (!check.state || !check.is_recent() || check.takes_404) continue;
       if (!check.request.ends_with(" /replica")) continue;
       const std::string& name = check.state->balancer;
       outdated.insert((name.empty() ? check.address : name) + " (" + check.state->section() + ")");

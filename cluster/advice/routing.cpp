@@ -45,8 +45,7 @@ constexpr Time time_for_first_checks = 5s;
 Url daemon_of(const Node_Status& node) {
   const std::string host = split(node.row.host, ',').front();
   return {.tls = node.certificate_left.has_value(),
-          .address = {is_word(host, "_-.:") ? host : "HOST",
-                      node.http_port != 0 ? node.http_port : Peer_Addresses().port}};
+          .address = {is_word(host, "_-.:") ? host : "HOST", node.http_port}};
 }
 
 // "lb1 (postgres_write)"

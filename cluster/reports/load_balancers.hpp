@@ -84,8 +84,8 @@ struct Load_Balancer {
   std::vector<Time> dropped;
   // When it was listed: for how long each check has reported is_shared(). None: the last did not.
   std::optional<Time> shared_for;
-  std::optional<bool> takes_404;  // its check has `disable-on-404`; none: the node does not tell
-  bool is_too_slow = false;       // checks_too_slowly(), with the timing of the node that tells it
+  bool takes_404 = false;    // its check has `disable-on-404`
+  bool is_too_slow = false;  // checks_too_slowly(), with the timing of the node that tells it
 
   // Whether it still checks. One that has stopped is no evidence, for a route or against it.
   bool is_recent() const { return age && (*age <= 5s || *age <= 3 * interval.value_or(0s)); }

@@ -461,7 +461,6 @@ TEST_CASE("--check-cluster warns of an HAProxy that checks /replica without disa
     return count(findings("load-balancers", nodes.status(), nodes.status()),
                  "warning: the HAProxy lb1 (read) checks /replica without");
   };
-  CHECK(warnings() == 0);  // the previous release does not tell
   checks.back()["disableOn404"] = true;
   CHECK(warnings() == 0);
   checks.back()["disableOn404"] = false;
