@@ -213,7 +213,7 @@ void separate_dates(Table& table) {
 }  // namespace
 
 std::string print_status(const Cluster_Status& cluster, const Terminal& terminal) {
-  const Cluster_Display display = cluster.display ? *cluster.display : compose_display(cluster);
+  const Cluster_Display& display = cluster.display;
   return join_sections({print_verdict(cluster, terminal) + print_primary(cluster, terminal),
                         print_nodes(cluster, terminal), print_balancers(cluster, display, terminal),
                         print_notes(display, terminal), print_problems(display, terminal),
@@ -223,8 +223,8 @@ std::string print_status(const Cluster_Status& cluster, const Terminal& terminal
 std::string print_changes(const Cluster_Status& cluster, const Terminal& terminal) {
   // A terminal has room for the entries that the daemon has left out.
   const Cluster_History history =
-      cluster.history && cluster.history->omitted == 0
-          ? *cluster.history
+      cluster.history.omitted == 0
+          ? cluster.history
           : compose_history(cluster, std::numeric_limits<std::size_t>::max());
   Table table{{{"When"}, {"Site", 1}, {"Node"}, {"State"}, {"Details"}}};
   for (const auto& [at, site, node, event, details] : history.entries)

@@ -119,10 +119,9 @@ void node(const std::string& bytes) {
   require(!dump(cluster).empty(), "it can be serialized");
   require_harmless(dump(cluster), false);
   require(!Json::parse(dump(cluster), nullptr, false).is_discarded(), "what is passed on is JSON");
+  const Cluster_Status status = with_display(read_cluster_status(cluster));
   for (const Terminal& terminal : {Terminal(), Terminal{80, false}}) {
-    require_harmless(print_status(read_cluster_status(cluster), terminal) +
-                         print_changes(read_cluster_status(cluster), terminal),
-                     true);
+    require_harmless(print_status(status, terminal) + print_changes(status, terminal), true);
   }
   Balancer_Sections balancers;
   const std::vector<Node_Status> members = {read_node_status(peer, document)};

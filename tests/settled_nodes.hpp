@@ -22,7 +22,7 @@ struct Settled_Nodes : Nodes {
   Cluster_Status status() const {
     std::vector<Cluster_Node> members;
     for (const Node_Status& node : told()) members.push_back({node, "{}", node.answered});
-    return assess_cluster("n1", members, {});
+    return with_display(assess_cluster("n1", members, {}));
   }
   Step step() const { return status().steps.at(0); }
 };

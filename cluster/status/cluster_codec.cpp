@@ -165,9 +165,14 @@ Cluster_Node make_cluster_node(const Node& row, Json document, const Reason& err
   return node;
 }
 
-std::string print_cluster_status(Cluster_Status cluster) {
+Cluster_Status with_display(Cluster_Status cluster) {
   cluster.display = compose_display(cluster);
   cluster.history = compose_history(cluster, most_history_entries);
+  return cluster;
+}
+
+std::string print_cluster_status(Cluster_Status cluster) {
+  cluster = with_display(std::move(cluster));
   std::vector<std::string> sites;
   for (Site_Status& site : cluster.sites) {
     std::vector<std::string> entries;
@@ -188,7 +193,7 @@ Cluster_Status read_cluster_status(const Json& json) {
   Cluster_Status cluster;
   Fields f(json);
   cluster_fields(f, cluster);
-  if (cluster.display) cluster.display->routes.resize(cluster.balancers.size());
+  cluster.display.routes.resize(cluster.balancers.size());
   for (const Json& site_json : list_at(json, "sites")) {
     Site_Status& site = cluster.sites.emplace_back();
     Fields of_site(site_json);

@@ -66,9 +66,9 @@ struct Cluster_Status {
   std::vector<Site_Status> sites;
   std::optional<Time> collection_time;  // within which all nodes have made their reports
   Time fetched_at{};                    // by boottime() of the command that has asked for it
-  // As the daemon has composed them from the rest. None: the answer lacks them.
-  std::optional<Cluster_Display> display;
-  std::optional<Cluster_History> history;
+  // Composed from the rest by with_display(), and empty until then.
+  Cluster_Display display;
+  Cluster_History history;
 
   // Those of all sites.
   std::vector<const Cluster_Node*> nodes() const;
@@ -79,7 +79,10 @@ struct Cluster_Status {
 // `document`: the node's answer to /node. `error`: why it gave none that is usable.
 Cluster_Node make_cluster_node(const Node& row, Json document, const Reason& error);
 
-// Composes `display` and `history` anew.
+// Composes `display` and `history` anew. The daemon does that for the commands and the web page.
+Cluster_Status with_display(Cluster_Status cluster);
+
+// The answer to /cluster, after with_display().
 std::string print_cluster_status(Cluster_Status cluster);
 
 // The answer is not trusted: parts that do not match the manual are ignored, and all texts are

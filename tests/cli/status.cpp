@@ -50,6 +50,11 @@ Json cluster_after_failover() {
                          "staleBy": "fresh"}}]}]})json");
 }
 
+// The answers in this file lack what the daemon composes from the rest.
+Cluster_Status as_received(const Json& cluster) {
+  return with_display(read_cluster_status(cluster));
+}
+
 bool has_text(const std::string& text, const std::string& part) {
   return text.find(part) != std::string::npos;
 }
@@ -76,9 +81,7 @@ Json read_with_causes(const std::string& path) {
 }  // namespace
 
 TEST_CASE("--status reports a failure once, and no forecast that does not apply") {
-  const auto screen = [](const Json& cluster) {
-    return print_status(read_cluster_status(cluster), {});
-  };
+  const auto screen = [](const Json& cluster) { return print_status(as_received(cluster), {}); };
   Json lost = read_with_causes("tests/golden/cluster-host-lost.json");
   CHECK(has_text(screen(lost), "n1: unreachable: timed out"));
   CHECK_FALSE(has_text(screen(lost), "n1 is not voting"));
@@ -101,7 +104,7 @@ TEST_CASE("--status reports a failure once, and no forecast that does not apply"
 
 TEST_CASE("a healthy --status names the timing, as far as the nodes report it") {
   Json cluster = cluster_after_failover();
-  const auto screen = [&] { return print_status(read_cluster_status(cluster), {}); };
+  const auto screen = [&] { return print_status(as_received(cluster), {}); };
   const Json tolerant = {
       {"voteLeaseSeconds", 14}, {"checkDelaySeconds", 7}, {"switchoverDelaySeconds", 1}};
   cluster["verdict"]["health"] = "healthy";
@@ -119,7 +122,7 @@ TEST_CASE("a healthy --status names the timing, as far as the nodes report it") 
 TEST_CASE("--status prints a problem that several nodes have once") {
   Json cluster = cluster_after_failover();
   cluster["sites"][0]["nodes"][2]["problems"] = {"unreachable: timed out", "its own"};
-  CHECK(has_text(print_status(read_cluster_status(cluster), {}),
+  CHECK(has_text(print_status(as_received(cluster), {}),
                  "\n\nn1, n3: unreachable: timed out\nn3: its own\n\n"));
 }
 
@@ -128,7 +131,7 @@ TEST_CASE(
   Json cluster = cluster_after_failover();
   Json& failover = cluster["sites"][0]["failover"];
   const auto shows = [&](const char* text) {
-    return has_text(print_status(read_cluster_status(cluster), {}), text);
+    return has_text(print_status(as_received(cluster), {}), text);
   };
   failover = {
       {"summary", "The forecast."}, {"loss", "The loss."}, {"candidates", {"n3"}}, {"works", true}};
@@ -143,7 +146,7 @@ TEST_CASE(
 }
 
 TEST_CASE("--status on a terminal: the verdict first, and a warning above its command") {
-  CHECK(print_status(read_cluster_status(cluster_after_failover()), eighty_columns) ==
+  CHECK(print_status(as_received(cluster_after_failover()), eighty_columns) ==
         R"(DEGRADED: n2 accepts writes, but one more failure could stop them.
 Primary: n2 (seen from n2 at 2026-01-31T12:00:00.000Z)
 
@@ -172,7 +175,7 @@ Only if that host is gone for good: Unregister n1.
 }
 
 TEST_CASE("--status in a pipe has every column, and each sentence on one line") {
-  const std::string text = print_status(read_cluster_status(cluster_after_failover()), {});
+  const std::string text = print_status(as_received(cluster_after_failover()), {});
   INFO(text);
   CHECK(has_text(text,
                  "\n Site    | Node | Role        | State       | Since  | Votes  | Timeline | "
@@ -181,7 +184,7 @@ TEST_CASE("--status in a pipe has every column, and each sentence on one line") 
 }
 
 TEST_CASE("--history on a terminal: each date once, and the details wrapped") {
-  CHECK(print_changes(read_cluster_status(cluster_after_failover()), eighty_columns) ==
+  CHECK(print_changes(as_received(cluster_after_failover()), eighty_columns) ==
         R"( When (UTC)   | Node | State      | Details
 --------------+------+------------+---------------------------------------------
  2026-01-30   |      |            |
@@ -202,7 +205,7 @@ TEST_CASE(
   Json cluster = cluster_after_failover();
   cluster["sites"][0]["nodes"][2]["history"] = {
       {{"at", "2026-01-31T11:59:47.900Z"}, {"agoSeconds", 11.5}, {"to", "Standby"}}};
-  const std::string text = print_changes(read_cluster_status(cluster), {});
+  const std::string text = print_changes(as_received(cluster), {});
   CHECK_MESSAGE(text.find("11:59:47.900") < text.find("11:59:48.000"), text);
 }
 
@@ -216,11 +219,11 @@ TEST_CASE("--status and --history fit 80 columns with long names in two sites") 
   standby["position"] = "1A2B/F505EFF0";
   standby["replication"] = {{"replayLagBytes", 5e8}, {"staleBy", "counting"}, {"staleSeconds", 90}};
   for (const auto print : {print_status, print_changes}) {
-    const std::string text = print(read_cluster_status(cluster), {80, true});
+    const std::string text = print(as_received(cluster), {80, true});
     INFO(text);
     for (const std::string& line : split(text, '\n')) CHECK(count_columns(line) <= 80);
   }
-  const std::string text = print_status(read_cluster_status(cluster), eighty_columns);
+  const std::string text = print_status(as_received(cluster), eighty_columns);
   INFO(text);
   CHECK(has_text(text, "\n frankfurt | db-production-03 | standby "));
   CHECK(has_text(text, "(Columns that need a wider terminal: Since, Position"));
@@ -230,7 +233,7 @@ TEST_CASE("--history has a row for each time that a load balancer has dropped th
   Json cluster = cluster_after_failover();
   cluster["sites"][0]["nodes"][1]["loadBalancers"] = {
       {{"up", true}, {"name", "lb1"}, {"droppedAgoSeconds", {60, 5}}}};
-  const std::string text = print_changes(read_cluster_status(cluster), {});
+  const std::string text = print_changes(as_received(cluster), {});
   CHECK(count(text, "marked this node as down while it was Primary") == 2);
 }
 
@@ -238,7 +241,7 @@ TEST_CASE("--status never wraps a command") {
   Json cluster = cluster_after_failover();
   cluster["steps"][0]["config"] = "/etc/primgr/the-second-cluster.conf";
   CHECK(has_text(
-      print_status(read_cluster_status(cluster), {40, false}),
+      print_status(as_received(cluster), {40, false}),
       "\n    root@n1# primgr --repair rejoin n2 --config /etc/primgr/the-second-cluster.conf\n"));
 }
 
@@ -246,7 +249,7 @@ TEST_CASE("--status is green only for the verdict healthy") {
   const auto first_line = [](const Json& health) {
     Json cluster = cluster_after_failover();
     cluster["verdict"] = {{"health", health}, {"summary", "Why."}};
-    return split(print_status(read_cluster_status(cluster), {0, true}), '\n').front();
+    return split(print_status(as_received(cluster), {0, true}), '\n').front();
   };
   CHECK(first_line("healthy") == "\x1b[1;32mHEALTHY\x1b[0m: Why.");
   CHECK(first_line("degraded") == "\x1b[1;33mDEGRADED\x1b[0m: Why.");
@@ -265,7 +268,7 @@ TEST_CASE("--status: no text of an answer passes for a suggested command") {
                         {"authentication", {{"summary", forged}}},
                         {"steps", {{{"why", forged}}, {{"when", forged}, {"risk", forged}}}}};
   for (const Terminal& terminal : {Terminal(), eighty_columns}) {
-    CHECK_FALSE(has_text(print_status(read_cluster_status(cluster), terminal), "\n" + forged));
+    CHECK_FALSE(has_text(print_status(as_received(cluster), terminal), "\n" + forged));
   }
 }
 

@@ -101,7 +101,8 @@ TEST_CASE("no outage is claimed for the time since the primary last answered") {
   nodes.gone(1);
   members = members_of(nodes);
   memory.exchange(members, 105s);
-  CHECK_FALSE(print_changes(assess_cluster("n2", members, {}), {}).contains("so far"));
+  CHECK_FALSE(
+      print_changes(with_display(assess_cluster("n2", members, {})), {}).contains("so far"));
 }
 
 TEST_CASE("the restart of a primary is an outage, whichever other node is unreachable") {

@@ -46,7 +46,7 @@ struct Followers {
       for (const Node_Status& other : nodes) node.nodes.push_back(other.row);
       members.push_back({node, "{}", true});
     }
-    return assess_cluster("n1", members, {});
+    return with_display(assess_cluster("n1", members, {}));
   }
   Site_Failover forecast() const { return status().sites.at(0).failover; }
   std::string screen() const { return print_status(status(), {}); }

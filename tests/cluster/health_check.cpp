@@ -48,7 +48,7 @@ struct Unmanaged_Nodes : Nodes {
       row.site = document["nodes"][members.size()]["site"];
       members.push_back(make_cluster_node(row, document, {}));
     }
-    return print_status(assess_cluster("n1", members, {}), {});
+    return print_status(with_display(assess_cluster("n1", members, {})), {});
   }
 };
 

@@ -207,7 +207,7 @@ TEST_CASE("--history: in order of time, with what is missing") {
                         {"agoSeconds", 101.5},
                         {"seconds", 4.5},
                         {"next", "n2"}}}}}}}};
-  const std::string text = print_changes(read_cluster_status(cluster), {});
+  const std::string text = print_changes(with_display(read_cluster_status(cluster)), {});
   CAPTURE(text);
   const auto position = [&](const char* what) {
     const auto at = text.find(what);
@@ -222,9 +222,9 @@ TEST_CASE("--history: in order of time, with what is missing") {
   for (const Json& value : {Json(nullptr), Json(1e308), Json("x"), Json::array({1, nullptr})}) {
     cluster["sites"][0]["withoutPrimary"] = value;
     cluster["sites"][0]["nodes"][0]["history"] = value;
-    CHECK(print_changes(read_cluster_status(cluster), {0, true}).find("58 min") !=
+    CHECK(print_changes(with_display(read_cluster_status(cluster)), {0, true}).find("58 min") !=
           std::string::npos);
-    CHECK_FALSE(print_changes(read_cluster_status(value), {80, true}).empty());
+    CHECK_FALSE(print_changes(with_display(read_cluster_status(value)), {80, true}).empty());
   }
 }
 

@@ -52,7 +52,7 @@ struct Judged_Nodes : Nodes {
   Cluster_Status status() const {
     std::vector<Cluster_Node> members;
     for (const Node_Status& node : reports()) members.push_back({node, "{}", node.answered});
-    return assess_cluster("n1", members, {});
+    return with_display(assess_cluster("n1", members, {}));
   }
   Cluster_Verdict judged() const { return find_verdict(Assessment(reports())); }
 

@@ -262,7 +262,7 @@ TEST_CASE("--status: a table, and each problem in words") {
        "problems":[1,null,"replay is paused"]},
       {"name":"n\u001b[31m3","role":"standby","reachable":false,"problems":["unreachable: refused"]},
       {"name":"n4","reachable":true,"state":"Standby","problems":"no receiver"}]}]})json");
-  const std::string text = print_status(read_cluster_status(cluster), {});
+  const std::string text = print_status(with_display(read_cluster_status(cluster)), {});
   INFO(text);
   CHECK(text.find(" default | n1         | primary | Primary     | 61 s  | 2 of 3 | 2        | 0/3 "
                   "     |\n") != std::string::npos);
@@ -273,8 +273,8 @@ TEST_CASE("--status: a table, and each problem in words") {
   CHECK(text.find("no receiver") == std::string::npos);  // no list
   CHECK(text.find("\nPrimary: n1 (seen from n2 at now)\n") != std::string::npos);
   CHECK(text.find('\x1b') == std::string::npos);
-  CHECK(print_status(read_cluster_status(cluster), {0, true}).find("\x1b[1;32mPrimary\x1b[0m") !=
-        std::string::npos);
+  CHECK(print_status(with_display(read_cluster_status(cluster)), {0, true})
+            .find("\x1b[1;32mPrimary\x1b[0m") != std::string::npos);
   // Answers of other nodes are untrusted.
   for (
       const char* hostile :
@@ -282,7 +282,8 @@ TEST_CASE("--status: a table, and each problem in words") {
        R"({"sites":[{"site":1,"nodes":[{"reachable":true,"state":[],"votes":{"counted":"x","of":1e300},)"
        R"("stateSeconds":1e308,"timeline":-1e300,"replication":[]}]}],"claimants":[1,"a"]})"}) {
     CAPTURE(hostile);
-    CHECK_FALSE(print_status(read_cluster_status(Json::parse(hostile)), {80, true}).empty());
+    CHECK_FALSE(
+        print_status(with_display(read_cluster_status(Json::parse(hostile))), {80, true}).empty());
   }
 }
 
