@@ -440,8 +440,8 @@ Requirements primgr_requirements() {
       {"auto-rejoin", "the timer for automatic rejoin is installed, if it was requested",
        "an old primary would wait for an operator", Severity::none, compare_rejoin_timer},
       {"rehearsal", "a timer rehearses a failover once a minute",
-       "the timer for the rehearsal is missing or stopped, so --status would not notice most "
-       "changes of this host",
+       "the timer for the rehearsal is missing, stopped or outdated, so --status might not notice "
+       "most changes of this host",
        Severity::warning, compare_rehearsal_timer, Needed_By::managed_node},
   };
 }

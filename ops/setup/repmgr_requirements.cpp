@@ -455,8 +455,8 @@ Requirements repmgr_requirements() {
        "repmgrd will not start at boot, because its service is missing or turned off",
        Severity::warning, compare_repmgrd_boot},
       {"repmgrd-watch", "a service keeps repmgrd ready for the next failover",
-       "the service that watches repmgrd is missing or stopped, so an election that was called off "
-       "could break the next failover",
+       "the service that watches repmgrd is missing, stopped or outdated, so an election that was "
+       "called off could break the next failover",
        Severity::warning, compare_watch_service, Needed_By::managed_node},
       {"repmgrd-conninfo", "repmgrd uses the current conninfo of its upstream node",
        "repmgrd still uses the old conninfo of its upstream node, so a failover can take 15 "
