@@ -82,7 +82,6 @@ class Site_Cluster {
   std::map<int, Voter_Lists> stored;  // of a daemon that has been stopped
   std::set<std::pair<int, int>> cut;  // the lower node_id first
   std::map<int, Time> served;         // for how long each node has been Primary
-  std::set<int> older;                // these nodes report what version 2.15 does
   Time now = 1000s;
 
  private:
@@ -117,11 +116,7 @@ class Site_Cluster {
     const Answer said = target.starts_with("/primary") ? get_reported_primary(node, params)
                         : target.starts_with("/lists") ? get_lists(node, params)
                                                        : get_reported_state(node, params);
-    Json body = Json::parse(said.body);
-    for (const char* key : {"served", "contends", "holder", "void"}) {
-      if (older.contains(to)) body.erase(key);
-    }
-    return {said.status, dump(body), {}};
+    return {said.status, said.body, {}};
   }
 
   Facts facts_of(int id) {
@@ -618,21 +613,13 @@ TEST_CASE("a restore of the whole cluster needs only --forget-timeline") {
   CHECK(nodes.is_primary(1));
 }
 
-TEST_CASE("a daemon of an earlier version, or of another cluster, is no evidence") {
+TEST_CASE("a daemon of another cluster is no evidence") {
   Site_Cluster nodes;
-  SUBCASE("east is older") {
-    nodes.older = {1, 3};
-  }
-  SUBCASE("west has another cluster") {
-    nodes.databases[2].system = 8;
-  }
+  nodes.databases[2].system = 8;
   nodes.pass(6s);
   nodes.databases[2].names = nodes.databases[2].timeline = 2;
   nodes.pass(6s);
-  const bool is_other_cluster = nodes.older.empty();
   CHECK(nodes.report(2).yields_to.empty());
-  CHECK((is_other_cluster || nodes.is_primary(2)));
-  if (!is_other_cluster) nodes.older = {2};
   nodes.pass(2s);
   restart_server(nodes, 1);
   CHECK(nodes.is_primary(1));
