@@ -273,7 +273,7 @@ Findings check_reports(const Cluster_Status& before, const Cluster_Status& after
 void excuse_passing_problems(const Findings& earlier, const Cluster_Status& after,
                              Findings& findings) {
   const bool is_switchover = std::ranges::any_of(after.nodes(), [](const Cluster_Node* node) {
-    return node->took_over().value_or(1e9) < in_seconds(time_to_switch_over);
+    return is_within(node->took_over(), time_to_switch_over);
   });
   for (Finding& finding : findings) {
     if (is_switchover || !std::ranges::contains(earlier, finding.text, &Finding::text))

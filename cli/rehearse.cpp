@@ -189,7 +189,7 @@ void add_reports_of_daemons(ops::Inputs& inputs, const Cluster_Status& cluster, 
     const bool is_restarting = node->server == Server::stopping ||
                                node->server == Server::stopped ||
                                node->server == Server::starting ||
-                               node->notes.started.value_or(1e9) <= in_seconds(elapsed);
+                               (node->notes.started && *node->notes.started <= in_seconds(elapsed));
     if (node->answered && is_restarting) inputs.restarting_nodes.insert(node->row.name);
   }
   inputs.needs_follow_fallback = needs_follow_fallback(inputs.host, reports);

@@ -84,13 +84,13 @@ bool has_just_failed(const Advice& advice) {
   const Repair_Definition* repair = find_repair(advice.repair);
   if (!failed || !repair || failed->name != repair->name) return false;
   // The stop that failed concerned an earlier run of the server.
-  const bool has_restarted = advice.on->notes.started.value_or(1e9) < in_seconds(failed->ago);
+  const bool has_restarted = is_within(advice.on->notes.started, failed->ago);
   if (advice.repair == Repair::stop && has_restarted) return false;
   if (advice.targets().empty()) return true;
   if (repair->targets == Targets::value) return failed->target == advice.value;
   const Node_Status& target = *advice.other;
   const bool target_has_changed = (target.answered && target.time_in_state < failed->ago) ||
-                                  target.notes.configured.value_or(1e9) < in_seconds(failed->ago);
+                                  is_within(target.notes.configured, failed->ago);
   return names_equal(failed->target, target.row.name) && !target_has_changed;
 }
 

@@ -9,10 +9,6 @@ namespace primgr {
 
 namespace {
 
-bool is_within(const std::optional<double>& seconds_ago, Time limit) {
-  return seconds_ago && *seconds_ago < in_seconds(limit);
-}
-
 // Only the service that --setup installs withdraws a notice.
 bool keeps_notice(const Node_Status& node) {
   return node.lacks_setup && node.has_stale_notice();

@@ -136,7 +136,7 @@ Advices restore_streaming(const Cluster_View& view, const Node_Status& standby,
     return {follow(standby, writer)};
   }
   // A standby tries again every wal_retrieve_retry_interval, which is 5 s by default.
-  if (writer.notes.started.value_or(1e9) < 15) {
+  if (is_within(writer.notes.started, 15s)) {
     return {{Repair::wait, writer, "Wait: {node} has just started."}};
   }
   return {

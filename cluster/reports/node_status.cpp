@@ -1,6 +1,7 @@
 #include "cluster/reports/node_status.hpp"
 
 #include <algorithm>
+#include <limits>
 #include <ranges>
 #include <tuple>
 #include <utility>
@@ -25,8 +26,8 @@ bool is_primary_in_sight(const Node_Status& node) {
 // notice, and would follow a new primary meanwhile.
 double longest_absence(const Node_Status& node) {
   const Repmgrd_Times& times = node.conf.times;
-  const bool may_await_notice = node.is_witness() && node.primary_ages &&
-                                node.primary_ages->started.value_or(1e9) < node.notes.upstream_seen;
+  const std::optional<double> started = node.primary_ages.value_or(Primary_Ages()).started;
+  const bool may_await_notice = node.is_witness() && started && started < node.notes.upstream_seen;
   return times.monitor + in_seconds(times.shortest_fault()) + 15 +
          (may_await_notice ? times.notification_timeout : 0);
 }
@@ -48,8 +49,8 @@ Repmgrd_Readiness Node_Status::repmgrd() const {
   using enum Repmgrd_Readiness;
   if (!notes.repmgrd_runs) return unknown;
   if (!*notes.repmgrd_runs) {
-    const double longest_sleep = conf.times.monitor + conf.times.interval + 5;
-    return notes.started.value_or(1e9) < longest_sleep ? waking : stopped;
+    const Time longest_sleep = from_seconds(conf.times.monitor + conf.times.interval + 5);
+    return is_within(notes.started, longest_sleep) ? waking : stopped;
   }
   if (!is_standby() && !is_witness()) return ready;
   if (repmgrd_missed_promotion) return missed_promotion;
@@ -58,15 +59,14 @@ Repmgrd_Readiness Node_Status::repmgrd() const {
   const double longest = longest_absence(*this);
   if (seen && *seen <= longest && has_seen_present_primary(*this, *seen)) return ready;
   // A repmgrd that has just started has had no time for a probe.
-  const double absence =
-      std::min(in_seconds(time_without_upstream()), notes.repmgrd_connected.value_or(1e9));
-  return absence <= longest ? waking : hangs;
+  if (notes.repmgrd_connected && *notes.repmgrd_connected <= longest) return waking;
+  return in_seconds(time_without_upstream()) <= longest ? waking : hangs;
 }
 
 // The daemon reads the last sight every 2 s.
 bool Node_Status::has_stale_notice() const {
   return notes.repmgrd_has_notice && !writes() && repmgrd_is_ready() &&
-         notes.upstream_seen.value_or(1e9) < conf.times.monitor + 4;
+         is_within(notes.upstream_seen, from_seconds(conf.times.monitor + 4));
 }
 
 Time Node_Status::time_without_upstream() const {
@@ -87,7 +87,7 @@ std::optional<Primary_Position> Node_Status::position_of_veto() const {
 
 // It connects anew when it reads other settings. Both ages are some seconds old.
 bool Node_Status::repmgrd_is_outdated() const {
-  return conf.changed.value_or(1e9) + 5 < notes.repmgrd_connected.value_or(0);
+  return conf.changed && *conf.changed + 5 < notes.repmgrd_connected.value_or(0);
 }
 
 bool Node_Status::is_unused(bool for_writes, bool others) const {
@@ -192,7 +192,8 @@ const Node_Status* find_last_primary_by_servers(const std::vector<Node_Status>& 
   }
   int newest = -1;
   for (const Node_Status& node : nodes) {
-    const int timeline = node.is_primary() ? 1 << 30 : node.replication.timeline.value_or(0);
+    const int timeline =
+        node.is_primary() ? std::numeric_limits<int>::max() : node.replication.timeline.value_or(0);
     const Node* named = named_primary(node.nodes);
     const Node_Status* known = named ? find_status(nodes, named->name) : nullptr;
     if (!known || timeline <= newest) continue;

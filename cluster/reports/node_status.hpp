@@ -98,6 +98,11 @@ enum class Repmgrd_Readiness {
   ready,
 };
 
+// Whether something has happened less than `limit` ago. False: it never has, or that is not known.
+inline bool is_within(const std::optional<double>& seconds_ago, Time limit) {
+  return seconds_ago && *seconds_ago < in_seconds(limit);
+}
+
 // Seconds since the primary took over, and since its server started. None: not known.
 struct Primary_Ages {
   std::optional<double> took_over, started;

@@ -83,7 +83,7 @@ constexpr Time first_rehearsal_limit = 80s;
 // A boot removes the last result, and starts both the daemon and the server.
 bool awaits_first_rehearsal(const Node_Status& node) {
   return !node.rehearsal && node.uptime < first_rehearsal_limit &&
-         node.notes.started.value_or(1e9) < in_seconds(first_rehearsal_limit);
+         is_within(node.notes.started, first_rehearsal_limit);
 }
 
 // The next step for a cluster that is not healthy, and is in none of the diagnosis's situations.

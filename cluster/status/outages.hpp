@@ -2,6 +2,7 @@
 
 #pragma once
 
+#include <limits>
 #include <optional>
 #include <string>
 #include <vector>
@@ -42,8 +43,9 @@ class Outage_Finder {
     bool resumes = false;
   };
   std::vector<Reign> reigns_;
-  double known_for_ = 1e15;  // seconds of history that every node reports; 0: one reports none
-  double unknown_for_ = 0;   // the last seconds, for which some node reports nothing
+  // Seconds of history that every node reports. 0: one reports none.
+  double known_for_ = std::numeric_limits<double>::infinity();
+  double unknown_for_ = 0;  // the last seconds, for which some node reports nothing
 };
 
 }  // namespace primgr
