@@ -104,7 +104,8 @@ inline Time recent_vote_age(Time refresh_interval, Time peer_timeout) {
   return std::max(vote_lifetime(default_timing), refresh_interval + peer_timeout);
 }
 
-// The bound of the guarantee: 8 s with the default timing, and 12 s with the tolerant one.
+// The bound of the guarantee: 8 s with the default timing, and 12 s with the tolerant one. No rule
+// uses it: the model checker and the simulation test the rules against it.
 inline Time longest_loss(const Lease& lease, Time refresh_interval) {
   return grace_period(lease) + refresh_interval + vote_lifetime(lease);
 }

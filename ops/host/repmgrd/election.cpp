@@ -25,6 +25,9 @@ constexpr Time standby_limit = 2s;
 //
 // The timeline is that of the newest file with the last byte of its WAL. repmgr's role may lack the
 // privilege to list these files.
+//
+// PostgreSQL 19 also shows a WAL receiver that is only connecting, with the start of the attempt as
+// its last message. The join leaves it out, because it has received nothing.
 std::string standby_wal_sql(int recent) {
   const std::string timeline =
       wal_timeline_sql("greatest(pg_last_wal_receive_lsn(), pg_last_wal_replay_lsn()) - '0/1'");
