@@ -24,6 +24,12 @@ void await_status(const Repair_Lab& cluster, const std::string& text) {
   REQUIRE_MESSAGE(eventually(60, is_shown), "no \"", text, "\" in:\n", status);
 }
 
+// Sets --max-loss 0 as the manual does, and waits until it holds.
+void forbid_any_loss(const Repair_Lab& cluster) {
+  follow_manual(cluster.hosts, "doc/synchronous.md", "## Set a limit");
+  await_status(cluster, "A failover would lose no acknowledged commit");
+}
+
 void await_logged_veto(const Repair_Lab& cluster, const std::string& host) {
   REQUIRE(eventually(60, [&] {
     return cluster.hosts
@@ -38,8 +44,7 @@ TEST_CASE("--max-loss 0 vetoes the wrong standby after a restart of the right on
   if (!hosts_possible("--max-loss 0")) return;
   const Repair_Lab cluster(hosts_with_quick_failover);
   const Lab& lab = cluster.lab;
-  follow_manual(cluster.hosts, "doc/synchronous.md", "## Set a limit");
-  await_status(cluster, "A failover would lose no acknowledged commit");
+  forbid_any_loss(cluster);
   cluster.await_health();
   lab.run("write 'CREATE TABLE kept (n int)'");
   hold_wal_senders(cluster, "application_name = 'n3'");
@@ -61,8 +66,7 @@ TEST_CASE("a WAL receiver that is only connecting does not keep a standby from t
   if (!hosts_possible("--max-loss 0")) return;
   const Repair_Lab cluster(hosts_with_quick_failover);
   const Lab& lab = cluster.lab;
-  follow_manual(cluster.hosts, "doc/synchronous.md", "## Set a limit");
-  await_status(cluster, "A failover would lose no acknowledged commit");
+  forbid_any_loss(cluster);
   // The row of PostgreSQL 19, on any version: its last message is the start of the attempt.
   lab.sql("n1", R"(SET allow_system_table_mods = on;
     CREATE TABLE public.receiver (LIKE pg_stat_wal_receiver);
