@@ -181,6 +181,161 @@ void find_mistakes(const std::vector<Node_Status>& nodes, Problems& problems) {
   }
 }
 
+// What the votes and repmgrd's election would allow if the primary failed.
+struct Succession_Forecast {
+  struct Lacking_Standby {
+    std::string name;
+    Failover_Votes votes;
+  };
+
+  std::vector<std::string> candidates;   // as in Outlook
+  std::vector<std::string> promotable;   // the candidates that may be promoted
+  std::vector<std::size_t> spare_votes;  // of each of `promotable`
+  std::vector<Lacking_Standby> lacking;  // the standbys that should get a quorum, and would not
+  std::optional<Vote_Count> votes;       // of the site's primary; none: it has no primary
+  bool is_ruled_out = false;             // repmgrd would promote none of the candidates
+  std::string doubt;                     // why it may fail otherwise; empty: it is not in doubt
+
+  bool works() const { return !is_ruled_out && doubt.empty(); }
+};
+
+bool is_lack_of_votes_a_problem(const Node_Status& standby, const Failover_Votes& votes) {
+  if (votes.missing.empty() && votes.of == 2) return false;  // the summary advises a witness
+  // A standby that is not meant to be promoted may well have higher limits than the others.
+  return is_electable(standby) || !standby.failover->enough();
+}
+
+Succession_Forecast foresee_succession(const std::vector<Node_Status>& nodes,
+                                       const Node_Status* primary, const Promotion& promotion) {
+  Succession_Forecast forecast;
+  const bool by_repmgrd = promotion.known && !promotion.manual;
+  for (const Node_Status& member : nodes) {
+    if (member.is_primary() && member.votes.of > 0)
+      forecast.votes = count_available_votes(nodes, member);
+    const std::optional<Failover_Votes> promoted = foresee_quorum(nodes, member);
+    if (!promoted || would_fail_promotion(member)) continue;
+    if (!promoted->enough()) {
+      if (is_lack_of_votes_a_problem(member, *promoted))
+        forecast.lacking.push_back({member.row.name, *promoted});
+      continue;
+    }
+    forecast.candidates.push_back(member.row.name);
+    const bool is_never_promoted =
+        by_repmgrd && (member.row.priority <= 0 || !member.row.active || member.repmgrd_has_left());
+    if (is_never_promoted) continue;
+    forecast.promotable.push_back(member.row.name);
+    forecast.spare_votes.push_back(promoted->spare());
+  }
+  if (forecast.candidates.empty()) return forecast;
+  forecast.is_ruled_out = by_repmgrd && (promotion.obstacle ||
+                                         !std::ranges::contains(forecast.candidates, promotion.by));
+  if (forecast.is_ruled_out) return forecast;
+  if (primary) forecast.doubt = find_failover_doubt(nodes, *primary);
+  if (forecast.doubt.empty() && by_repmgrd) forecast.doubt = find_election_doubt(nodes);
+  return forecast;
+}
+
+// How many child nodes the primary can lose before repmgrd runs child_nodes_disconnect_command.
+// None unless that happens before the primary runs out of votes.
+std::optional<std::size_t> find_child_node_limit(const Vote_Count& votes,
+                                                 const Promotion& promotion) {
+  const std::optional<std::size_t> children = promotion.spare_child_nodes;
+  return votes.of != 2 && children && *children < votes.spare() ? children : std::nullopt;
+}
+
+// Outlook::losses.
+std::optional<std::size_t> count_tolerated_losses(const Succession_Forecast& forecast,
+                                                  const Promotion& promotion) {
+  if (!forecast.votes) return std::nullopt;
+  if (!forecast.works()) return 0;
+  const std::size_t losses = count_losses(*forecast.votes, forecast.spare_votes);
+  return std::min(losses, find_child_node_limit(*forecast.votes, promotion).value_or(losses));
+}
+
+// The nodes that do not answer, and that nobody has declared lost.
+std::vector<std::string> find_silent_members(const std::vector<Node_Status>& nodes) {
+  std::vector<std::string> silent;
+  for (const Node_Status& member : nodes) {
+    const bool is_lost = std::ranges::any_of(nodes, [&](const Node_Status& other) {
+      return std::ranges::contains(other.lost, member.row.name);
+    });
+    if (!member.answered && !is_lost) silent.push_back(member.row.name);
+  }
+  return silent;
+}
+
+// The end of the sentence "If n1 fails: …".
+std::string describe_succession(const Succession_Forecast& forecast,
+                                const std::vector<Node_Status>& nodes, const Node_Status* primary,
+                                const Promotion& promotion) {
+  if (!forecast.doubt.empty()) return "the failover may not work, because " + forecast.doubt + ".";
+  if (forecast.is_ruled_out)
+    return "no node takes over, because " + describe_failed_election(nodes, promotion) + ".";
+  if (!forecast.candidates.empty()) {
+    // Only the forecast for the primary's voters knows whom repmgrd elects, and what prevents that.
+    const bool foresees_election = !primary || find_status(nodes, primary->row.name);
+    return listed(forecast.promotable) +
+           (foresees_election ? " can take over." : " would get a quorum if promoted.");
+  }
+  const std::vector<std::string> silent = find_silent_members(nodes);
+  if (silent.size() < votes_needed(nodes.size())) return describe_lack_of_successor(nodes, primary);
+  return "the outcome is unknown, because " + listed(silent) +
+         " do not answer this node. Ask one of them.";
+}
+
+// The sentences on how many failures the site tolerates and what a failover takes, each after a
+// space. Empty if the site has no primary.
+std::string describe_tolerance(const Succession_Forecast& forecast,
+                               const std::vector<Node_Status>& nodes, const std::string& primary,
+                               const Promotion& promotion) {
+  const std::optional<std::size_t> losses = count_tolerated_losses(forecast, promotion);
+  if (!forecast.votes || !losses) return {};
+  const Vote_Count& votes = *forecast.votes;
+  if (votes.of == 2) {
+    return " With two voters, the cluster cannot tolerate any node failure: add a witness in this "
+           "location.";
+  }
+  const bool has_candidate = !forecast.candidates.empty();
+  std::string text;
+  if (const std::optional<std::size_t> children = find_child_node_limit(votes, promotion)) {
+    text = " If " + primary + " loses " +
+           (*children == 0 ? "a child node" : std::to_string(*children + 1) + " child nodes") +
+           ", repmgrd runs child_nodes_disconnect_command, and primgr cannot know "
+           "whether writes continue.";
+  } else if (forecast.works()) {
+    text = " " + describe_losses(*losses, votes.spare(), has_candidate, primary);
+  }
+  if (!forecast.works() || !has_candidate) return text;
+  if (promotion.manual) text += " An operator has to promote a standby (failover = manual).";
+  const bool uses_setup = std::ranges::none_of(nodes, &Node_Status::lacks_setup);
+  if (promotion.times) text += " " + describe_downtime(*promotion.times, uses_setup);
+  return text;
+}
+
+std::string describe_outlook(const Succession_Forecast& forecast,
+                             const std::vector<Node_Status>& nodes, const Node_Status* primary,
+                             const Promotion& promotion) {
+  const std::string name = primary ? primary->row.name : "";
+  return (name.empty() ? "If repmgr promotes a standby: " : "If " + name + " fails: ") +
+         describe_succession(forecast, nodes, primary, promotion) +
+         describe_tolerance(forecast, nodes, name, promotion);
+}
+
+Problems find_site_problems(const Succession_Forecast& forecast,
+                            const std::vector<Node_Status>& nodes, const Node_Status* primary,
+                            const Promotion& promotion) {
+  Problems problems;
+  for (const auto& [standby, votes] : forecast.lacking) {
+    problems.emplace_back(describe_lack_of_votes(standby, votes), Problem::Kind::too_few_votes,
+                          standby);
+    problems.back().remedy = describe_remedy_for_votes(standby, votes);
+  }
+  find_mistakes(nodes, problems);
+  for (std::string& lack : describe_lacks(nodes, primary)) problems.push_back(std::move(lack));
+  describe_waits(promotion, primary ? primary->row.name : "", problems);
+  return problems;
+}
+
 }  // namespace
 
 std::string describe_obstacle(const Promotion_Obstacle& obstacle) {
@@ -224,94 +379,13 @@ std::string describe_obstacle(const Promotion_Obstacle& obstacle) {
 
 Outlook find_outlook(const std::vector<Node_Status>& nodes, const Node_Status* primary,
                      const Promotion& promotion) {
-  Outlook outlook;
-  std::vector<std::size_t> spare;
-  std::optional<Vote_Count> now;
-  std::vector<std::string> silent, able;
-  const bool by_repmgrd = promotion.known && !promotion.manual;
-  for (const Node_Status& member : nodes) {
-    const std::optional<Failover_Votes> promoted = foresee_quorum(nodes, member);
-    const bool is_lost = std::ranges::any_of(nodes, [&](const Node_Status& other) {
-      return std::ranges::contains(other.lost, member.row.name);
-    });
-    if (!member.answered && !is_lost) silent.push_back(member.row.name);
-    if (member.is_primary() && member.votes.of > 0) now = count_available_votes(nodes, member);
-    if (!promoted || would_fail_promotion(member)) continue;
-    if (promoted->enough()) {
-      outlook.candidates.push_back(member.row.name);
-      // It is never promoted.
-      if (by_repmgrd &&
-          (member.row.priority <= 0 || !member.row.active || member.repmgrd_has_left()))
-        continue;
-      able.push_back(member.row.name);
-      spare.push_back(promoted->spare());
-      continue;
-    }
-    if (promoted->missing.empty() && promoted->of == 2) continue;  // said below
-    // It is not meant to be promoted, and may well have higher limits than the others.
-    if (!is_electable(member) && member.failover->enough()) continue;
-    outlook.problems.emplace_back(describe_lack_of_votes(member.row.name, *promoted),
-                                  Problem::Kind::too_few_votes, member.row.name);
-    outlook.problems.back().remedy = describe_remedy_for_votes(member.row.name, *promoted);
-  }
-  const std::string name = primary ? primary->row.name : "";
-  const auto& candidates = outlook.candidates;
-  const bool is_ruled_out =
-      by_repmgrd && !candidates.empty() &&
-      (promotion.obstacle || !std::ranges::contains(candidates, promotion.by));
-  std::string doubt = primary ? find_failover_doubt(nodes, *primary) : "";
-  if (doubt.empty() && by_repmgrd) doubt = find_election_doubt(nodes);
-  outlook.is_in_doubt = !is_ruled_out && !candidates.empty() && !doubt.empty();
-  const bool fails = is_ruled_out || outlook.is_in_doubt;
-  outlook.summary = name.empty() ? "If repmgr promotes a standby: " : "If " + name + " fails: ";
-  outlook.works = !fails;
-  if (outlook.is_in_doubt) {
-    outlook.summary += "the failover may not work, because " + doubt + ".";
-  } else if (fails) {
-    outlook.summary +=
-        "no node takes over, because " + describe_failed_election(nodes, promotion) + ".";
-  } else if (!candidates.empty()) {
-    // Only the forecast for the primary's voters knows whom repmgrd elects, and what prevents that.
-    const bool foresees_election = !primary || find_status(nodes, name);
-    outlook.summary +=
-        listed(able) + (foresees_election ? " can take over." : " would get a quorum if promoted.");
-  } else if (silent.size() >= votes_needed(nodes.size())) {
-    outlook.summary += "the outcome is unknown, because " + listed(silent) +
-                       " do not answer this node. Ask one of them.";
-  } else {
-    outlook.summary += describe_lack_of_successor(nodes, primary);
-  }
-  find_mistakes(nodes, outlook.problems);
-  for (std::string& lack : describe_lacks(nodes, primary)) {
-    outlook.problems.push_back(std::move(lack));
-  }
-  describe_waits(promotion, name, outlook.problems);
-  if (!now) return outlook;
-
-  if (fails) spare.clear();
-  outlook.losses = count_losses(*now, std::move(spare));
-  if (now->of == 2) {
-    outlook.summary +=
-        " With two voters, the cluster cannot tolerate any node failure: add a witness in this "
-        "location.";
-  } else if (const auto children = promotion.spare_child_nodes;
-             children && *children < now->spare()) {
-    outlook.losses = std::min(*outlook.losses, *children);
-    outlook.summary +=
-        " If " + name + " loses " +
-        (*children == 0 ? "a child node" : std::to_string(*children + 1) + " child nodes") +
-        ", repmgrd runs child_nodes_disconnect_command, and primgr cannot know "
-        "whether writes continue.";
-  } else if (!fails) {
-    outlook.summary +=
-        " " + describe_losses(*outlook.losses, now->spare(), !candidates.empty(), name);
-  }
-  if (now->of == 2 || fails || candidates.empty()) return outlook;
-  if (promotion.manual)
-    outlook.summary += " An operator has to promote a standby (failover = manual).";
-  const bool uses_setup = std::ranges::none_of(nodes, &Node_Status::lacks_setup);
-  if (promotion.times) outlook.summary += " " + describe_downtime(*promotion.times, uses_setup);
-  return outlook;
+  const Succession_Forecast forecast = foresee_succession(nodes, primary, promotion);
+  return {.candidates = forecast.candidates,
+          .losses = count_tolerated_losses(forecast, promotion),
+          .works = forecast.works(),
+          .is_in_doubt = !forecast.doubt.empty(),
+          .summary = describe_outlook(forecast, nodes, primary, promotion),
+          .problems = find_site_problems(forecast, nodes, primary, promotion)};
 }
 
 }  // namespace primgr
