@@ -169,14 +169,16 @@ void qualify_by_guess(Node_Status& own) {
                                     ? "finds no server at the socket that it has guessed"
                                     : "does not find this node in the database that it has guessed";
     if (!own.is_standby()) reason = {source + failure, reason.cause()};
-    own.problems = {source + failure};
+    own.problems = {Problem(source + failure, Problem::Kind::failed_guess)};
   } else if (guess == Guess::peer_port) {
     const std::string text = describe_port_guess(own.guesses.peer_port);
     if (own.writes() && !own.is_primary()) reason = {"it has no quorum: " + text, reason.cause()};
     std::erase_if(own.problems, [&](const Problem& problem) {
-      return problem.cause != Problem::Kind::other && problem.cause != Problem::Kind::rehearsal;
+      using enum Problem::Kind;
+      return problem.cause == replication || problem.cause == missing_votes ||
+             problem.cause == no_quorum;
     });
-    own.problems.emplace_back(text);
+    own.problems.emplace_back(text, Problem::Kind::failed_guess);
     own.failover.reset();
   }
 }

@@ -16,9 +16,56 @@ constexpr std::pair<Server, std::string_view> servers[] = {
     {Server::up, "up"},           {Server::starting, "starting"}, {Server::stopping, "stopping"},
     {Server::stopped, "stopped"}, {Server::refuses, "refuses"},   {Server::silent, "silent"}};
 
-// In the order of Problem::Kind.
-constexpr std::string_view problem_causes[] = {"other",    "replication", "missingVotes",
-                                               "noQuorum", "rehearsal",   "tooFewVotes"};
+// Other versions and scripts go by these words, so each keeps its meaning.
+constexpr std::pair<Problem::Kind, std::string_view> problem_causes[] = {
+    {Problem::Kind::down, "down"},
+    {Problem::Kind::no_quorum, "noQuorum"},
+    {Problem::Kind::missing_votes, "missingVotes"},
+    {Problem::Kind::rival_primary, "rivalPrimary"},
+    {Problem::Kind::replication, "replication"},
+    {Problem::Kind::promotion_pending, "promotionPending"},
+    {Problem::Kind::replay_paused, "replayPaused"},
+    {Problem::Kind::no_primary, "noPrimary"},
+    {Problem::Kind::wrong_primary, "wrongPrimary"},
+    {Problem::Kind::clients_blocked, "clientsBlocked"},
+    {Problem::Kind::login_refused, "loginRefused"},
+    {Problem::Kind::archiver, "archiver"},
+    {Problem::Kind::drain, "drain"},
+    {Problem::Kind::state_directory, "stateDirectory"},
+    {Problem::Kind::namesake, "namesake"},
+    {Problem::Kind::too_many_nodes, "tooManyNodes"},
+    {Problem::Kind::moved_node, "movedNode"},
+    {Problem::Kind::lost_voter, "lostVoter"},
+    {Problem::Kind::old_node_list, "oldNodeList"},
+    {Problem::Kind::load_balancer, "loadBalancer"},
+    {Problem::Kind::archive_gap, "archiveGap"},
+    {Problem::Kind::rehearsal, "rehearsal"},
+    {Problem::Kind::failed_guess, "failedGuess"},
+    {Problem::Kind::too_few_votes, "tooFewVotes"},
+    {Problem::Kind::synchronous_standby, "synchronousStandby"},
+    {Problem::Kind::consensus, "consensus"},
+    {Problem::Kind::version, "version"},
+    {Problem::Kind::left_out, "leftOut"},
+    {Problem::Kind::location, "location"},
+    {Problem::Kind::shared_address, "sharedAddress"},
+    {Problem::Kind::prerequisite, "prerequisite"},
+    {Problem::Kind::loss_limit, "lossLimit"},
+    {Problem::Kind::lost_wal, "lostWal"},
+};
+
+std::string print_problem_cause(Problem::Kind kind) {
+  for (const auto& [value, word] : problem_causes) {
+    if (value == kind) return std::string(word);
+  }
+  return "other";
+}
+
+Problem::Kind parse_problem_cause(std::string_view text) {
+  for (const auto& [value, word] : problem_causes) {
+    if (word == text) return value;
+  }
+  return Problem::Kind::unknown;
+}
 
 struct Problem_Detail {
   std::string cause, subject;
@@ -181,19 +228,19 @@ void fields(Fields& f, Load_Balancer& balancer) {
 }
 
 void problem_fields(Fields& f, Problems& problems) {
+  std::vector<std::string> texts;
   std::vector<Problem_Detail> details;
-  for (const Problem& problem : problems) {
-    details.push_back(
-        {std::string(problem_causes[static_cast<std::size_t>(problem.cause)]), problem.subject});
+  if (f.writes()) {
+    texts = texts_of(problems);
+    for (const Problem& problem : problems)
+      details.push_back({print_problem_cause(problem.cause), problem.subject});
   }
-  f("problems", problems)("problemDetails", details);
-  if (details.size() != problems.size()) return;
-  for (std::size_t i = 0; i < details.size(); ++i) {
-    const auto* cause = std::ranges::find(problem_causes, details[i].cause);
-    if (cause == std::end(problem_causes)) continue;
-    problems[i].cause = static_cast<Problem::Kind>(cause - problem_causes);
-    problems[i].subject = details[i].subject;
-  }
+  f("problems", texts)("problemDetails", details);
+  if (f.writes()) return;
+  // Only the order tells which details belong to which text.
+  if (details.size() != texts.size()) details.assign(texts.size(), {});
+  for (std::size_t i = 0; i < texts.size(); ++i)
+    problems.emplace_back(texts[i], parse_problem_cause(details[i].cause), details[i].subject);
 }
 
 void fields(Fields& f, Conf_Notes& conf) {

@@ -225,15 +225,18 @@ Assessment::Assessment(const std::vector<Node_Status>& nodes)
   // More urgent advice must not hide these.
   if (votes_protect_nothing(nodes)) {
     const Node_Status& anywhere = view.last ? *view.last : nodes.front();
-    outlooks[anywhere.row.site].problems.emplace_back(std::string(separate_locations));
+    outlooks[anywhere.row.site].problems.emplace_back(std::string(separate_locations),
+                                                      Problem::Kind::location);
   }
   for (const Advice& advice : situations::primgr_is_too_old(view))
-    outlooks[advice.on->row.site].problems.push_back(advice.fill(advice.why));
+    outlooks[advice.on->row.site].problems.emplace_back(advice.fill(advice.why),
+                                                        Problem::Kind::version);
   for (const Advice& advice : situations::loss_limit_is_not_kept(view))
-    outlooks[view.primary->row.site].problems.push_back(advice.fill(advice.why));
+    outlooks[view.primary->row.site].problems.emplace_back(advice.fill(advice.why),
+                                                           Problem::Kind::loss_limit);
   if (!view.primary) return;
   for (const std::string& loss : describe_unresolved_losses(nodes, *view.primary))
-    outlooks[view.primary->row.site].problems.push_back(loss);
+    outlooks[view.primary->row.site].problems.emplace_back(loss, Problem::Kind::lost_wal);
 }
 
 std::optional<Advice> Assessment::settling_wait() const {

@@ -154,6 +154,7 @@ Cluster_Node make_cluster_node(const Node& row, Json document, const Reason& err
     document["cause"] = or_null(std::string(to_string(error.cause())));
   } else if (!parse_state(text_at(document, "state"))) {
     document["problems"] = {"its response contains no state"};
+    document.erase("problemDetails");  // they belong to the problems that it has sent
   }
   // What this node knows of the other one comes first, and wins.
   Json entry = {

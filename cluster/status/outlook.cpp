@@ -44,14 +44,16 @@ void describe_waits(const Promotion& promotion, const std::string& primary, Prob
   const std::string cure =
       ": on each node, set synchronous_standby_names to '" + promotion.anybody + "'";
   if (!promotion.indispensable.empty()) {
-    problems.push_back(formatted("if {} is lost, commits will hang on {}{}",
-                                 joined(promotion.indispensable, " or "), primary, cure));
+    problems.emplace_back(formatted("if {} is lost, commits will hang on {}{}",
+                                    joined(promotion.indispensable, " or "), primary, cure),
+                          Problem::Kind::synchronous_standby);
   }
   const std::vector<std::string> waiting = names_of(promotion.would_wait);
   if (waiting.empty()) return;
-  problems.push_back(formatted(
-      "if {} is lost, commits will hang on {}, waiting for a synchronous standby that is gone{}",
-      primary, joined(waiting, " or "), cure));
+  problems.emplace_back(formatted("if {} is lost, commits will hang on {}, waiting for a "
+                                  "synchronous standby that is gone{}",
+                                  primary, joined(waiting, " or "), cure),
+                        Problem::Kind::synchronous_standby);
 }
 
 // `spare`: the votes that the Primary has and does not need. `candidate`: another node can take
@@ -125,7 +127,7 @@ std::string find_election_doubt(const std::vector<Node_Status>& nodes) {
 }
 
 // Reports nodes with different values.
-void compare(const std::vector<Node_Status>& nodes, Problems& problems,
+void compare(const std::vector<Node_Status>& nodes, Problems& problems, Problem::Kind kind,
              std::string Node_Status::*value, const std::string& what, const char* remedy) {
   std::map<std::string, std::vector<std::string>> by_value;
   for (const Node_Status& member : nodes) {
@@ -134,24 +136,26 @@ void compare(const std::vector<Node_Status>& nodes, Problems& problems,
   if (by_value.size() < 2) return;
   std::vector<std::string> values;
   for (const auto& [text, names] : by_value) values.push_back(text + " on " + listed(names));
-  problems.push_back(what + " differs: " + joined(values));
+  problems.emplace_back(what + " differs: " + joined(values), kind);
   problems.back().remedy = remedy;
 }
 
 // Mistakes of the set-up that no node sees alone.
 void find_mistakes(const std::vector<Node_Status>& nodes, Problems& problems) {
-  compare(nodes, problems, &Node_Status::consensus, "consensus",
+  compare(nodes, problems, Problem::Kind::consensus, &Node_Status::consensus, "consensus",
           "Give consensus the same value in primgr.conf on every node, and restart primgr where "
           "you change it.");
-  compare(nodes, problems, &Node_Status::version, "the version of primgr",
+  compare(nodes, problems, Problem::Kind::version, &Node_Status::version, "the version of primgr",
           "Finish the upgrade: install the same version of primgr on every node, one at a time.");
   for (const Left_Out_Node& left_out : find_left_out(nodes)) {
-    if (left_out.is_certain) problems.push_back(left_out.describe());
+    if (left_out.is_certain) problems.emplace_back(left_out.describe(), Problem::Kind::left_out);
   }
   for (const Node_Status& member : nodes) {
     if (member.is_primary() && commits_wait(member)) {
-      problems.push_back("commits on " + member.row.name + " wait for a standby that is not " +
-                         "streaming: synchronous_standby_names is " + member.notes.synchronous);
+      problems.emplace_back("commits on " + member.row.name + " wait for a standby that is not " +
+                                "streaming: synchronous_standby_names is " +
+                                member.notes.synchronous,
+                            Problem::Kind::synchronous_standby);
       problems.back().remedy = "Start a standby that synchronous_standby_names on " +
                                member.row.name + " lists, or list one that streams.";
     }
@@ -159,10 +163,11 @@ void find_mistakes(const std::vector<Node_Status>& nodes, Problems& problems) {
 
   const bool whole_cluster = std::ranges::any_of(nodes, &Node_Status::votes_for_cluster);
   if (!whole_cluster && std::ranges::all_of(nodes, &Node_Status::is_witness)) {
-    problems.push_back(
+    problems.emplace_back(
         "this location has only witnesses, so their votes count for no node: give them the "
         "location of the nodes that they are to vote for (location in repmgr.conf, then repmgr "
-        "witness register --force)");
+        "witness register --force)",
+        Problem::Kind::location);
   }
 
   std::map<std::string, std::vector<std::string>> by_address;
@@ -174,8 +179,9 @@ void find_mistakes(const std::vector<Node_Status>& nodes, Problems& problems) {
   for (const auto& [address, names] : by_address) {
     const std::size_t others = nodes.size() - names.size();
     if (names.size() < 2 || others >= votes_needed(nodes.size())) continue;
-    problems.push_back(listed(names) + " have the same address, " + address +
-                       ": if that host fails, no node has a quorum");
+    problems.emplace_back(listed(names) + " have the same address, " + address +
+                              ": if that host fails, no node has a quorum",
+                          Problem::Kind::shared_address);
     problems.back().remedy =
         "Move " + names.back() + " to a host of its own, or add voters on other hosts.";
   }
@@ -331,7 +337,8 @@ Problems find_site_problems(const Succession_Forecast& forecast,
     problems.back().remedy = describe_remedy_for_votes(standby, votes);
   }
   find_mistakes(nodes, problems);
-  for (std::string& lack : describe_lacks(nodes, primary)) problems.push_back(std::move(lack));
+  for (std::string& lack : describe_lacks(nodes, primary))
+    problems.emplace_back(std::move(lack), Problem::Kind::prerequisite);
   describe_waits(promotion, primary ? primary->row.name : "", problems);
   return problems;
 }

@@ -36,29 +36,30 @@ std::optional<Advice> advise_on_delay(const Node_Status& standby, const Node_Sta
       "what its replay waits for.");
 }
 
-// What to do about the node's first problem. Empty: the text of that problem says it.
-std::string_view find_node_remedy(const Node_Status& node) {
-  switch (node.problems.front().cause) {
-    case Problem::Kind::replication:
+// What to do about that problem of the node. Empty: its text says that, or its kind is unknown.
+std::string_view find_node_remedy(const Node_Status& node, const Problem& problem) {
+  using enum Problem::Kind;
+  switch (problem.cause) {
+    case replication:  // its text is that of lag.problem
       return node.lag.problem.cause() == Cause::right
                  ? "Grant pg_read_all_stats to that role, or run primgr --setup on the primary."
                  : "Read PostgreSQL's log on {node}, which says why it receives no WAL.";
-    case Problem::Kind::missing_votes:
-    case Problem::Kind::no_quorum:
+    case missing_votes:
+    case no_quorum:
       return "Run `journalctl -u primgr` on each voter that is named, which logs why it gives no "
              "vote.";
+    case no_primary:
+    case old_node_list:
+      return "Make `SELECT * FROM repmgr.nodes` work on {node}, with exactly one active primary.";
+    case moved_node:
+      return "Put that node's present host into conninfo in its repmgr.conf, and register it "
+             "again.";
+    case rival_primary:
+    case wrong_primary:
+      return "Run primgr --status on the node that is named, and follow its step.";
     default:
-      break;
+      return "";
   }
-  if (!node.nodes_problem.empty()) {
-    return "Make `SELECT * FROM repmgr.nodes` work on {node}, with exactly one active primary.";
-  }
-  if (!node.elsewhere.empty()) {
-    return "Put that node's present host into conninfo in its repmgr.conf, and register it again.";
-  }
-  const bool has_rival = std::ranges::any_of(
-      node.claimants, [&](const std::string& name) { return !names_equal(name, node.primary); });
-  return has_rival ? "Run primgr --status on the node that is named, and follow its step." : "";
 }
 
 std::string find_obstacle_remedy(Promotion_Obstacle::Kind kind) {
@@ -111,8 +112,8 @@ Advice advise_on_node(const Cluster_View& view, const Node_Status& node) {
   if (view.primary && view.is_delayed_on_purpose(node)) {
     if (std::optional<Advice> advice = advise_on_delay(node, *view.primary)) return *advice;
   }
-  return with_remedy(node, "On " + node.row.name + ", " + node.problems.front(),
-                     find_node_remedy(node));
+  const Problem& problem = node.problems.front();
+  return with_remedy(node, "On " + node.row.name + ", " + problem, find_node_remedy(node, problem));
 }
 
 Advice advise_on_site(const Node_Status& anywhere, const Problem& problem) {

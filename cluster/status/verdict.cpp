@@ -110,14 +110,17 @@ std::string find_lack_of_redundancy(const Cluster_View& view, const Outlook& out
   return "a single failure could stop them";
 }
 
+bool is_drain(const Problem& problem) {
+  return problem.cause == Problem::Kind::drain;
+}
+
 std::string find_node_in_trouble(const Cluster_View& view) {
   const Subject unreachable(view.all, [](const Node_Status& node) { return !node.answered; });
   if (!unreachable.empty()) return unreachable.with("is unreachable", "are unreachable");
   const Subject down(view.all, [](const Node_Status& node) { return !node.is_up(); });
   if (!down.empty()) return down.with("is down", "are down");
-  // A drain is listed as one of the node's problems.
   const Subject others(view.all, [](const Node_Status& node) {
-    return node.problems.size() > (node.drain ? 1U : 0U);
+    return !std::ranges::all_of(node.problems, is_drain);
   });
   if (!others.empty()) return others.with("reports a problem", "report problems");
   const Subject drained(view.all, [](const Node_Status& node) { return node.drain.has_value(); });
@@ -199,10 +202,10 @@ Cluster_Verdict judge_with_primary(const Assessment& assessment) {
 std::vector<Node_Status> without_intended_states(const Cluster_View& view) {
   std::vector<Node_Status> nodes = view.all;
   for (Node_Status& node : nodes) {
-    const bool is_paused = view.is_delayed_on_purpose(node) && node.replication.paused;
-    // Each of the two is listed as one of the node's problems.
-    if (node.problems.size() <= (node.drain ? 1U : 0U) + (is_paused ? 1U : 0U))
-      node.problems.clear();
+    const bool may_pause = view.is_delayed_on_purpose(node);
+    std::erase_if(node.problems, [&](const Problem& problem) {
+      return is_drain(problem) || (may_pause && problem.cause == Problem::Kind::replay_paused);
+    });
     node.drain.reset();
     node.notes.read_only_database.clear();
   }

@@ -85,7 +85,7 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   status.balancers = process.balancers.list(now);
   for (auto& problem :
        find_balancer_problems(status.balancers, status, config.node.timing(), now)) {
-    status.problems.push_back(std::move(problem));
+    status.problems.emplace_back(std::move(problem), Problem::Kind::load_balancer);
   }
   for (Load_Balancer& balancer : status.balancers)
     balancer.is_too_slow = checks_too_slowly(balancer, config.node.timing());
@@ -150,7 +150,8 @@ Json make_node_document(const Repmgr_Node& node, const Process& process, std::si
   status.repairs = process.repair_records.get(
       repair_record_path(status.row.name, config.listen.port), read_repair_record, now,
       {.fresh = 3s, .patience = 100ms, .takes_old = false});
-  if (const auto& gap = status.repairs.archive_gap) status.problems.push_back(gap->describe());
+  if (const auto& gap = status.repairs.archive_gap)
+    status.problems.emplace_back(gap->describe(), Problem::Kind::archive_gap);
   status.rehearsal = read_rehearsal(status.row.name, config.listen.port);
   const auto [veto_fault, restart] = find_host_notes(process, status.conf, now);
   status.veto_fault = veto_fault;

@@ -26,11 +26,11 @@ void add_primary_problems(const Report& report, Problems& problems) {
     problems.emplace_back(std::move(missing), Problem::Kind::missing_votes);
   for (const std::string& name : report.claimants) {
     if (!names_equal(name, report.name))
-      problems.push_back(name + " also reports the state Primary");
+      problems.emplace_back(name + " also reports the state Primary", Problem::Kind::rival_primary);
   }
   for (const std::string& name : report.other_primaries) {
     if (std::ranges::contains(report.claimants, name)) continue;
-    problems.push_back(name + " also reports the state Primary");
+    problems.emplace_back(name + " also reports the state Primary", Problem::Kind::rival_primary);
   }
 }
 
@@ -41,17 +41,20 @@ void add_standby_problems(const Report& report, Problems& problems) {
   if (!report.lag.problem.empty() && !keeps_up_from_archive)
     problems.emplace_back(report.lag.problem, Problem::Kind::replication);
   if (report.notes.promotion_pending == true) {
-    problems.push_back("its promotion is pending, and waits for " +
-                       report.notes.promotion_waits_for);
+    problems.emplace_back(
+        "its promotion is pending, and waits for " + report.notes.promotion_waits_for,
+        Problem::Kind::promotion_pending);
   }
-  if (report.replication.paused) problems.push_back("replay is paused");
+  if (report.replication.paused)
+    problems.emplace_back("replay is paused", Problem::Kind::replay_paused);
   if (report.self && report.nodes_age && report.primary.empty()) {
-    problems.push_back(report.decision.reason);
+    problems.emplace_back(report.decision.reason, Problem::Kind::no_primary);
   }
   const bool comparable = report.claimants.size() == 1 && !report.primary.empty();
   if (comparable && !names_equal(report.claimants[0], report.primary)) {
-    problems.push_back("its database names " + report.primary + " as primary, but " +
-                       report.claimants[0] + " has the quorum");
+    problems.emplace_back("its database names " + report.primary + " as primary, but " +
+                              report.claimants[0] + " has the quorum",
+                          Problem::Kind::wrong_primary);
   }
 }
 
@@ -178,47 +181,57 @@ Problems find_problems(const Report& report) {
     problems.emplace_back(describe_decision(report) + describe_checks(report.lists),
                           Problem::Kind::no_quorum);
   }
-  if (state == State::down) problems.push_back(describe_decision(report));
-  if (!report.clients_blocked.empty()) problems.push_back(report.clients_blocked);
+  if (state == State::down) problems.emplace_back(describe_decision(report), Problem::Kind::down);
+  if (!report.clients_blocked.empty())
+    problems.emplace_back(report.clients_blocked, Problem::Kind::clients_blocked);
   if (report.refuses_own_login) {
-    problems.push_back(
+    problems.emplace_back(
         "PostgreSQL refuses new logins of primgr, so this node will be Down after the next restart "
-        "of PostgreSQL or primgr");
+        "of PostgreSQL or primgr",
+        Problem::Kind::login_refused);
   }
   if (report.notes.faults.archiver_fails == true) {
-    problems.push_back(
+    problems.emplace_back(
         "WAL archiving fails or hangs, so pg_wal grows and the archive lacks the latest commits: "
-        "see archive_command and the server log");
+        "see archive_command and the server log",
+        Problem::Kind::archiver);
   }
   if (report.drain) {
-    problems.push_back(
+    problems.emplace_back(
         describe_drain(*report.drain) +
-        (state == State::primary ? " (this has no effect while the node is the primary)" : ""));
+            (state == State::primary ? " (this has no effect while the node is the primary)" : ""),
+        Problem::Kind::drain);
   }
   if (report.cannot_store) {
-    problems.push_back(
+    problems.emplace_back(
         "state_directory cannot be written, so the membership cannot change: see the log of this "
-        "node");
+        "node",
+        Problem::Kind::state_directory);
   }
   for (const int id : report.namesakes) {
-    problems.push_back(
+    problems.emplace_back(
         "the node with node_id " + std::to_string(id) +
-        " is ignored: its name differs from that of another node only in case, or in "
-        "- and _. Give it another node_name");
+            " is ignored: its name differs from that of another node only in case, or in "
+            "- and _. Give it another node_name",
+        Problem::Kind::namesake);
   }
   if (report.ignored_rows) {
-    problems.push_back(describe_too_many_rows(report.nodes.size() + report.ignored_rows) +
-                       ". Until then, primgr ignores " + std::to_string(report.ignored_rows) +
-                       " of them");
+    problems.emplace_back(describe_too_many_rows(report.nodes.size() + report.ignored_rows) +
+                              ". Until then, primgr ignores " +
+                              std::to_string(report.ignored_rows) + " of them",
+                          Problem::Kind::too_many_nodes);
   }
   for (const auto& [name, at, listed] : report.elsewhere) {
-    problems.push_back(formatted("{} answers at {}, and not at {} as repmgr.nodes says", name, at,
-                                 listed.empty() ? "any host" : listed));
+    problems.emplace_back(formatted("{} answers at {}, and not at {} as repmgr.nodes says", name,
+                                    at, listed.empty() ? "any host" : listed),
+                          Problem::Kind::moved_node);
   }
-  problems.append_range(report.answering_lost);
+  for (const std::string& text : report.answering_lost)
+    problems.emplace_back(text, Problem::Kind::lost_voter);
   if (!report.nodes_problem.empty() && state != State::down) {
-    problems.push_back(
-        describe_old_list(report.nodes_problem, report.nodes_age.value_or(Time::zero())));
+    problems.emplace_back(
+        describe_old_list(report.nodes_problem, report.nodes_age.value_or(Time::zero())),
+        Problem::Kind::old_node_list);
   }
   return problems;
 }

@@ -24,21 +24,54 @@ namespace primgr {
 
 // What is wrong with a node or a site, in words. Programs go by its cause and its subject.
 struct Problem : std::string {
-  enum class Kind {
-    other,
-    replication,    // Lag::problem
+  // Each has a word in cluster/reports/node_codec.cpp.
+  enum class Kind : std::uint8_t {
+    // Only in a report that was read, and that gives no cause which this version knows. Such a
+    // problem counts as a fault, and gets no remedy.
+    unknown,
+
+    // Of a node:
+    down,           // the state Down
+    no_quorum,      // the state Unknown, on any node but a witness
     missing_votes,  // of a primary that has a quorum
-    no_quorum,
+    rival_primary,  // another node also reports the state Primary
+    replication,    // Lag::problem
+    promotion_pending,
+    replay_paused,
+    no_primary,     // a standby's database names no primary
+    wrong_primary,  // it names a node other than the primary with a quorum
+    clients_blocked,
+    login_refused,  // PostgreSQL refuses new logins of primgr
+    archiver,
+    drain,
+    state_directory,  // it cannot be written
+    namesake,         // Report::namesakes
+    too_many_nodes,
+    moved_node,     // Report::elsewhere
+    lost_voter,     // it was declared lost, but answers
+    old_node_list,  // repmgr.nodes cannot be used
+    load_balancer,
+    archive_gap,
     rehearsal,
-    too_few_votes,  // the standby `subject` would get no quorum
+    failed_guess,  // primgr has guessed a setting, and probably wrongly
+
+    // Of a site:
+    too_few_votes,        // the standby `subject` would get no quorum
+    synchronous_standby,  // commits wait for one, or would after a failure
+    consensus,            // the nodes differ in that setting
+    version,              // the versions of primgr differ, or one is too old
+    left_out,             // an HAProxy does not check a node that may be the primary
+    location,             // the locations make votes useless
+    shared_address,
+    prerequisite,  // of a failover
+    loss_limit,    // it is not kept
+    lost_wal,      // by an earlier failover
   };
 
-  Problem() = default;
-  Problem(std::string text, Kind why = Kind::other, std::string about = {})
+  Problem(std::string text, Kind why, std::string about = {})
       : std::string(std::move(text)), cause(why), subject(std::move(about)) {}
-  Problem(const char* text) : std::string(text) {}
 
-  Kind cause = Kind::other;
+  Kind cause;
   std::string subject;
   // For a problem of a site: what to do, as sentences. Empty: its text says that.
   std::string remedy;

@@ -4,8 +4,11 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
+#include <utility>
 
+#include "cluster/reports/fields.hpp"
 #include "tests/settled_nodes.hpp"
 
 using namespace primgr;
@@ -49,6 +52,73 @@ TEST_CASE("the step for a problem of a node or of the cluster says what to do") 
     CHECK(make_step(advise_on_obstacle(told.front(), veto))
               .why.contains("n2 lacks WAL. Let the standbys catch up: pause bulk writes on n1"));
   }
+}
+
+TEST_CASE("the remedy belongs to the problem that is printed, not to a later one") {
+  std::vector<Node_Status> nodes = Settled_Nodes().told();
+  Node_Status& standby = nodes.at(2);
+  const auto step = [&] {
+    standby.problems = find_problems(standby);
+    return make_step(advise_on_node(Cluster_View(nodes), standby)).why;
+  };
+  standby.nodes_problem = Reason("it is locked");
+  CHECK(step().contains("Make `SELECT * FROM repmgr.nodes` work on n3"));
+
+  standby.elsewhere = {{"n2", "db2", "old2"}};
+  CHECK(step() ==
+        "On n3, n2 answers at db2, and not at old2 as repmgr.nodes says. Put that node's present "
+        "host into conninfo in its repmgr.conf, and register it again.");
+
+  standby.notes.faults.archiver_fails = true;
+  CHECK(step().starts_with("On n3, WAL archiving fails"));
+  CHECK_FALSE(step().contains("repmgr"));
+
+  standby.claimants = {"n2"};
+  CHECK(step() ==
+        "On n3, its database names n1 as primary, but n2 has the quorum. Run primgr --status on "
+        "the node that is named, and follow its step.");
+}
+
+TEST_CASE("each kind of problem reaches another node") {
+  using Kind = Problem::Kind;
+  Problems sent;
+  for (int kind = 0; kind <= std::to_underlying(Kind::lost_wal); ++kind)
+    sent.emplace_back("text", static_cast<Kind>(kind));
+  Json document;
+  Fields writer(document);
+  problem_fields(writer, sent);
+  Problems received;
+  Fields reader(std::as_const(document));
+  problem_fields(reader, received);
+  CHECK(std::ranges::equal(received, sent, {}, &Problem::cause, &Problem::cause));
+
+  // The previous release acts on these words.
+  const auto word = [&](Kind kind) {
+    return text_at(document["problemDetails"][std::size_t{std::to_underlying(kind)}], "cause");
+  };
+  CHECK(word(Kind::replication) == "replication");
+  CHECK(word(Kind::missing_votes) == "missingVotes");
+  CHECK(word(Kind::no_quorum) == "noQuorum");
+  CHECK(word(Kind::rehearsal) == "rehearsal");
+  CHECK(word(Kind::too_few_votes) == "tooFewVotes");
+}
+
+TEST_CASE("a problem of a kind that this version does not know is a fault, and gets no remedy") {
+  Settled_Nodes nodes;
+  nodes.at(3)["problems"] = {"it is too warm"};
+  SUBCASE("the previous release has no word for it") {
+    nodes.at(3)["problemDetails"] = {{{"cause", "other"}}};
+  }
+  SUBCASE("a later release has a new word") {
+    nodes.at(3)["problemDetails"] = {{{"cause", "temperature"}}};
+  }
+  SUBCASE("the details do not match the texts") {
+    nodes.at(3)["problemDetails"] = {{{"cause", "drain"}}, {{"cause", "noQuorum"}}};
+  }
+  const Cluster_Verdict verdict = nodes.status().verdict.value();
+  CHECK(verdict.summary == "n1 accepts writes, but n3 reports a problem.");
+  CHECK_FALSE(verdict.may_be_intended);
+  CHECK(nodes.step().why == "On n3, it is too warm.");
 }
 
 TEST_CASE("a standby whose replay waits for a query is not told to follow") {

@@ -133,7 +133,15 @@ TEST_CASE("verdict: degraded if anything needs attention") {
   SUBCASE("a node is drained") {
     nodes.at(3)["drain"] = {{"since", "noon"}, {"reason", "backup"}};
     nodes.at(3)["problems"] = {"drained since noon: backup"};
+    nodes.at(3)["problemDetails"] = {{{"cause", "drain"}}};
     reason = "n3 is drained.";
+  }
+  SUBCASE("the only problem of a drained node is another one") {
+    nodes.at(3)["drain"] = {{"since", "noon"}};
+    nodes.at(3)["problems"] = {"primgr has found no repmgr.conf"};
+    nodes.at(3)["problemDetails"] = {{{"cause", "failedGuess"}}};
+    CHECK_FALSE(nodes.judged().may_be_intended);
+    reason = "n3 reports a problem.";
   }
   SUBCASE("the nodes differ") {
     nodes.at(2)["consensus"] = "site";
@@ -290,6 +298,7 @@ TEST_CASE("verdict: a state that may be intended hides no fault") {
   SUBCASE("a drain") {
     nodes.at(3)["drain"] = {{"since", "noon"}};
     nodes.at(3)["problems"] = {"drained since noon"};
+    nodes.at(3)["problemDetails"] = {{{"cause", "drain"}}};
   }
   SUBCASE("a read-only database") {
     nodes.at(1)["readOnlyDatabase"] = "shop";

@@ -268,7 +268,7 @@ TEST_CASE("the last sight of repmgrd is remembered across a restart of the serve
 }
 
 TEST_CASE("std::format prints a reason and a problem as text") {
-  CHECK(std::format("{}, {}", Reason("no"), Problem(std::string("yes"))) == "no, yes");
+  CHECK(std::format("{}, {}", Reason("no"), Problem("yes", Problem::Kind::drain)) == "no, yes");
 }
 
 TEST_SUITE_END();
