@@ -1,6 +1,6 @@
 // How long repmgrd needs to replace a primary with given settings, and which settings keep the
 // write downtime within a given time. The model follows the source of repmgr 5.2 to 5.5.
-// doc/failover.md lists every setting that repmgrd reads, and how it is treated here.
+// Repmgrd_Times has the settings that count, and repmgrd_times.cpp says why the others do not.
 //
 // Pure functions. Thread-safe.
 

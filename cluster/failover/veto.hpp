@@ -1,5 +1,10 @@
 // Whether a promotion would lose more than is allowed, by default or by --max-loss. Pure functions,
 // which prove/loss.cpp model-checks.
+//
+// These limits end at the primary's last known position. The commits after that position are lost
+// too, and so are those of an old primary that returns after the approval (longest_loss() in
+// node/rules/overtaking.hpp). doc/guarantees.md#data-loss-and-downtime adds them up for each event,
+// so its table must change with any of these bounds.
 
 #pragma once
 
