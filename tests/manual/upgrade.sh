@@ -35,7 +35,7 @@ install_on_each() {
     sed -E "s/^root@[a-z0-9,]+#/root@$node#/" <<<"$2" | follow
     await 'all nodes vote again' has_all_votes
     must "$node" root "cmp /run/lab/$1/primgr /proc/\$(systemctl show -P MainPID primgr)/exe"
-    [[ $1 == new ]] || must "$node" root '! find /etc/systemd/system -name 00-primgr-crash.conf | grep .'
+    [[ $1 == new ]] || must "$node" root "! grep -F '= 127' $conf"
   done
   await_commits
 }
@@ -101,7 +101,7 @@ play
 [[ $(grep -c '^primgr_build_info' <<<"$said") == 3 ]] || fail "three nodes tell their version: $said"
 
 recipe doc/upgrade.md 'Rollback'
-take 00-primgr-crash.conf
+take 'test $? != 69'
 rollback_by_copy=$taken
 rollback_by_package=$taken
 take 'install -m 755 primgr'
