@@ -29,8 +29,9 @@ struct Page {
 };
 
 std::vector<Page> pages() {
-  std::vector<std::string> paths{"README.md",        "CONTRIBUTING.md", "SECURITY.md",
-                                 "bench/results.md", "lab/README.md",   "tests/README.md"};
+  std::vector<std::string> paths{"README.md",           "CONTRIBUTING.md", "SECURITY.md",
+                                 "bench/results.md",    "lab/README.md",   "tests/README.md",
+                                 "node/peers/README.md"};
   for (const auto& file : std::filesystem::directory_iterator("doc")) {
     if (file.path().extension() == ".md") paths.push_back(file.path().string());
   }

@@ -37,7 +37,8 @@ inline std::vector<std::string> paragraphs(const std::string& text) {
 class Reference {
  public:
   // The last one has the responses to other nodes.
-  static constexpr const char* paths[] = {"doc/http.md", "doc/status-fields.md", "doc/messages.md"};
+  static constexpr const char* paths[] = {"doc/http.md", "doc/status-fields.md",
+                                          "node/peers/README.md"};
 
   // `learns`: a field that the tables lack, or have with another type, is no error.
   explicit Reference(bool learns = false) : learns_(learns) {

@@ -104,7 +104,7 @@ upgrade_after_make_install() {
   step 'an upgrade and a removal after make install'
   # The hosts cannot see a checkout below /root.
   mkdir "$LAB_DIR/source"
-  cp -r --parents tools/install-files deploy doc ./*.md primgr.conf.example {lab,tests}/README.md bench/results.* "$LAB_DIR/source"
+  cp -r --parents tools/install-files deploy doc ./*.md primgr.conf.example {lab,tests,node/peers}/README.md bench/results.* "$LAB_DIR/source"
   installs n2 --remove 'Done on n2'
   must n2 root "useradd --system primgr && /run/lab/source/tools/install-files install /run/lab/primgr /usr/local /usr/local && systemctl daemon-reload"
   must n2 root 'echo newer >>primgr'
