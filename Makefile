@@ -7,7 +7,7 @@
 # CXX, CPPFLAGS, CXXFLAGS, LDFLAGS, LDLIBS, PKG_CONFIG, STRIP, PREFIX and DESTDIR have their usual meaning, on the
 # command line and in the environment.
 
-export VERSION = 3.1.0
+export VERSION = 3.2.0
 
 CXXFLAGS   ?= -O2 -g1 -fstack-protector-strong -D_FORTIFY_SOURCE=2 -D_GLIBCXX_ASSERTIONS
 PKG_CONFIG ?= pkg-config
