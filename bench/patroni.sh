@@ -209,15 +209,21 @@ before_event() {
   sleep "$2"
 }
 
-has_no_primary() { [[ $(cluster_json "$1" .verdict.health) == noPrimary ]]; }
+misses_a_node() { [[ $(ask_daemon "$1" /node | jq '.unanswered != []') == true ]]; }
 
-# time_veto HOST: how long the veto takes there while the primary's host is lost, for 0 and for a size. repmgrd runs it when
-# no daemon takes that host for the primary any more. Until then, the veto would ping it and wait. The pause lets the daemon's
-# cache of /cluster expire.
+# time_veto ROUNDS: prints a line for each round, with the duration of the veto for 0 and for a size while the primary's host is lost.
+# repmgrd is stopped, so that no promotion ends that state. It would hold its election only after the winner's daemon has given up
+# on the primary, and until then the veto would wait for that node's answer. The pause lets the daemon's cache of /cluster expire.
 time_veto() {
-  wait_for 10 'all daemons miss the primary' has_no_primary "$1"
-  # shellcheck disable=SC2016  # for the shell there
-  lab on "$1" postgres 'TIMEFORMAT=%R; for limit in 0 16MB; do sleep 0.3; time primgr --validate-failover $limit >/dev/null; done 2>&1 | xargs'
+  local old winner host round
+  old=$(current_primary) winner=$(next_host "$old")
+  for host in "${HOSTS[@]}"; do on "$host" root 'systemctl stop repmgrd'; done
+  lose_host "$old" "$(primgr_units)"
+  wait_for 10 "the daemon on $winner misses the primary" misses_a_node "$winner"
+  for ((round = 0; round < $1; round++)); do
+    # shellcheck disable=SC2016  # for the shell there
+    lab on "$winner" postgres 'TIMEFORMAT=%R; for limit in 0 16MB; do sleep 0.3; time primgr --validate-failover $limit >/dev/null; done 2>&1 | xargs'
+  done
 }
 
 # contender_round NAME SYSTEM PAUSE: adds a line to each of $TMP/NAME.EVENT.
@@ -235,7 +241,6 @@ contender_round() {
   before_event "$system" "$pause"
   old=$(current_primary) began=$EPOCHREALTIME
   lose_host "$old" "$units"
-  [[ $1 != primgr-no-loss ]] || time_veto "$(next_host "$old")" >>"$file.veto"
   wait_for 180 'commits after the loss of the host' has_commits_since "$began" "$old"
   longest_gap "$began" >>"$file.lost"
 
@@ -274,6 +279,7 @@ measure_contender() {
   read -r -a units < <("${system}_units")
   daemons_on "$(current_primary)" "${units[@]}" >"$TMP/$name.daemons"
   count_lost_commits >"$TMP/$name.commits"
+  [[ $name != primgr-no-loss ]] || time_veto "$4" >"$TMP/$name.veto"
   stop writer
 }
 
