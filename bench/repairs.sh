@@ -49,7 +49,8 @@ part_repairs() {
   local host round tool rounds=$((ROUNDS < MAX_REPAIR_ROUNDS ? ROUNDS : MAX_REPAIR_ROUNDS))
   ((EUID == 0)) || fail 'repairs: the hosts need namespaces: run it as root'
   "$HERE/../tools/install-packages" systemd
-  primgr_hosts 8s
+  # The standbys miss a gigabyte of WAL before each failover, so the default limit on loss would veto it.
+  primgr_hosts 8s,1h
   start_writer 0.2
   for host in "${HOSTS[@]}"; do
     on "$host" postgres "psql -Xc \"ALTER SYSTEM SET wal_keep_size = '3GB'\" -c 'SELECT pg_reload_conf()'"
