@@ -20,8 +20,7 @@ constexpr Time standby_limit = 2s;
 
 // A WAL receiver remains for up to wal_receiver_timeout after the primary's host is lost, and an
 // idle primary sends it nothing. So repmgrd's last sight of the primary counts as a sign of life
-// too. `recent`: the number of seconds for which such a sign counts. PostgreSQL 19 also shows a
-// receiver that is only connecting, with the start of that attempt as its last message.
+// too. `recent`: the number of seconds for which such a sign counts.
 //
 // The timeline is that of the newest file with the last byte of its WAL. repmgr's role may lack the
 // privilege to list these files.
