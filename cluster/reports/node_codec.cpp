@@ -53,18 +53,23 @@ constexpr std::pair<Problem::Kind, std::string_view> problem_causes[] = {
     {Problem::Kind::lost_wal, "lostWal"},
 };
 
-std::string print_problem_cause(Problem::Kind kind) {
-  for (const auto& [value, word] : problem_causes) {
-    if (value == kind) return std::string(word);
+template <class Value, std::size_t size>
+using Words = const std::pair<Value, std::string_view>[size];
+
+template <class Value, std::size_t size>
+std::string print_word(Words<Value, size>& words, Value wanted, std::string_view otherwise) {
+  for (const auto& [value, word] : words) {
+    if (value == wanted) return std::string(word);
   }
-  return "other";
+  return std::string(otherwise);
 }
 
-Problem::Kind parse_problem_cause(std::string_view text) {
-  for (const auto& [value, word] : problem_causes) {
+template <class Value, std::size_t size>
+Value parse_word(Words<Value, size>& words, std::string_view text, Value otherwise) {
+  for (const auto& [value, word] : words) {
     if (word == text) return value;
   }
-  return Problem::Kind::unknown;
+  return otherwise;
 }
 
 struct Problem_Detail {
@@ -233,14 +238,16 @@ void problem_fields(Fields& f, Problems& problems) {
   if (f.writes()) {
     texts = texts_of(problems);
     for (const Problem& problem : problems)
-      details.push_back({print_problem_cause(problem.cause), problem.subject});
+      details.push_back({print_word(problem_causes, problem.cause, "other"), problem.subject});
   }
   f("problems", texts)("problemDetails", details);
   if (f.writes()) return;
   // Only the order tells which details belong to which text.
   if (details.size() != texts.size()) details.assign(texts.size(), {});
   for (std::size_t i = 0; i < texts.size(); ++i)
-    problems.emplace_back(texts[i], parse_problem_cause(details[i].cause), details[i].subject);
+    problems.emplace_back(texts[i],
+                          parse_word(problem_causes, details[i].cause, Problem::Kind::unknown),
+                          details[i].subject);
 }
 
 void fields(Fields& f, Conf_Notes& conf) {
@@ -268,10 +275,7 @@ void fields(Fields& f, Conf_Notes& conf) {
 void fields(Fields& f, Node_Status& status) {
   Server_Notes& notes = status.notes;
   Replication& replication = status.replication;
-  std::string server;
-  for (const auto& [value, word] : servers) {
-    if (value == status.server) server = word;
-  }
+  std::string server = print_word(servers, status.server, "");
   f("name", status.row.name).positive("id", status.row.id)("site", status.row.site);
   f("role", status.row.type).known("state", status.answered, status.decision.state);
   f.shown("since", print_time(status.time_in_state))("stateSeconds", status.time_in_state);
@@ -367,9 +371,7 @@ void fields(Fields& f, Node_Status& status) {
   f("healthCheckOnly", status.lacks_setup)("guesses", status.guesses)("timing", status.timing);
   f("reloadedTiming", status.reloaded_timing);
 
-  for (const auto& [value, word] : servers) {
-    if (word == server) status.server = value;
-  }
+  status.server = parse_word(servers, server, status.server);
   // A newer peer may have a word that this version does not know. Its state shows as much.
   const bool is_down = status.decision.state == State::down;
   if (status.answered && status.server == Server::unknown && !is_down) status.server = Server::up;
