@@ -47,7 +47,7 @@ constexpr Situation by_urgency[] = {
     situations::next_login_would_fail,    // a restart would make the node Down
     situations::timeline_was_given_up,    // a node that remembers it never votes again
     situations::lost_node_is_registered,  // its row would count again
-    situations::no_reads,                 // replay is paused, or the node is drained
+    situations::no_reads,                 // a standby refuses clients, or does not replay
     situations::delayed_voter,            // a failover would lack its vote
     situations::commits_would_wait,       // after a failover, nobody could commit
     situations::wrong_rows,               // the node does not count in a failover
@@ -66,6 +66,7 @@ constexpr Situation by_urgency[] = {
     situations::one_route_fails,          // clients have another load balancer
     situations::standby_is_left_out,      // it would get no writes after a failover
     situations::repmgrd_is_waking,        // it resolves by itself
+    situations::drained_node,             // it may be intended
     situations::read_only_database,       // it may be intended
     situations::unexpected_standby,       // it may be intended
 };

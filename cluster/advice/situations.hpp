@@ -68,6 +68,7 @@ Advices next_login_would_fail(const Cluster_View& view);
 
 Advices detached_node(const Cluster_View& view);
 Advices no_reads(const Cluster_View& view);
+Advices drained_node(const Cluster_View& view);
 Advices delayed_voter(const Cluster_View& view);
 Advices standby_is_starting(const Cluster_View& view);
 Advices unexpected_standby(const Cluster_View& view);

@@ -368,11 +368,16 @@ Advices no_reads(const Cluster_View& view) {
     if (node.replication.paused) return resume_replay(view, node);
     if (node.notes.replay_blocked && node.lag.delay > max_late_vote && !node.lag.conflict_ends)
       return {cancel_queries(node)};
-    if (node.drain) {
-      return {{Repair::undrain, node,
-               "{node} serves no reads, because it was drained. Undrain it when the work there is "
-               "finished."}};
-    }
+  }
+  return {};
+}
+
+Advices drained_node(const Cluster_View& view) {
+  for (const Node_Status& node : view.all) {
+    if (!node.drain || view.is_delayed_on_purpose(node)) continue;
+    return {{Repair::undrain, node,
+             "{node} is drained, so it serves no reads as a standby. Undrain it when the work "
+             "there is finished."}};
   }
   return {};
 }

@@ -328,6 +328,19 @@ TEST_CASE("during split brain, no primary is told to register again") {
                                  "Run there as root: primgr --repair register"});
 }
 
+TEST_CASE("a drain hides no step for a fault") {
+  Nodes nodes;
+  nodes.at(2)["drain"] = {{"since", "now"}};
+  SUBCASE("on a later node") {
+    nodes.at(3)["replication"]["replayPaused"] = true;
+    CHECK(nodes.next() == "root@n3 primgr --repair resume-replay");
+  }
+  SUBCASE("that only a failover would show") {
+    nodes.at(3)["repmgr"]["running"] = false;
+    CHECK(nodes.next() == "root@n3 primgr --repair restart-repmgrd");
+  }
+}
+
 TEST_CASE("what keeps a node from serving, or a failover from working") {
   Nodes nodes;
   const auto changed = [&](int id, const char* key, const Json& value) {
