@@ -402,6 +402,7 @@ std::vector<Node_Status> tell(const Cluster& cluster, const Known& known) {
     told.notes.repmgrd_runs = host.repmgrd;
     told.notes.repmgrd_paused = false;
     told.conf.automatic = true;
+    told.conf.times.asks_primgr = true;
     told.replication.known = true;
     told.replication.timeline = host.timeline;
     told.position = position_of(host.rows);
