@@ -1,14 +1,15 @@
 # shellcheck shell=bash disable=SC2153
 # Part of bench/bench: what the daemon and the commands cost on an empty cluster, and on a large one.
 
-readonly GROWTH_SESSIONS=1000 GROWTH_DATABASES=100 GROWTH_TABLES=710 GROWTH_SECONDS=30 GROWTH_RUNS=5
-readonly MAX_CPU_RATIO=2 MAX_REHEARSAL_RATIO=1.5 MAX_STATUS_SCANS=0.1 MAX_PLAN_SCANS=5
+readonly GROWTH_SESSIONS=1000 GROWTH_DATABASES=100 GROWTH_TABLES=710 GROWTH_SECONDS=30 GROWTH_RUNS=9
+readonly MAX_CPU_RATIO=2 MAX_MEMORY_RATIO=1.5 MAX_REHEARSAL_RATIO=1.5 MAX_STATUS_SCANS=0.1 MAX_PLAN_SCANS=5
 
-# time_runs HOST COMMAND: the median of the seconds that it takes for root.
+# time_runs HOST COMMAND: the seconds of its fastest run, for root. Work that grows slows every run. The kernel's own work for a
+# thousand processes slows only some.
 time_runs() {
   lab on "$1" root "TIMEFORMAT=%R; for i in \$(seq $GROWTH_RUNS); do time $2 >/dev/null 2>&1 || exit; done" 2>"$TMP/runs" ||
     fail "$1: this failed: $2"
-  median <"$TMP/runs"
+  percentile 0 <"$TMP/runs"
 }
 
 # measure_size NAME: writes $TMP/NAME.FIGURE. The primary is killed, and rejoins.
@@ -22,6 +23,7 @@ measure_size() {
   sleep "$GROWTH_SECONDS"
   quotient "($(cpu_ticks "$pid") - $ticks) * 100" "$(getconf CLK_TCK) * $GROWTH_SECONDS" >"$TMP/$1.cpu"
   megabytes "$(of_process "$pid" VmRSS)" >"$TMP/$1.rss"
+  megabytes "$(of_process "$pid" RssAnon)" >"$TMP/$1.memory"
   sql_on "$old" "SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'client backend'" >"$TMP/$1.sessions"
   sql_on "$old" 'SELECT count(*) FROM pg_database' >"$TMP/$1.databases"
   lab on "$old" postgres "find $data -type f | wc -l" >"$TMP/$1.files"
@@ -70,11 +72,13 @@ part_growth() {
   measure_size large
   stop_all
 
-  section growth "The daemon was observed for $GROWTH_SECONDS s, and the times of the commands are medians of $GROWTH_RUNS runs."
+  section growth "The daemon was observed for $GROWTH_SECONDS s, and the time of a command is that of the fastest of $GROWTH_RUNS runs."
   table 'on the primary' usual large
   growth_line sessions sessions 0
   growth_line databases databases 0
   growth_line files files 0
+  growth_line 'daemon: RSS, MB' rss 1
+  growth_line 'daemon: anonymous memory, MB' memory 1
   growth_line '--status, s' status 3
   growth_line '--rehearse, s' rehearsal 3
   growth_line 'plan of a rejoin, s' plan 3
@@ -82,7 +86,7 @@ part_growth() {
   growth_line 'the rejoin itself, once, s' rejoin 1
   table 'on the large cluster' measured target ''
   target 'daemon: CPU / the usual CPU' "$(ratio_of {large,usual}.cpu)" '<=' "$MAX_CPU_RATIO" ''
-  target 'daemon: RSS' "$(column large.rss 1)" '<' "$MAX_RSS_MB" ' MB'
+  target 'daemon: anonymous memory / usual' "$(ratio_of {large,usual}.memory)" '<=' "$MAX_MEMORY_RATIO" ''
   target 'added time of --status / du' "$(added_scans status)" '<=' "$MAX_STATUS_SCANS" ''
   target '--rehearse / the usual time' "$(ratio_of {large,usual}.rehearsal)" '<=' "$MAX_REHEARSAL_RATIO" ''
   target 'added time of the plan / du' "$(added_scans plan)" '<=' "$MAX_PLAN_SCANS" ''
