@@ -244,10 +244,15 @@ std::optional<Advice> Assessment::settling_wait() const {
   return await_settling(view.all, advices.empty() ? Repair::wait : advices.front().repair);
 }
 
-Advices Assessment::next_steps() const {
-  if (const auto wait = settling_wait(); wait && find_verdict(*this).is_settling) return {*wait};
-  if (!advices.empty() || find_verdict(*this).health == Health::healthy) return advices;
-  return {advise_without_situation(*this)};
+std::vector<Step> Assessment::next_steps(const Cluster_Verdict& verdict) const {
+  if (verdict.health == Health::healthy) return {};
+  // A state that may be intended can last for days, so it has a step only while there is no fault.
+  const std::vector<Node_Status> nodes =
+      verdict.may_be_intended ? view.all : without_intended_states(view);
+  const Assessment rest(nodes);
+  if (const auto wait = rest.settling_wait(); wait && verdict.is_settling)
+    return make_steps({*wait});
+  return make_steps(rest.advices.empty() ? Advices{advise_without_situation(rest)} : rest.advices);
 }
 
 Promotion Assessment::promotion_in(const std::string& site) const {
@@ -273,7 +278,7 @@ Cluster_Status assess_cluster(const std::string& from, std::vector<Cluster_Node>
   cluster.balancers = assessment.balancers;
   cluster.no_balancer = describe_lack_of_balancer(nodes);
   cluster.other_replicas = describe_other_replicas(view);
-  cluster.steps = make_steps(assessment.next_steps());
+  cluster.steps = assessment.next_steps(*cluster.verdict);
 
   std::map<std::string, std::vector<Cluster_Node>> sites;
   std::map<std::string, Outage_Finder> outages;

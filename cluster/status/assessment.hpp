@@ -26,8 +26,9 @@ struct Assessment {
   Promotion promotion_in(const std::string& site) const;
   // As await_settling(), for the most urgent fault.
   std::optional<Advice> settling_wait() const;
-  // That wait, or else `advices`. Never empty unless the cluster is healthy.
-  Advices next_steps() const;
+  // That wait, or else the steps for that fault. Never empty unless the cluster is healthy.
+  // `verdict`: that of find_verdict().
+  std::vector<Step> next_steps(const Cluster_Verdict& verdict) const;
 };
 
 // `from`: the name of this node. `own_rows`: those of its own database. `members` is not empty.

@@ -198,24 +198,8 @@ Cluster_Verdict judge_with_primary(const Assessment& assessment) {
                               : " accepts writes, and the cluster can tolerate a node failure.")};
 }
 
-// The reports of the nodes, had the operator not drained, paused or write-protected anything.
-std::vector<Node_Status> without_intended_states(const Cluster_View& view) {
-  std::vector<Node_Status> nodes = view.all;
-  for (Node_Status& node : nodes) {
-    const bool may_pause = view.is_delayed_on_purpose(node);
-    std::erase_if(node.problems, [&](const Problem& problem) {
-      return is_drain(problem) || (may_pause && problem.cause == Problem::Kind::replay_paused);
-    });
-    node.drain.reset();
-    node.notes.read_only_database.clear();
-  }
-  return nodes;
-}
-
-// Assesses the cluster again, because a state that may be intended can hide a less urgent fault.
-bool may_be_intended(const Cluster_View& degraded) {
-  const std::vector<Node_Status> nodes = without_intended_states(degraded);
-  Assessment rest(nodes);
+// `rest` assesses the nodes of without_intended_states(), because such a state can hide a fault.
+bool may_be_intended(Assessment rest) {
   const Node_Status& primary = *rest.view.primary;
   // That situation is the least urgent one, so it hides no other.
   const Advices unexpected = situations::unexpected_standby(rest.view);
@@ -234,6 +218,19 @@ std::string_view to_string(Health health) {
   return words[static_cast<std::size_t>(health)];
 }
 
+std::vector<Node_Status> without_intended_states(const Cluster_View& view) {
+  std::vector<Node_Status> nodes = view.all;
+  for (Node_Status& node : nodes) {
+    const bool may_pause = view.is_delayed_on_purpose(node);
+    std::erase_if(node.problems, [&](const Problem& problem) {
+      return is_drain(problem) || (may_pause && problem.cause == Problem::Kind::replay_paused);
+    });
+    node.drain.reset();
+    node.notes.read_only_database.clear();
+  }
+  return nodes;
+}
+
 Cluster_Verdict find_verdict(const Assessment& assessment) {
   const Cluster_View& view = assessment.view;
   if (view.primaries.size() > 1) return {Health::split_brain, describe_split_brain(view), true};
@@ -244,10 +241,12 @@ Cluster_Verdict find_verdict(const Assessment& assessment) {
   if (!view.primary) return {Health::no_primary, describe_missing_primary(view), true};
   Cluster_Verdict verdict = judge_with_primary(assessment);
   if (verdict.health == Health::healthy) return verdict;
-  verdict.may_be_intended = may_be_intended(view);
+  const std::vector<Node_Status> nodes = without_intended_states(view);
+  const Assessment rest(nodes);
+  verdict.may_be_intended = may_be_intended(rest);
   verdict.is_settling = !verdict.cannot_write && !verdict.may_be_intended &&
                         find_balancer_in_trouble(assessment.balancers).empty() &&
-                        assessment.settling_wait().has_value();
+                        rest.settling_wait().has_value();
   return verdict;
 }
 

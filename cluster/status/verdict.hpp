@@ -40,6 +40,9 @@ struct Cluster_Verdict {
 
 Cluster_Verdict find_verdict(const Assessment& assessment);
 
+// The reports of the nodes, had the operator not drained, paused or write-protected anything.
+std::vector<Node_Status> without_intended_states(const Cluster_View& view);
+
 // The names of the former primaries that another node has replaced, and that have not become
 // standbys since.
 std::vector<std::string> find_old_primaries(const Cluster_View& view);

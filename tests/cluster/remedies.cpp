@@ -121,6 +121,32 @@ TEST_CASE("a problem of a kind that this version does not know is a fault, and g
   CHECK(nodes.step().why == "On n3, it is too warm.");
 }
 
+TEST_CASE("a state that may be intended has its step only while there is no fault") {
+  const auto with_fault = [](Settled_Nodes nodes, const char* path, const Json& value) {
+    nodes.at(3)[Json::json_pointer(path)] = value;
+    const Cluster_Status status = nodes.status();
+    return std::pair(status.steps.at(0).why, status.verdict.value().is_settling);
+  };
+  Settled_Nodes nodes;
+  SUBCASE("a drain") {
+    nodes.at(2).update({{"drain", {{"since", "noon"}}},
+                        {"problems", {"drained since noon"}},
+                        {"problemDetails", {{{"cause", "drain"}}}}});
+    CHECK(nodes.step().command == "primgr --undrain");
+  }
+  SUBCASE("a read-only database") {
+    nodes.at(1)["readOnlyDatabase"] = "shop";
+    CHECK(nodes.step().why.starts_with("The database shop refuses writes"));
+  }
+  CHECK(with_fault(nodes, "/problems", {"it is too warm"}).first == "On n3, it is too warm.");
+  CHECK(with_fault(nodes, "/version", "99.0.0").first.starts_with("Finish the upgrade"));
+
+  nodes.at(3)["uptimeSeconds"] = 1;
+  const auto [why, is_settling] = with_fault(nodes, "/unknownLeaseSeconds", 13);
+  CHECK(why.starts_with("Wait: primgr on n3 has just started."));
+  CHECK(is_settling);
+}
+
 TEST_CASE("a standby whose replay waits for a query is not told to follow") {
   Settled_Nodes nodes;
   nodes.at(1)["standbys"].erase(1);

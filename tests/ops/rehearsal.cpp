@@ -315,8 +315,9 @@ TEST_CASE("every verdict other than HEALTHY has a next step that knows its cause
     ++unhealthy;
     const std::string change = std::to_string(id) + path + " = " + value.dump();
     INFO(change, ": ", verdict.summary);
-    REQUIRE_FALSE(make_steps(assessment.next_steps()).empty());
-    CHECK_FALSE(assessment.next_steps().front().why.starts_with("Run primgr --check-cluster"));
+    const std::vector<Step> steps = assessment.next_steps(verdict);
+    REQUIRE_FALSE(steps.empty());
+    CHECK_FALSE(steps.front().why.starts_with("Run primgr --check-cluster"));
   }
   CHECK(unhealthy > 100);
 }
