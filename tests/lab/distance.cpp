@@ -23,13 +23,16 @@ struct Scene {
   bool needs_more_time() const { return has_tls && round_trip > 200ms; }
 };
 
+// primary_notification_timeout has repmgr's default, because the election outlasts the lab's 5 s. A
+// witness that misses the notice finds the winner only if its copy of repmgr.nodes is current.
 std::string options_of(const Scene& scene) {
   const std::string veto =
       primgr::Validation_Command{"%d/../primgr --config %d/primgr.conf"}.print();
   return "--timing tolerant --state-file --names n1,n2,n3 --repmgr-set " +
          shell_word("failover_validation_command = '" + veto + "'") +
+         " --repmgr-set primary_notification_timeout=60" +
          (scene.is_witness ? " --nodes 2 --witness" : "") + (scene.has_tls ? " --tls" : "") +
-         (scene.needs_more_time() ? " --set peer_timeout=1500ms" : "");
+         (scene.needs_more_time() ? " --set peer_timeout=1500ms --set switchover_delay=7s" : "");
 }
 
 void await_health(const Lab& lab) {
@@ -58,6 +61,7 @@ primgr::Json status_of_primary(const Lab& lab) {
 }
 
 // A check with TLS must fit into HAProxy's interval too, or it never reaches a distant standby.
+// switchover_delay must then be as long as check_delay.
 void lengthen_check_interval(const Lab& lab) {
   const std::string edit = "s/inter 500ms .* fall 11/inter 1s fastinter 500ms fall 3/";
   REQUIRE(shell("sed -i '" + edit + "' " + lab_folder() + "/haproxy.cfg").status == 0);
