@@ -29,6 +29,9 @@ struct Setup {
   const char* synchronous = "";  // synchronous_standby_names of each node
   const char* outage = "";       // for `primgr --setup --outage`, on each node
   const char* depends_on = "";   // the setting whose effect the estimate cannot know
+  // Seconds of the estimate for a lost host, which repmgrd skips if both standbys look for each
+  // other's WAL receiver at the same moment.
+  double possible_wait = 0;
 };
 
 const char* const defaults =
@@ -63,10 +66,13 @@ const Setup setups[] = {
     {"promote_check_interval",
      "--repmgr-set promote_check_interval=12",
      {"on n2 root 'sed -i /^service_promote_command/d /etc/repmgr.conf'", "repmgrd n2 restart"}},
-    {"standby_disconnect_on_failover", "--repmgr-set standby_disconnect_on_failover=on"},
-    {"sibling_nodes_disconnect_timeout",
-     "--repmgr-set standby_disconnect_on_failover=on "
-     "--repmgr-set sibling_nodes_disconnect_timeout=8"},
+    {.name = "standby_disconnect_on_failover",
+     .up = "--repmgr-set standby_disconnect_on_failover=on",
+     .possible_wait = 30},
+    {.name = "sibling_nodes_disconnect_timeout",
+     .up = "--repmgr-set standby_disconnect_on_failover=on "
+           "--repmgr-set sibling_nodes_disconnect_timeout=8",
+     .possible_wait = 8},
     {"standby_disconnect_on_failover with a witness",
      "--nodes 2 --witness --repmgr-set standby_disconnect_on_failover=on"},
     {.name = "failover_validation_command",
@@ -218,7 +224,8 @@ bool compare(const Setup& setup, Failure failure) {
   if (works && seconds) {
     constexpr double chance = 1;  // when repmgrd looks, and what else the machine does
     CHECK(found.seconds < *seconds * 4 / 3 + chance);
-    CHECK(found.seconds + found.slack > *seconds * 2 / 3 - chance);
+    const double shortest = *seconds - (failure == lost_host ? setup.possible_wait : 0);
+    CHECK(found.seconds + found.slack > shortest * 2 / 3 - chance);
   }
   return works;
 }
