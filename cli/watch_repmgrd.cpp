@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/text.hpp"
+#include "cluster/failover/promotion.hpp"
 #include "ops/host/inspection/repmgrd_process.hpp"
 #include "ops/host/inspection/server.hpp"
 #include "ops/host/repmgrd/repmgrd_memory.hpp"
@@ -137,8 +138,10 @@ Assistance choose_assistance(const ops::Host& host, const ops::Login& own,
   if (assistance != Assistance::rerun_election) return assistance;
   // A notice in the middle of a failover would delay it.
   for (const ops::Registered_Node& node : ops::read_other_nodes(host, own)) {
-    if (node.id == state.primary_id)
-      times.addresses = host.addresses(host.postgres.owner, conninfo_host(node.conninfo));
+    if (node.id != state.primary_id) continue;
+    const Node primary = conninfo_host(node.conninfo);
+    times = with_limits_of(primary, times);
+    times.addresses = host.addresses(host.postgres.owner, primary);
   }
   return find_assistance(state, times, notice_age);
 }

@@ -8,8 +8,8 @@
 
 namespace primgr {
 
-// find_assistance() with the host's repmgr.conf, and with the addresses of the primary. Asks the
-// name service only if the election would be overdue with one address.
+// find_assistance() with the host's repmgr.conf, and with the timeouts and the addresses of the
+// primary. Looks those up only if the election would be overdue by repmgr.conf alone.
 Assistance choose_assistance(const ops::Host& host, const ops::Login& own,
                              const Repmgrd_State& state, Time notice_age);
 

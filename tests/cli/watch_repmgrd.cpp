@@ -1,4 +1,4 @@
-// What the watch does for repmgrd if the primary's name has several addresses.
+// What the watch does for repmgrd if the primary has several addresses, or longer timeouts.
 
 #include "cli/watch_repmgrd.hpp"
 
@@ -11,13 +11,14 @@ using namespace primgr;
 
 TEST_SUITE_BEGIN("repmgrd");
 
-TEST_CASE("the watch repeats no election while repmgrd still tries the primary's addresses") {
+TEST_CASE("the watch repeats no election while repmgrd still tries to reach the primary") {
   ops::Host host;
   host.repmgr.conf.settings = settings_for_outage(15s, {});
   host.repmgr.conf.settings[validation_key] = Validation_Command{"primgr"}.print();
   host.queries = [](const std::vector<ops::Query>& /*queries*/, Time /*limit*/) {
     const ops::Rows others = {{"1", "n1", "primary", "host=dual-stack"},
-                              {"3", "n3", "standby", "host=n3"}};
+                              {"3", "n3", "standby", "host=n3"},
+                              {"4", "n4", "standby", "host=n4 connect_timeout=10"}};
     return std::vector<ops::Query_Result>{{true, "", others}};
   };
   int look_ups = 0;
@@ -36,6 +37,9 @@ TEST_CASE("the watch repeats no election while repmgrd still tries the primary's
   CHECK(assistance(3, 20s) == Assistance::rerun_election);
   CHECK(assistance(1, 20s) == Assistance::none);
   CHECK(assistance(1, 30s) == Assistance::rerun_election);
+  // repmgrd connects with the timeouts of the primary's row, not with those of its own conninfo.
+  CHECK(assistance(4, 30s) == Assistance::none);
+  CHECK(assistance(4, 90s) == Assistance::rerun_election);
 }
 
 TEST_CASE("the addresses of all hosts of a conninfo are counted, and at least one") {
