@@ -246,7 +246,7 @@ std::optional<Advice> Assessment::settling_wait() const {
 
 std::vector<Step> Assessment::next_steps(const Cluster_Verdict& verdict) const {
   if (verdict.health == Health::healthy) return {};
-  // A state that may be intended can last for days, so it has a step only while there is no fault.
+  // A drain or a read-only database can last for days, so a fault has its step first.
   const std::vector<Node_Status> nodes =
       verdict.may_be_intended ? view.all : without_intended_states(view);
   const Assessment rest(nodes);

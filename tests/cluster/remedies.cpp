@@ -121,7 +121,7 @@ TEST_CASE("a problem of a kind that this version does not know is a fault, and g
   CHECK(nodes.step().why == "On n3, it is too warm.");
 }
 
-TEST_CASE("a state that may be intended has its step only while there is no fault") {
+TEST_CASE("a drain or a read-only database has its step only while there is no fault") {
   const auto with_fault = [](Settled_Nodes nodes, const char* path, const Json& value) {
     nodes.at(3)[Json::json_pointer(path)] = value;
     const Cluster_Status status = nodes.status();
