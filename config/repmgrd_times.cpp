@@ -94,7 +94,8 @@ Time write_downtime(const Repmgrd_Times& times, Time probe, Time attempt) {
 
 // What standby_disconnect_on_failover adds if the host is lost. After a crash it adds nothing,
 // because the WAL receivers have ended already. The first standby that finishes enables its
-// receiver again. The others see that receiver, and wait for the whole timeout.
+// receiver again. One that has not finished by then sees that receiver, and waits for the whole
+// timeout. That is a race, and this is its longer outcome.
 Time disconnecting(const Repmgrd_Times& times) {
   if (!times.disconnect_timeout) return 0s;
   return ending_wal_receiver + (times.standbys > 1 ? from_setting(*times.disconnect_timeout) : 0s);
