@@ -18,7 +18,9 @@
 #include <nss.h>
 #include <openssl/ssl.h>
 #include <signal.h>
+#include <sys/ioctl.h>
 
+#include <array>
 #include <optional>
 #include <system_error>
 
@@ -234,7 +236,16 @@ class Watchdog {
  private:
   void shut_down(Call& call) REQUIRES(mutex_) {
     call.aborted = true;
-    if (call.socket_) ::shutdown(call.socket_.get(), SHUT_RDWR);
+    if (!call.socket_) return;
+    const int socket = call.socket_.get();
+    ::shutdown(socket, SHUT_RDWR);
+    // What has arrived stays readable, and the request would go on until it has parsed all of it.
+    int unread = 0;
+    ::ioctl(socket, FIONREAD, &unread);
+    std::array<char, 65536> discarded{};
+    for (; unread > 0; unread -= static_cast<int>(discarded.size())) {
+      ::recv(socket, discarded.data(), discarded.size(), MSG_DONTWAIT);
+    }
   }
 
   void watch() {

@@ -35,7 +35,7 @@ TEST_CASE("a peer that answers") {
 TEST_CASE("a peer that misbehaves gives no vote, and is given up after the timeout") {
   Asker asker;
   for (const Misbehaviour& peer : misbehaviours()) {
-    CAPTURE(peer.name);
+    INFO(std::string(peer.name));
     const Raw_Server server(peer.behave);
     Reason why;
     const Http_Reply reply = asker.ask({"127.0.0.1", server.port()}, 400ms);
