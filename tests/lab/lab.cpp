@@ -75,7 +75,7 @@ std::string lab_variables() {
   return "LAB=" + lab_name() + " LAB_DIR=" + lab_folder();
 }
 
-Lab::Lab(const std::string& options) {
+Lab::Lab(const std::string& options) : has_hosts_(options.contains("--hosts")) {
   // doctest's handler takes a mutex that the interrupted thread may hold. Then the test would never
   // end, nor its cluster.
   signal(SIGTERM, SIG_DFL);
@@ -84,6 +84,21 @@ Lab::Lab(const std::string& options) {
   INFO(up.output);
   REQUIRE(up.status == 0);
   hub_ = run("env | sed -n 's/^HUB_NS=//p'");
+}
+
+// Only the logs show a report: ThreadSanitizer lets the daemon go on, and systemd restarts one that
+// has ended.
+Lab::~Lab() {
+  if (!is_shipped()) {
+    const std::string logs =
+        has_hosts_ ? "for host in $(lab/lab nodes); do lab/lab on $host root journalctl; done"
+                   : "cat $LAB_DIR/*/primgr.log";
+    const std::string reports = shell("export " + lab_variables() + "; " + logs +
+                                      " 2>&1 | grep -E -A 40 'Sanitizer|runtime error'")
+                                    .output;
+    CHECK_MESSAGE(reports.empty(), reports);
+  }
+  attempt("down");
 }
 
 Ran Lab::attempt(const std::string& verb) const {

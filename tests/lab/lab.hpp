@@ -38,7 +38,8 @@ std::string lab_variables();
 class Lab {
  public:
   explicit Lab(const std::string& options = "");
-  ~Lab() { attempt("down"); }
+  // The test fails if a sanitizer has reported anything.
+  ~Lab();
 
   // Runs a verb. Returns its output, including standard error.
   Ran attempt(const std::string& verb) const;
@@ -86,6 +87,7 @@ class Lab {
  private:
   Ran call(const std::string& verb, const std::string& redirection) const;
 
+  bool has_hosts_;
   std::string hub_;
   // What `lab/lab conf` prints of a node, except for process ids, which change.
   mutable std::map<std::string, std::map<std::string, std::string>> conf_;
