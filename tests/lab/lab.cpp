@@ -86,16 +86,15 @@ Lab::Lab(const std::string& options) : has_hosts_(options.contains("--hosts")) {
   hub_ = run("env | sed -n 's/^HUB_NS=//p'");
 }
 
-// Only the logs show a report: ThreadSanitizer lets the daemon go on, and systemd restarts one that
-// has ended.
+// Only the logs show a report: ThreadSanitizer lets the daemon go on, systemd restarts one that has
+// ended, and repmgrd takes an abort for a veto. A host's journal is lost when it loses power.
 Lab::~Lab() {
   if (!is_shipped()) {
-    const std::string logs =
-        has_hosts_ ? "for host in $(lab/lab nodes); do lab/lab on $host root journalctl; done"
-                   : "cat $LAB_DIR/*/primgr.log";
-    const std::string reports = shell("export " + lab_variables() + "; " + logs +
-                                      " 2>&1 | grep -E -A 40 'Sanitizer|runtime error'")
-                                    .output;
+    const std::string logs = has_hosts_ ? "for host in $(lab/lab nodes); do lab/lab on $host root "
+                                          "'journalctl; cat /var/log/*/repmgrd.log'; done"
+                                        : "cat $LAB_DIR/*/primgr.log $LAB_DIR/*/repmgrd.log";
+    const std::string search = " 2>&1 | grep -aE -A 40 'Sanitizer|runtime error'";
+    const std::string reports = shell("export " + lab_variables() + "; " + logs + search).output;
     CHECK_MESSAGE(reports.empty(), reports);
   }
   attempt("down");

@@ -38,7 +38,7 @@ std::string lab_variables();
 class Lab {
  public:
   explicit Lab(const std::string& options = "");
-  // The test fails if a sanitizer has reported anything.
+  // The test fails if a log of primgr or repmgrd has a report of a sanitizer.
   ~Lab();
 
   // Runs a verb. Returns its output, including standard error.
